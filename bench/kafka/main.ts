@@ -2,12 +2,13 @@
  * Clients side by side on one real cluster, each in a process of its own:
  *
  *   npm run bench:kafka -- [--seconds 5] [--value-bytes 100] [--loads 2000,10,1,enqueue] [--only NAME,NAME]
- *                          [--rounds 3] [--tls] [--compression zstd|lz4] [--brokers 3] [--partitions 100] [--discard]
+ *                          [--rounds 3] [--tls] [--compression zstd|lz4] [--brokers 3] [--partitions 100] [--discard] [--before FOLDER]
  *
  * The clients take turns, as many times as there are rounds, and the best second of each counts: what else the machine does then
  * disturbs all of them alike (kafkajs, platformatic and java: once; java's figure is its own, over its whole run). With three brokers
  * topics have three replicas. `--discard` takes a program in Kafka's place that answers and throws the records away, so that only the
- * client limits; sendonce and the probe alone. Says at the end which bars hold.
+ * client limits; sendonce and the probe alone. `--before` names another clone of this repository, after its `npm ci`: its sendonce
+ * takes part, too. Says at the end which bars hold.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
@@ -30,6 +31,7 @@ const { values } = parseArgs({
     compression: { type: 'string' },
     brokers: { type: 'string', default: '1' },
     partitions: { type: 'string', default: '1' },
+    before: { type: 'string' },
     discard: { type: 'boolean', default: false },
   },
 });
@@ -80,7 +82,10 @@ function entriesOf(load: Load): [name: string, measure: (topic: string) => Promi
     if (runners.hasGo) entries.push(['franz-go', (topic) => runners.franzGo(topic)]);
     entries.push(['java', (topic) => runners.java(topic)]);
   }
-  return entries.filter(([name]) => isWanted(name));
+  const chosen = entries.filter(([name]) => isWanted(name));
+  if (values.before !== undefined)
+    chosen.push(['before', (topic) => runners.subject('sendonce', topic, load, values.before)]);
+  return chosen;
 }
 
 const count = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });

@@ -45,12 +45,13 @@ export class Runners {
     return JSON.parse(stdout) as Figures;
   }
 
-  async subject(name: string, topic: string, load: Load): Promise<Row> {
+  /** `clone`: of this repository, whose code runs. */
+  async subject(name: string, topic: string, load: Load, clone = join(source, '../..')): Promise<Row> {
     const { target, seconds, valueBytes, partitions, compression } = this.#options;
     const { bootstrap, ca } = target;
     const setup: SubjectSetup = { bootstrap, topic, valueBytes, partitions, compression, ca };
     const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning'];
-    const args = [...flags, join(source, 'run-subject.ts'), name, JSON.stringify(setup), load, seconds];
+    const args = [...flags, join(clone, 'bench/kafka/run-subject.ts'), name, JSON.stringify(setup), load, seconds];
     const { stdout } = await run(process.execPath, args, { timeout: clientTimeoutMs });
     return JSON.parse(stdout.trim().split('\n').at(-1)!) as Figures;
   }
