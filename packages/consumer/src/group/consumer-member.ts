@@ -79,15 +79,19 @@ export class ConsumerMember implements GroupMember {
   }
 
   async leave(): Promise<void> {
-    const wasMember = this.#epoch >= 0;
+    // The group may have taken it in, with partitions, though its answer has not come.
+    const mayBeMember = this.#state !== 'outside';
     this.#lose();
-    if (!wasMember) return;
+    if (!mayBeMember) return;
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const memberEpoch = instanceId === null ? leaving : leavingForAWhile;
     await this.#coordinator.ask(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch });
   }
 
-  /** Resolves with whether the answer changed what this member shall have. */
+  /**
+   * Resolves with whether the answer changed what this member shall have, or its epoch. That rises whenever anybody comes or goes, and
+   * transactions that name the one before are refused.
+   */
   async #say(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const { body } = await this.#coordinator
@@ -97,10 +101,10 @@ export class ConsumerMember implements GroupMember {
         return asAnswer(error);
       });
     this.#check(body);
+    const isChanged = body.assignment !== null || body.memberEpoch !== this.#epoch;
     this.#epoch = body.memberEpoch;
-    if (body.assignment === null) return false;
-    this.#target = body.assignment;
-    return true;
+    this.#target = body.assignment ?? this.#target;
+    return isChanged;
   }
 
   /** @throws {GroupError} */
