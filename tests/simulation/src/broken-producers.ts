@@ -316,12 +316,12 @@ export const brokenProducers: readonly BrokenProducer[] = [
       {
         file: connection,
         find: "answer in time`, 'REQUEST_TIMEOUT');\n      return;",
-        replace: "answer in time`, 'REQUEST_TIMEOUT', late);",
+        replace: "answer in time`, 'REQUEST_TIMEOUT', 'end', late);",
       },
       {
         file: connection,
-        find: '  close(why: string, code: string): void {\n',
-        replace: `  close(why: string, code: string, late?: Pending): void {
+        find: "  close(why: string, code: string, ending: Ending = 'end'): void {\n",
+        replace: `  close(why: string, code: string, ending: Ending = 'end', late?: Pending): void {
     if (late !== undefined) {
       this.#pending.delete(late.correlationId);
       late.reject(lost(why, code, late));

@@ -144,8 +144,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: "if (action === 'fine' && committed !== undefined)",
-        replace: 'if (committed !== undefined)',
+        find: "if (action === 'fine') {",
+        replace: 'if (true) {',
       },
     ],
   },
