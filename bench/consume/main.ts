@@ -1,9 +1,9 @@
 /**
  * Consumers side by side on one real broker, each in a process of its own, with default options:
  *
- *   npm run bench:consume -- [--partitions 1,100] [--value-bytes 100,1024] [--mebibytes 1000] [--seconds 3] [--only NAME;NAME]
+ *   npm run bench:consume -- [--partitions 1,100] [--value-bytes 100,1024] [--mebibytes 1000] [--seconds 3] [--rounds 3] [--only NAME;NAME]
  *
- * All read the same topics from their beginning, one after the other, and the best half second of each counts.
+ * All read the same topics from their beginning, by turns, and the best half second of each counts.
  */
 import { execFile } from 'node:child_process';
 import { promisify } from 'node:util';
@@ -15,18 +15,19 @@ import { clientNames, memberCommand } from './member-command.ts';
 import type { ConsumeSetup } from './subjects.ts';
 
 const run = promisify(execFile);
-const clientTimeoutMs = 20_000;
+const clientTimeoutMs = 60_000;
 const recordsPerTurn = 1_000;
 const mebibyte = 1024 * 1024;
 
 const usage =
-  'usage: npm run bench:consume -- [--partitions 1,100] [--value-bytes 100,1024] [--mebibytes 1000] [--seconds 3] [--only NAME;NAME]';
+  'usage: npm run bench:consume -- [--partitions 1,100] [--value-bytes 100,1024] [--mebibytes 1000] [--seconds 3] [--rounds 3] [--only NAME;NAME]';
 const { values } = argumentsOr(usage, {
   options: {
     partitions: { type: 'string', default: '1,100' },
     'value-bytes': { type: 'string', default: '100,1024' },
     mebibytes: { type: 'string', default: '1000' },
     seconds: { type: 'string', default: '3' },
+    rounds: { type: 'string', default: '3' },
     only: { type: 'string' },
   },
 });
@@ -50,19 +51,42 @@ async function fill(topic: string, partitions: number, valueBytes: number): Prom
   return messages;
 }
 
-/** Messages a second, and what one costs the client. */
-async function measure(name: string, setup: ConsumeSetup): Promise<string> {
+interface Figures {
+  readonly messagesPerSecond: number;
+  readonly cpuNsPerMessage: number;
+}
+
+/** `null`: it failed, and has said why. */
+async function measure(name: string, setup: ConsumeSetup): Promise<Figures | null> {
   try {
     const { command, args } = await memberCommand(name, setup, Number(values.seconds));
     const { stdout } = await run(command, args, { timeout: clientTimeoutMs });
-    const figures = JSON.parse(stdout.trim().split('\n').at(-1)!) as Record<string, number>;
-    return `${count.format(figures.messagesPerSecond!)} (${count.format(figures.cpuNsPerMessage!)} ns)`;
+    return JSON.parse(stdout.trim().split('\n').at(-1)!) as Figures;
   } catch (error) {
     const { stderr = '', message } = error as { readonly stderr?: string; readonly message: string };
     console.error(stderr || message);
-    return 'failed';
+    return null;
   }
 }
+
+/** The best round of each client that did not fail in all. */
+async function byTurns(topic: string): Promise<Map<string, Figures>> {
+  const best = new Map<string, Figures>();
+  for (let round = 0; round < Number(values.rounds); round++) {
+    for (const [index, name] of names.entries()) {
+      const figures = await measure(name, { bootstrap, topic, groupId: `${topic}-${round}-${index}` });
+      console.error(`  ${name}: ${cellOf(figures)}`);
+      if (figures !== null && figures.messagesPerSecond > (best.get(name)?.messagesPerSecond ?? 0))
+        best.set(name, figures);
+    }
+  }
+  return best;
+}
+
+const cellOf = (figures: Figures | null): string =>
+  figures === null
+    ? 'failed'
+    : `${count.format(figures.messagesPerSecond)} (${count.format(figures.cpuNsPerMessage)} ns)`;
 
 const cases: string[] = [];
 const rows = new Map<string, string[]>(names.map((name) => [name, []]));
@@ -72,10 +96,8 @@ for (const valueBytes of numbersOf(values['value-bytes'])) {
     const messages = await fill(topic, partitions, valueBytes);
     cases.push(`${valueBytes} bytes, ${partitions} partition${partitions > 1 ? 's' : ''}`);
     console.error(`${cases.at(-1)}: ${count.format(messages)} messages`);
-    for (const [name, cells] of rows) {
-      cells.push(await measure(name, { bootstrap, topic, groupId: `${topic}-${name.replaceAll(/\W+/g, '-')}` }));
-      console.error(`  ${name}: ${cells.at(-1)}`);
-    }
+    const best = await byTurns(topic);
+    for (const [name, cells] of rows) cells.push(cellOf(best.get(name) ?? null));
   }
 }
 console.log(`Node ${process.version}. Messages a second, and the client's processor time for one:\n`);

@@ -22,7 +22,9 @@ while (messages === 0) await pause(5);
 
 const windowMs = 500;
 let best = { messagesPerSecond: 0, cpuNsPerMessage: 0 };
-for (let passedMs = 0; passedMs < Number(seconds) * 1_000; passedMs += windowMs) {
+// By the clock: a client that lets no timer run has longer windows.
+const endMs = performance.now() + Number(seconds) * 1_000;
+while (performance.now() < endMs) {
   const [before, startedMs, cpu] = [messages, performance.now(), process.cpuUsage()];
   await pause(windowMs);
   const { user, system } = process.cpuUsage(cpu);

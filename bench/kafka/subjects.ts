@@ -1,8 +1,3 @@
-import { Producer, stringSerializers } from '@platformatic/kafka';
-import { createProducer } from '@sendonce/producer-core';
-import { createKafkaTransport } from '@sendonce/transport-kafka';
-import { createKafkaClient } from 'kafka-ts';
-import { Kafka, logLevel } from 'kafkajs';
 import type { Subject } from './load.ts';
 import { recordsOf } from './records.ts';
 
@@ -19,6 +14,8 @@ export interface SubjectSetup {
 }
 
 async function sendonce(setup: SubjectSetup): Promise<Subject> {
+  const { createProducer } = await import('@sendonce/producer-core');
+  const { createKafkaTransport } = await import('@sendonce/transport-kafka');
   const { bootstrap, ca, compression } = setup;
   const next = recordsOf(setup);
   const producer = await createProducer({
@@ -40,6 +37,7 @@ async function sendonce(setup: SubjectSetup): Promise<Subject> {
 }
 
 async function kafkajs(setup: SubjectSetup): Promise<Subject> {
+  const { Kafka, logLevel } = await import('kafkajs');
   const { bootstrap, topic, ca } = setup;
   const next = recordsOf(setup);
   const producer = new Kafka({
@@ -53,6 +51,7 @@ async function kafkajs(setup: SubjectSetup): Promise<Subject> {
 }
 
 async function kafkaTs(setup: SubjectSetup): Promise<Subject> {
+  const { createKafkaClient } = await import('kafka-ts');
   const { bootstrap, ca } = setup;
   const next = recordsOf(setup);
   const producer = createKafkaClient({
@@ -67,6 +66,7 @@ async function kafkaTs(setup: SubjectSetup): Promise<Subject> {
 }
 
 async function platformatic(setup: SubjectSetup): Promise<Subject> {
+  const { Producer, stringSerializers } = await import('@platformatic/kafka');
   const { bootstrap, ca } = setup;
   const next = recordsOf(setup);
   const producer = new Producer({
@@ -80,6 +80,7 @@ async function platformatic(setup: SubjectSetup): Promise<Subject> {
   return { send: () => producer.send({ messages: [next()] }), close: () => producer.close(true) };
 }
 
+/** Each loads its client alone: what lies in memory costs every garbage collection. */
 export const subjects: Readonly<Record<string, (setup: SubjectSetup) => Promise<Subject>>> = {
   sendonce,
   'kafka-ts': kafkaTs,
