@@ -1,7 +1,10 @@
 import type { ConsumerMessage } from '../message.ts';
 
-/** Enough that a piece costs next to nothing, and few enough that a hundred partitions at once stay in the processor's cache. */
-export const messagesPerPiece = 64;
+/**
+ * Enough that a piece costs little, and few enough that a hundred partitions at once stay in the processor's cache: there 16 were a fifth
+ * faster than 64.
+ */
+export const messagesPerPiece = 16;
 
 /** A way to hand a partition's messages to the application. */
 export interface Handling {

@@ -31,7 +31,9 @@ export class InOrder implements Handling {
     const turns = this.#turns;
     const { interruptions } = partition;
     let { changes } = partition;
-    for (const message of messages) {
+    // No iterator and no closure in here: across an await each is an allocation a message, together a tenth of its time.
+    for (let index = 0; index < messages.length; index++) {
+      const message = messages[index]!;
       if (partition.changes !== changes) {
         while (partition.isPaused && partition.interruptions === interruptions) await partition.alarm.wait();
         if (partition.interruptions !== interruptions) return;
@@ -41,9 +43,7 @@ export class InOrder implements Handling {
         const handling = handle(message, this.#firstAttempt);
         if (handling !== undefined) await handling;
       } catch (error) {
-        const isSettled = await this.#settler.settle(message, error, interruptions, (context) =>
-          handle(message, context),
-        );
+        const isSettled = await this.#settler.settle(message, error, interruptions, handle.bind(undefined, message));
         if (!isSettled) return;
       }
       // One that ended in time, though its partition is given up, needs not be handled again.

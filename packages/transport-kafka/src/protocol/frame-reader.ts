@@ -41,6 +41,8 @@ export class FrameReader {
   /** The beginning of a frame whose end has not arrived, its length included. */
   #partial: Buffer = Buffer.alloc(0);
   #partialBytes = 0;
+  /** The largest frame that has arrived whole: who sent that much is believed that it will again. */
+  #provenBytes = 0;
 
   /** `longestBytes` is asked at the beginning of each frame. */
   constructor(onFrame: OnFrame, longestBytes: () => number = () => maxFrameBytes) {
@@ -77,6 +79,7 @@ export class FrameReader {
       const ownsBytes = whole.length > firstBufferBytes;
       if (ownsBytes) this.#partial = Buffer.alloc(0);
       this.#partialBytes = 0;
+      this.#provenBytes = Math.max(this.#provenBytes, frameBytes);
       this.#onFrame(whole, 4, frameBytes, ownsBytes);
     }
     return end;
@@ -86,7 +89,8 @@ export class FrameReader {
   #keep(chunk: Buffer, start: number, end: number, mostBytes: number): void {
     const needed = this.#partialBytes + end - start;
     if (needed > this.#partial.length) {
-      const grownBytes = Math.max(firstBufferBytes, needed, Math.min(growth * this.#partial.length, mostBytes));
+      const believedBytes = growth * Math.max(this.#partial.length, this.#provenBytes);
+      const grownBytes = Math.max(firstBufferBytes, needed, Math.min(believedBytes, mostBytes));
       const grown = Buffer.allocUnsafeSlow(grownBytes);
       this.#partial.copy(grown, 0, 0, this.#partialBytes);
       this.#partial = grown;
