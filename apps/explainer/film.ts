@@ -20,7 +20,7 @@ const lineLengthMax = 56;
 const stageTop = 96;
 const everyMs = 50;
 /** The end stays for as long. */
-const endMs = 2_000;
+const endMs = 4_000;
 
 /** One look of one thing, for as long as it has that look. Only place, size and light change in it. */
 interface Take {

@@ -146,9 +146,9 @@ describe('a visitor', () => {
     await desk.says('Its reply gets lost.');
     expect(page.url()).toMatch(/#lost-reply$/);
     await page.locator('#play').click();
-    expect(page.url()).toMatch(/#lost-reply\/3$/);
+    expect(page.url()).toMatch(/#lost-reply\/2$/);
     await page.keyboard.press('ArrowRight');
-    expect(page.url()).toMatch(/#lost-reply\/4$/);
+    expect(page.url()).toMatch(/#lost-reply\/3$/);
     await page.locator('#time').fill('0');
     expect(page.url()).toMatch(/#lost-reply$/);
     expect(await page.evaluate(() => history.length)).toBe(entries);
@@ -187,9 +187,9 @@ describe('a visitor', () => {
       await page.locator('#menu').click();
       await page.getByRole('link', { name: 'Its reply gets lost.' }).click();
       await desk.says('Its reply gets lost.');
-      await desk.says('So it sends the payment again.');
+      await desk.says('So the service sends it again.');
     }
-    expect(page.url()).toMatch(/#lost-reply\/3$/);
+    expect(page.url()).toMatch(/#lost-reply\/2$/);
   });
 
   it('reads what became of the own accident, and goes to a moment of that', async () => {
@@ -206,7 +206,7 @@ describe('a visitor', () => {
     const { page } = phone;
     await page.locator('#menu').tap();
     await page.getByRole('dialog').getByRole('button', { name: 'Close' }).tap();
-    await phone.says('The shop’s service sends a payment');
+    await phone.says('The broker stores the payment');
   });
 
   it('goes from sentence to sentence with the arrow keys, on the slider as anywhere', async () => {
@@ -216,7 +216,7 @@ describe('a visitor', () => {
     const first = await said();
     await page.locator('#time').focus();
     await page.keyboard.press('ArrowRight');
-    expect(await said()).toContain('The shop’s service sends a payment');
+    expect(await said()).toContain('The broker stores the payment');
     await page.keyboard.press('ArrowLeft');
     expect(await said()).toBe(first);
   });

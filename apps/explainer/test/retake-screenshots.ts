@@ -17,7 +17,7 @@ await laptop.says(/The broker knows number\s3/);
 await laptop.page.screenshot({ path: join(images, 'leader-dies.png') });
 
 await using phone = await built.open('', { viewport: { width: 390, height: 844 }, deviceScaleFactor: 2 });
-await phone.stopWith('.tag', 2_500);
-await phone.says(/The broker has seen number\s3 already, so it is paid once/);
+await phone.stopWith('.tag', 500);
+await phone.says(/the broker knows number\s3, paid once/);
 await phone.shows(phone.page.locator('.wrong').filter({ hasText: '€40 taken' }));
 await phone.page.screenshot({ path: join(images, 'phone.png') });

@@ -17,21 +17,15 @@ export const opening: Scene = {
     lengthMs: 8_000,
   },
   lines: (news) => [
-    { atMs: 0, say: 'A reply gets lost. Does the customer pay twice?', forMs: 2_000 },
+    { atMs: 0, say: 'A reply gets lost. Does the customer pay twice?', forMs: 2_500 },
+    { atMs: news.judged(1, 'stored'), say: 'The broker stores the payment.', forMs: 1_600 },
+    { atMs: news.lost(1), say: 'Its reply gets lost.', forMs: 1_500 },
+    { atMs: news.sent(2), say: 'So the service sends it again.', forMs: 1_700 },
+    // The film stops on this one, so it may be longer.
     {
-      atMs: news.sent(1),
-      say: 'The shop’s service sends a payment: without a number, and with number 3.',
-      forMs: 2_800,
-    },
-    { atMs: news.judged(1, 'stored'), say: 'The broker keeps all payments. It stores this one.', forMs: 2_200 },
-    { atMs: news.lost(1), say: 'Its reply gets lost.', forMs: 1_600 },
-    { atMs: news.lost(1) + 700, say: 'Was it stored? The service can’t know.', forMs: 2_000 },
-    { atMs: news.sent(2), say: 'So it sends the payment again.', forMs: 1_800 },
-    { atMs: news.judged(2, 'recognised'), say: 'Without a number: stored again, and paid twice.', forMs: 2_000 },
-    {
-      atMs: news.judged(2, 'recognised') + 700,
-      say: 'The broker has seen number 3 already, so it is paid once.',
-      forMs: 2_800,
+      atMs: news.judged(2, 'recognised'),
+      say: 'Without a number: paid twice. With one: the broker knows number 3, paid once.',
+      forMs: 1_700,
     },
   ],
 };

@@ -9,7 +9,7 @@ for (const { story, lines } of chapters.flatMap(({ scenes }) => scenes)) {
 }
 
 it.each([
-  ['broker', 'keeps all payments'],
+  ['broker', 'stores the payment'],
   ['batch', 'leave together, as one'],
   ['place', 'in the list'],
   ['notebook', 'The green row is its'],

@@ -53,9 +53,9 @@ describe('a film', () => {
     }
   });
 
-  it('lasts seventeen seconds, where it is the opening', async () => {
+  it('lasts nine seconds, where it is the opening', async () => {
     const trace = await play(scenes[0]!.story);
-    expect(filmOf(trace, scenes[0]!.lines(new FindNews(trace))).lengthMs).toBeCloseTo(17_200, 3);
+    expect(filmOf(trace, scenes[0]!.lines(new FindNews(trace))).lengthMs).toBeCloseTo(9_000, 3);
   });
 });
 
