@@ -2,6 +2,7 @@ import { type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/p
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect } from './connect.ts';
 import { Fetcher } from './fetch/fetcher.ts';
+import { ChoosingMember } from './group/choosing-member.ts';
 import { ClassicMember } from './group/classic-member.ts';
 import { ConsumerMember } from './group/consumer-member.ts';
 import { Coordinator } from './group/coordinator.ts';
@@ -88,10 +89,12 @@ export class Consumer implements AsyncDisposable {
       sessionTimeoutMs: options.sessionTimeoutMs,
       rebalanceTimeoutMs: drainTimeoutMs + rebalanceGraceMs,
     };
-    this.#member =
-      options.groupProtocol === 'consumer'
-        ? new ConsumerMember(coordinator, member, cluster, runtime)
-        : new ClassicMember(coordinator, member, (counted) => cluster.countPartitions(counted));
+    const members = {
+      consumer: new ConsumerMember(coordinator, member, cluster, runtime),
+      classic: new ClassicMember(coordinator, member, (counted) => cluster.countPartitions(counted)),
+    };
+    const { groupProtocol } = options;
+    this.#member = groupProtocol === 'auto' ? new ChoosingMember(coordinator, members) : members[groupProtocol];
     // Whatever it was: each of them looks whether it has something to do. What one of them would not hear of might stand still for ever.
     const onChange = (): void => {
       this.#starts.locate();

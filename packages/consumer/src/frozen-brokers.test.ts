@@ -1,7 +1,7 @@
 import { findCoordinator } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
-import { SimulatedGroup } from './simulated-group.testkit.ts';
+import { groupProtocols, SimulatedGroup } from './simulated-group.testkit.ts';
 
 /** The others notice after that time that a broker is frozen. */
 const options = { sessionTimeoutMs: 2_000 };
@@ -13,22 +13,25 @@ async function coordinatorOf(group: SimulatedGroup): Promise<number> {
   return body.coordinators[0]!.nodeId;
 }
 
-test('H5: partitions on their way to another member don’t wait for a coordinator that is frozen', async () => {
-  const group = new SimulatedGroup(2, options);
-  await group.play(async () => {
-    const first = await group.consume({ handle: () => {} });
-    await first.ready();
-    const second = await group.consume({ handle: () => {} });
-    // The first has given its partition up, and joins anew so that the second can have it.
-    await group.until(() => group.eventsOf('partitions-revoked').length === 1);
-    const frozen = group.cluster.broker(await coordinatorOf(group));
-    frozen.pause();
-    const frozenAtMs = group.runtime.monotonicMs();
-    await group.until(() => second.assignment.length === 1);
-    expect(group.runtime.monotonicMs() - frozenAtMs).toBeLessThan(9_000);
-    frozen.resume();
-  });
-});
+test.each(groupProtocols)(
+  'H5: partitions on their way to another member don’t wait for a coordinator that is frozen (%s)',
+  async (groupProtocol) => {
+    const group = new SimulatedGroup(2, options);
+    await group.play(async () => {
+      const first = await group.consume({ groupProtocol, handle: () => {} });
+      await first.ready();
+      const second = await group.consume({ groupProtocol, handle: () => {} });
+      // The first has given its partition up, and joins anew so that the second can have it.
+      await group.until(() => group.eventsOf('partitions-revoked').length === 1);
+      const frozen = group.cluster.broker(await coordinatorOf(group));
+      frozen.pause();
+      const frozenAtMs = group.runtime.monotonicMs();
+      await group.until(() => second.assignment.length === 1);
+      expect(group.runtime.monotonicMs() - frozenAtMs).toBeLessThan(9_000);
+      frozen.resume();
+    });
+  },
+);
 
 test('H1: an answer of a broker that leads a partition no more is not waited for', async () => {
   const group = new SimulatedGroup(1, options);

@@ -115,9 +115,7 @@ export class GroupLoop {
     const { drainTimeoutMs } = this.#options;
     this.#isRejoinDue = false;
     if (!this.#member.keepsPartitions) await this.#holdings.release(this.#holdings.list, drainTimeoutMs);
-    const dealt = await this.#member.join(this.#holdings.list, () =>
-      this.#holdings.lose('another client joined, with which nothing can be kept while the group is dealt anew.'),
-    );
+    const dealt = await this.#member.join(this.#holdings.list, (reason) => this.#holdings.lose(reason));
     this.#confirmedAtMs = this.#runtime.monotonicMs();
     if (this.#isClosing) return;
     const names = new Set(dealt.map(nameOf));
@@ -127,11 +125,14 @@ export class GroupLoop {
     const group: GroupMetadata = { groupId, memberId, generationId: generation, groupInstanceId };
     for (const partition of this.#holdings.list) if (names.has(partition.name)) partition.group = group;
     this.#holdings.take(added, group);
+    // By KIP-848 the group may be the first to say that a topic is there now.
+    for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#troubles.ended(`topic ${topic}`);
     if (added.length > 0)
       this.#observer.event({
         type: 'partitions-assigned',
         partitions: added,
-        generation: this.#member.generation,
+        generation,
+        groupProtocol: this.#member.groupProtocol,
       });
     await this.#holdings.release(revoked, drainTimeoutMs);
     // Only when the group knows of it the others can have them.

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Consumer } from './index.ts';
-import { SimulatedGroup } from './simulated-group.testkit.ts';
+import { groupProtocols, SimulatedGroup } from './simulated-group.testkit.ts';
 
 const brokers = [1, 2, 3];
 
@@ -28,12 +28,13 @@ test('H1: without any broker a consumer can’t handle messages, with partitions
   });
 });
 
-test('H1: an idle consumer whose heartbeats get no answer says so', async () => {
+test.each(groupProtocols)('H1: an idle consumer whose heartbeats get no answer says so (%s)', async (groupProtocol) => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
-    const consumer = await group.consume({ handle: () => {} });
+    const consumer = await group.consume({ groupProtocol, handle: () => {} });
     await consumer.ready();
-    const silence = group.cluster.faults.loseReply({ api: 'heartbeat', times: Number.POSITIVE_INFINITY });
+    const api = groupProtocol === 'classic' ? 'heartbeat' : 'consumerGroupHeartbeat';
+    const silence = group.cluster.faults.loseReply({ api, times: Number.POSITIVE_INFINITY });
     await group.pause(30_000);
     expect(consumer.health()).toMatchObject({ canHandle: false, blocked: [{ name: 'the group' }] });
     silence.cancel();

@@ -44,7 +44,7 @@ test('H5: a member takes partitions of its own topics, each once, whatever the g
       const assignedPartitions = ['payments', forged, 'payments'].map((topic) => ({ topic, partitions: invented }));
       body.assignment = consumerAssignment.encode(0, { assignedPartitions });
     });
-    const consumer = await group.consume({ transport, handle: () => {} });
+    const consumer = await group.consume({ groupProtocol: 'classic', transport, handle: () => {} });
     await consumer.ready();
     expect(consumer.assignment).toEqual([0, 1].map((partition) => ({ topic: 'payments', partition })));
     await group.pause(100_000);
@@ -80,7 +80,7 @@ test('H1, H5: who is told to lead a group that nobody has says so, and joins whe
       body.leader = body.memberId;
       body.members = members;
     });
-    const consumer = await group.consume({ transport, handle: () => {} });
+    const consumer = await group.consume({ groupProtocol: 'classic', transport, handle: () => {} });
     await group.pause(60_000);
     expect(group.eventsOf('trouble')).toMatchObject([{ place: 'the group', error: { code: 'GROUP_TOO_LARGE' } }]);
     isLying = false;

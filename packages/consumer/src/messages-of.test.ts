@@ -52,7 +52,7 @@ test('a script whose member has no partition for a moment has not read everythin
       found.push(String(value));
       // The group goes on without it, and the loop looks before its member is back.
       if (found.length === 2) {
-        group.cluster.faults.delay({ api: 'joinGroup', times: 5 }, { replyMs: 1_000 });
+        group.cluster.faults.delay({ api: 'consumerGroupHeartbeat', times: 5 }, { replyMs: 1_000 });
         group.runtime.stall(60_000);
       }
     }

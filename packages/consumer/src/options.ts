@@ -70,11 +70,16 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
   /** Whether messages of open and aborted transactions are passed over. Default `'read_committed'`. */
   readonly isolation?: 'read_committed' | 'read_uncommitted' | undefined;
   /**
-   * How the group shares its partitions. `'classic'`, the default, is spoken by every broker and every client, so that a group may have members
-   * of several. `'consumer'` (KIP-848, from Kafka 4.0 on) has the broker share them, which disturbs fewer members; the broker's settings then
-   * take the place of `sessionTimeoutMs`. Older brokers refuse it, and `health()` says so. Members may change from one to the other one by one.
+   * How the group shares its partitions. Members may change from one way to another one by one.
+   *
+   * - `'consumer'` (KIP-848, from Kafka 4.0 on): the broker shares them, which disturbs fewer members. Its settings take the place of
+   *   `sessionTimeoutMs`. Older brokers refuse it, and `health()` says so.
+   * - `'classic'` is spoken by every broker and every client.
+   * - `'auto'`: the first where the broker has it, unless classic members are at work in the group; else the second.
+   *
+   * Default `'auto'`; with `sessionTimeoutMs` or `groupInstanceId` it is `'classic'`, since KIP-848 would change what they mean.
    */
-  readonly groupProtocol?: 'classic' | 'consumer' | undefined;
+  readonly groupProtocol?: 'auto' | 'classic' | 'consumer' | undefined;
   /**
    * Names this process for good, as its place in a StatefulSet does. Closed and started again within `sessionTimeoutMs` it has its partitions back,
    * and the group notices nothing. Until then nobody works on them. Each consumer of the group needs another one.
@@ -171,7 +176,7 @@ const readers: FieldReaders<GivenOptions> = {
   onRemovedMessages: oneOf(['go-on', 'block'], 'go-on'),
   isolation: oneOf(['read_committed', 'read_uncommitted'], 'read_committed'),
   groupInstanceId: optional(text),
-  groupProtocol: oneOf(['classic', 'consumer'], 'classic'),
+  groupProtocol: oneOf(['auto', 'classic', 'consumer'], 'auto'),
   sessionTimeoutMs: timer(45_000, 1),
   heartbeatIntervalMs: timer(3_000, 1),
   drainTimeoutMs: timer(30_000, 0),
@@ -232,5 +237,8 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
       ['topics', 'onFailure'],
     );
   }
-  return { ...resolved, delays, topics: [...resolved.topics, ...delays.map(({ topic }) => topic)] };
+  // By KIP-848 the broker sets the session's time, and the successor of a named member that died has to wait for its end.
+  const reliesOnClassic = options.sessionTimeoutMs !== undefined || options.groupInstanceId !== undefined;
+  const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
+  return { ...resolved, groupProtocol, delays, topics: [...resolved.topics, ...delays.map(({ topic }) => topic)] };
 }

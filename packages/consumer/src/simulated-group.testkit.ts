@@ -86,5 +86,7 @@ export class SimulatedGroup {
   }
 }
 
+export const groupProtocols = ['classic', 'consumer'] as const;
+
 export const numbers = (count: number, from = 0): string[] =>
   Array.from({ length: count }, (_, index) => String(from + index));

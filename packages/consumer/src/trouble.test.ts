@@ -169,20 +169,30 @@ test('H1: what fails with a partition is no longer told by a consumer that gave 
   });
 });
 
-test.each(['fetch', 'heartbeat', 'joinGroup', 'syncGroup', 'offsetFetch', 'listOffsets'] as const)(
-  'H1: an answer to %s that gets lost costs a moment',
-  async (api) => {
-    const group = new SimulatedGroup(1);
-    const handled: string[] = [];
-    await group.play(async () => {
-      // It waits in vain, and its connection stays open. The first answer to JoinGroup has only the member's id: while the group believes that
-      // somebody has that, it waits for him, and nobody can help it.
-      group.cluster.faults.loseReply({ api, nth: api === 'joinGroup' ? 2 : 1 });
-      await group.consume({ heartbeatIntervalMs: 500, handle: ({ value }) => handled.push(String(value)) });
-      await group.pause(1_000);
-      await group.send(['one']);
-      await group.pause(12_000);
-      expect(handled).toEqual(['one']);
+test.each([
+  ['fetch', 'auto'],
+  ['offsetFetch', 'auto'],
+  ['listOffsets', 'auto'],
+  ['describeGroups', 'auto'],
+  ['consumerGroupHeartbeat', 'auto'],
+  ['heartbeat', 'classic'],
+  ['joinGroup', 'classic'],
+  ['syncGroup', 'classic'],
+] as const)('H1: an answer to %s that gets lost costs a moment', async (api, groupProtocol) => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    // It waits in vain, and its connection stays open. The first answer to JoinGroup has only the member's id: while the group believes that
+    // somebody has that, it waits for him, and nobody can help it.
+    const lost = group.cluster.faults.loseReply({ api, nth: api === 'joinGroup' ? 2 : 1 });
+    await group.consume({
+      groupProtocol,
+      heartbeatIntervalMs: 500,
+      handle: ({ value }) => handled.push(String(value)),
     });
-  },
-);
+    await group.pause(1_000);
+    await group.send(['one']);
+    await group.pause(12_000);
+    expect([lost.strikes, handled]).toEqual([1, ['one']]);
+  });
+});

@@ -14,6 +14,7 @@ const joinTimeoutMs = 10_000;
 
 /** A member of a group by the classic protocol: joins, learns or deals the partitions, says that it lives, leaves. */
 export class ClassicMember implements GroupMember {
+  readonly groupProtocol = 'classic';
   readonly confirms = false;
   readonly #coordinator: Coordinator;
   readonly #options: MemberOptions;
@@ -72,10 +73,11 @@ export class ClassicMember implements GroupMember {
    * as when a member of another client joined.
    * @throws {GroupError} when the round came to nothing.
    */
-  async join(owned: readonly TopicPartition[], loseAll: () => void): Promise<readonly TopicPartition[]> {
+  async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
     this.#become('joining');
     const joined = await this.#join(owned);
-    if (owned.length > 0 && !isCooperative(joined.protocolName)) loseAll();
+    if (owned.length > 0 && !isCooperative(joined.protocolName))
+      loseAll('another client joined, with which nothing can be kept while the group is dealt anew.');
     this.#become('syncing');
     this.#protocol = joined.protocolName;
     const isLeader = joined.leader === joined.memberId;

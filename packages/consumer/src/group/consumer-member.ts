@@ -17,6 +17,7 @@ type Assignment = NonNullable<Answer['assignment']>;
 
 /** A member of a group by KIP-848: the broker deals the partitions, and every answer to a heartbeat may change what this member shall have. */
 export class ConsumerMember implements GroupMember {
+  readonly groupProtocol = 'consumer';
   readonly keepsPartitions = true;
   readonly confirms = true;
   readonly dealt: ReadonlyMap<string, number> = new Map();

@@ -23,6 +23,9 @@ export function nextState(state: MemberState, next: MemberState): MemberState {
   throw new Error(`A member of a group can't become ${next}: it is ${state}.`);
 }
 
+/** Who deals the partitions: one of the members (`'classic'`), or the broker (`'consumer'`, KIP-848). */
+export type GroupProtocol = 'classic' | 'consumer';
+
 export interface MemberOptions {
   readonly groupId: string;
   readonly groupInstanceId: string | null;
@@ -33,6 +36,7 @@ export interface MemberOptions {
 
 /** A member of a group, by one protocol or the other. */
 export interface GroupMember {
+  readonly groupProtocol: GroupProtocol;
   readonly groupId: string;
   readonly groupInstanceId: string | null;
   readonly memberId: string;
@@ -50,7 +54,7 @@ export interface GroupMember {
    * nothing, as when a member of another client joined.
    * @throws {GroupError} when the round came to nothing.
    */
-  join(owned: readonly TopicPartition[], loseAll: () => void): Promise<readonly TopicPartition[]>;
+  join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]>;
   /** Says that it lives. Resolves with whether another round is due. */
   heartbeat(): Promise<boolean>;
   /** One with a `groupInstanceId` keeps its place and its partitions for its next process, until the session's time is over. */
@@ -60,11 +64,13 @@ export interface GroupMember {
 /** The coordinator said that something else has to be done first. */
 export class GroupError extends SendonceError {
   override readonly name = 'GroupError';
+  readonly errorCode: number;
   readonly action: GroupAction;
 
   constructor(errorCode: number, request: string) {
     const action = groupActionFor(errorCode);
     super(`${request}: ${groupErrorText(errorCode)}`, { code: 'GROUP', retriable: action !== 'refused' });
+    this.errorCode = errorCode;
     this.action = action;
   }
 }

@@ -6,6 +6,8 @@ export type ConsumerEvent =
       readonly type: 'partitions-assigned';
       readonly partitions: readonly TopicPartition[];
       readonly generation: number;
+      /** By which this member got them: see the option of that name. */
+      readonly groupProtocol: 'classic' | 'consumer';
     }
   /** Given up in order: what was handled is committed. */
   | { readonly type: 'partitions-revoked'; readonly partitions: readonly TopicPartition[] }

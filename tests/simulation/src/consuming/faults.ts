@@ -14,6 +14,8 @@ const apis: readonly NonNullable<FaultMatch['api']>[] = [
   'syncGroup',
   'heartbeat',
   'leaveGroup',
+  'describeGroups',
+  'consumerGroupHeartbeat',
   'offsetCommit',
   'offsetFetch',
   'metadata',

@@ -47,7 +47,7 @@ export interface ConsumingPlan {
   readonly lifeMs: number;
   readonly fates: readonly MemberFate[];
   readonly style: Style;
-  readonly groupProtocol: 'classic' | 'consumer';
+  readonly groupProtocol: 'auto' | 'classic' | 'consumer';
   readonly handlingMaxMs: number;
   /** Of each try. */
   readonly failing: number;
@@ -80,7 +80,7 @@ export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan 
     lifeMs: dice.scale(1_000, 30_000),
     fates: mode === 'calm' ? ['close'] : fates.filter(() => dice.chance(0.6)),
     style,
-    groupProtocol: dice.pick(['classic', 'consumer']),
+    groupProtocol: dice.pick(['classic', 'classic', 'consumer', 'auto']),
     handlingMaxMs,
     messagesMax: Math.min(2_000, Math.ceil(200_000 / (handlingMaxMs + 1))),
     // One that fails when its partition is given up is left to the next owner, with those behind it that were done already.

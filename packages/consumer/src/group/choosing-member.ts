@@ -1,0 +1,107 @@
+import { describeGroups } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import type { TopicPartition } from '../topic-partition.ts';
+import type { Coordinator } from './coordinator.ts';
+import { groupActionFor } from './group-errors.ts';
+import { GroupError, type GroupMember, type GroupProtocol, type MemberState } from './group-member.ts';
+
+/**
+ * A member by KIP-848 where the broker has it, and by the classic protocol elsewhere (rule H5). It also joins classic members in their way: the
+ * first that speaks KIP-848 would turn the group over for all of them. Once classic, it stays so.
+ */
+export class ChoosingMember implements GroupMember {
+  readonly #coordinator: Coordinator;
+  readonly #classic: GroupMember;
+  #chosen: GroupMember;
+  #hasLeft = false;
+
+  constructor(coordinator: Coordinator, members: Readonly<Record<GroupProtocol, GroupMember>>) {
+    this.#coordinator = coordinator;
+    this.#classic = members.classic;
+    this.#chosen = members.consumer;
+  }
+
+  get groupProtocol(): GroupProtocol {
+    return this.#chosen.groupProtocol;
+  }
+
+  get groupId(): string {
+    return this.#chosen.groupId;
+  }
+
+  get groupInstanceId(): string | null {
+    return this.#chosen.groupInstanceId;
+  }
+
+  get memberId(): string {
+    return this.#chosen.memberId;
+  }
+
+  get generation(): number {
+    return this.#chosen.generation;
+  }
+
+  get state(): MemberState {
+    return this.#chosen.state;
+  }
+
+  get keepsPartitions(): boolean {
+    return this.#chosen.keepsPartitions;
+  }
+
+  get confirms(): boolean {
+    return this.#chosen.confirms;
+  }
+
+  get dealt(): ReadonlyMap<string, number> {
+    return this.#chosen.dealt;
+  }
+
+  async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
+    const isOpen = this.groupProtocol === 'consumer' && this.generation < 0;
+    if (isOpen && (await this.#hasClassicMembers())) this.#chosen = this.#classic;
+    if (this.#hasLeft) return [];
+    try {
+      return await this.#chosen.join(owned, loseAll);
+    } catch (error) {
+      if (!this.#needsClassic(error)) throw error;
+      if (owned.length > 0) loseAll('the group’s broker no longer deals partitions itself (KIP-848).');
+      this.#chosen = this.#classic;
+      return this.join([], loseAll);
+    }
+  }
+
+  async heartbeat(): Promise<boolean> {
+    try {
+      return await this.#chosen.heartbeat();
+    } catch (error) {
+      // KIP-848 was switched off under it. The next round hears the same, and changes over.
+      if (this.#needsClassic(error)) return true;
+      throw error;
+    }
+  }
+
+  leave(): Promise<void> {
+    this.#hasLeft = true;
+    return this.#chosen.leave();
+  }
+
+  #needsClassic(error: unknown): boolean {
+    const isUnsupported = error instanceof GroupError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION;
+    return isUnsupported && this.groupProtocol === 'consumer';
+  }
+
+  /**
+   * DescribeGroups knows classic groups alone. Where it is refused, joining is refused too, and says why.
+   * @throws {GroupError} while the coordinator can't tell.
+   */
+  async #hasClassicMembers(): Promise<boolean> {
+    const { body } = await this.#coordinator.ask(describeGroups, { groups: [this.groupId] });
+    const [group] = body.groups;
+    if (group === undefined) return false;
+    const action = groupActionFor(group.errorCode);
+    if (action === 'move') this.#coordinator.forget();
+    if (action === 'move' || action === 'again') throw new GroupError(group.errorCode, 'DescribeGroups');
+    return group.members.length > 0;
+  }
+}
