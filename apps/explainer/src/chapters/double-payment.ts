@@ -13,19 +13,20 @@ export const opening: Scene = {
     brokers: 1,
     before: [[0], [1], [2]],
     orders: [{ atMs: 900, payments: [3] }],
-    accidents: [{ what: 'lose-reply', nth: 1, atMs: 2_450 }],
-    lengthMs: 8_000,
+    accidents: [{ what: 'lose-reply', nth: 1, atMs: 1_920 }],
+    // While the broker still says that it knows the payment.
+    lengthMs: 7_200,
   },
   lines: (news) => [
     { atMs: 0, say: 'A reply gets lost. Does the customer pay twice?', forMs: 2_500 },
     { atMs: news.judged(1, 'stored'), say: 'The broker stores the payment.', forMs: 1_600 },
-    { atMs: news.lost(1), say: 'Its reply gets lost.', forMs: 1_500 },
-    { atMs: news.sent(2), say: 'So the service sends it again.', forMs: 1_700 },
+    { atMs: news.lost(1), say: 'Its reply gets lost.', forMs: 1_400 },
+    { atMs: news.lost(1) + 900, say: 'So the service sends it again.', forMs: 2_200 },
     // The film stops on this one, so it may be longer.
     {
       atMs: news.judged(2, 'recognised'),
-      say: 'Without a number: paid twice. With one: the broker knows number 3, paid once.',
-      forMs: 1_700,
+      say: 'Without a number it is paid twice. With a number the broker spots the repeat.',
+      forMs: 1_300,
     },
   ],
 };
@@ -49,8 +50,8 @@ export const breakIt: Scene = {
     lengthMs: 34_000,
   },
   lines: (news) => [
-    { atMs: 0, say: 'Now there are three brokers. One leads, and the others copy it.', forMs: 2_200 },
-    { atMs: 500, say: 'Your turn: lose a reply. Tap a green tick while it flies.', aim: 'reply' },
+    { atMs: 0, say: 'Now there are three brokers. One leads, and the others copy it.' },
+    { atMs: 500, say: 'Your turn: lose a reply. When a green tick flies back, tap it.', aim: 'reply' },
     { atMs: news.settled(1), say: 'Missed. Here comes another: tap the green tick.', aim: 'reply' },
     { atMs: news.settled(2), say: 'Too fast? Press pause while a green tick flies. Then tap it.', aim: 'reply' },
   ],

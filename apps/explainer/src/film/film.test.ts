@@ -18,7 +18,7 @@ describe.each(scenes)('the film “$title”', ({ story, lines, pace }) => {
     expect(times).toEqual(times.toSorted((one, other) => one - other));
     for (const [index, { say, forMs }] of film.lines.entries()) {
       const shownMs = (film.startsMs[index + 1] ?? film.lengthMs) - film.startsMs[index]!;
-      expect(shownMs, say).toBeGreaterThanOrEqual(forMs ?? readingMs(say) - 1);
+      expect(shownMs, say).toBeGreaterThanOrEqual((forMs ?? readingMs(say)) - 1);
       expect(lineAt(film, film.startsMs[index]!)).toBe(index);
     }
   });
@@ -79,6 +79,13 @@ describe('the narrator', () => {
       'Stored again: nobody can tell. The customer pays twice.',
     ]);
     expect([withNumbers, without].map((lines) => lines[1]?.guess?.times)).toEqual([1, 2]);
+  });
+
+  it('says that it is the new leader who knows a number', async () => {
+    const trace = await play({ ...story, accidents: [{ what: 'kill-broker', brokerId: 1, atMs: 1_650 }] });
+    expect(narrate(trace, 0).map(({ say }) => say)).toContainEqual(
+      expect.stringContaining('new leader knows number 3'),
+    );
   });
 
   it('counts on when the second answer is lost, too, and asks only what “once” or “twice” answers', async () => {

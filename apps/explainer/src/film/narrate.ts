@@ -39,6 +39,17 @@ class Narrator {
     );
   }
 
+  /** Another broker has stored the batch, and this one has a copy. */
+  #isOfAnotherLeader({ batch, brokerId }: Judged): boolean {
+    return this.#trace.news.some(
+      (each) =>
+        each.type === 'judged' &&
+        each.verdict.kind === 'stored' &&
+        each.batch.payments[0] === batch.payments[0] &&
+        each.brokerId !== brokerId,
+    );
+  }
+
   #isRetry(nth: number): boolean {
     return this.#trace.news.some((news) => news.type === 'sent' && news.nth === nth && news.attempt > 1);
   }
@@ -68,7 +79,7 @@ class Narrator {
         const number = numbersOf(news.batch);
         if (verdict.kind === 'recognised')
           return {
-            say: `The broker knows number ${number}. It does not store it a second time: paid once.`,
+            say: `The ${this.#isOfAnotherLeader(news) ? 'new leader' : 'broker'} knows number ${number}. It does not store it a second time: paid once.`,
             weight: 6,
           };
         if (verdict.kind === 'refused' && verdict.expects !== null)

@@ -25,7 +25,6 @@ const justEndedMs = 600;
 
 /** The page: one film at a time, the visitor's hands, and what they broke. */
 export class App {
-  readonly #chapters: readonly Chapter[];
   readonly #scenes: readonly Scene[];
   readonly #contents: Contents;
   readonly #stage = new Stage($('stage'), {
@@ -51,7 +50,6 @@ export class App {
   #answer: { readonly line: number; readonly word: string } | null = null;
 
   constructor(chapters: readonly Chapter[]) {
-    this.#chapters = chapters;
     this.#scenes = chapters.flatMap(({ scenes }) => scenes);
     this.#place = placeOf(location.hash, this.#scenes);
     this.#contents = new Contents($<HTMLDialogElement>('contents'), chapters);
@@ -311,11 +309,9 @@ export class App {
     writeAttributes($('numbers'), { 'aria-checked': String(numbers) });
     writeAttributes($('slow'), { 'aria-pressed': String(this.#speed < 1) });
     writeAttributes($('play'), { 'aria-label': isPlaying ? 'Pause' : isOver ? 'Again' : 'Play' });
-    const chapter = this.#chapters.findIndex(({ scenes }) => scenes.includes(next)) + 1;
     writeAttributes($('next'), {
       href: `#${next.id}`,
       'aria-label': `Next: ${next.title}`,
-      'data-short': `Chapter ${chapter}`,
     });
     const title = $('next').firstElementChild!;
     if (title.textContent !== next.title) title.textContent = next.title;

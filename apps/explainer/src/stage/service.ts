@@ -1,3 +1,4 @@
+import { price } from '../story/story.ts';
 import type { Waiting } from '../story/trace.ts';
 import { type Painting, textOn } from './painting.ts';
 import type { Sprite } from './sprite.ts';
@@ -103,7 +104,9 @@ export function paintLedger({ trace, landedMs, places, view }: Painting): Sprite
   // As large as “€20 too much” can be in one line.
   const small = Math.max(14, Math.min(font * 1.15, ledger.w / 7.6));
   const top = ledger.y + (ledger.h - size - small * 1.2) / 2;
-  const text = tooMuch > 0 ? `€${tooMuch} too much` : isLost ? 'payment lost' : 'taken';
+  // The opening has taught that €40 is wrong. In a running system payments have any amount.
+  const right = view.opens || taken <= price ? 'taken' : `${taken / price} payments`;
+  const text = tooMuch > 0 ? `€${tooMuch} too much` : isLost ? 'payment lost' : right;
   const below = { x: ledger.x, y: top + size * 1.05, w: ledger.w, h: small * 1.4 };
   return [
     {
