@@ -9,7 +9,9 @@ let joined: JoinAnswer[];
 
 beforeEach(() => {
   runtime = createSimulatedRuntime({ seed: 1 });
-  group = new ClassicGroup({ runtime, nextLeader: ([oldest]) => oldest!, store: (_, done) => done(0) });
+  let named = 0;
+  const nextMemberId = (name: string): string => `${name}-${++named}`;
+  group = new ClassicGroup({ runtime, nextMemberId, nextLeader: ([oldest]) => oldest!, store: (_, done) => done(0) });
   joined = [];
 });
 

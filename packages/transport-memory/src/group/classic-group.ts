@@ -38,14 +38,13 @@ export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' 
 
 export interface ClassicGroupSurroundings {
   readonly runtime: Runtime;
+  /** An id that no member of the group ever had, which begins with this name. */
+  readonly nextMemberId: (name: string) => string;
   /** Picks one of the members when the leader has gone. Anybody will do: in Kafka it is up to a hash table. */
   readonly nextLeader: (memberIds: readonly string[]) => string;
   /** Writes the group into its log. `done` gets an error code. */
   readonly store: (group: StoredClassicGroup, done: (errorCode: number) => void) => void;
 }
-
-/** Member ids of an earlier coordinator have lower numbers. */
-const idsPerGeneration = 1_000;
 
 /**
  * A group of the classic protocol, as its coordinator keeps it. Members deal the partitions among themselves; the group only sees to it that all of
@@ -70,7 +69,6 @@ export class ClassicGroup {
   /** When a rebalance goes on without those who did not join again. */
   #rebalanceEndsMs = Number.POSITIVE_INFINITY;
   #timer: TimerHandle | null = null;
-  #named = 0;
   #sinceMs: number;
 
   /** `stored`: as an earlier coordinator left it. */
@@ -79,7 +77,6 @@ export class ClassicGroup {
     this.#sinceMs = stored?.sinceMs ?? surroundings.runtime.wallClockMs();
     if (stored === null) return;
     this.#generation = stored.generation;
-    this.#named = stored.generation * idsPerGeneration;
     this.#protocolType = stored.protocolType || null;
     this.#protocol = stored.protocol;
     this.#leader = stored.leader;
@@ -422,7 +419,7 @@ export class ClassicGroup {
   // ---- answers
 
   #nextId({ clientId, instanceId }: JoinRequest): string {
-    return `${instanceId ?? clientId}-${++this.#named}`;
+    return this.#surroundings.nextMemberId(instanceId ?? clientId);
   }
 
   #canJoin({ protocolType, protocols }: JoinRequest): boolean {

@@ -56,6 +56,7 @@ export class GroupCoordinators {
       record,
       sessionTimeoutMs: sessionTimeoutMs,
       offsetsRetentionMs: offsetsRetentionMs,
+      nextMemberId: (groupId, name) => this.nextMemberId(groupId, name),
       isResident: (groupId, memberId) => this.#residents.get(groupId)?.has(memberId) === true,
       groupChanged: (groupId) => this.#tell(groupId),
     };
@@ -111,13 +112,14 @@ export class GroupCoordinators {
     return offsets.find(groupId, name)?.offset ?? null;
   }
 
-  // ---- members in this process
-
-  nextMemberId(groupId: string): string {
+  /** Counted for the whole cluster, where Kafka draws a UUID: a new coordinator can't know which ids the last one gave away. */
+  nextMemberId(groupId: string, name = groupId): string {
     const count = (this.#named.get(groupId) ?? 0) + 1;
     this.#named.set(groupId, count);
-    return `${groupId}-${count}`;
+    return `${name}-${count}`;
   }
+
+  // ---- members in this process
 
   enter(groupId: string, resident: Resident): void {
     const residents = this.#residents.get(groupId) ?? new Map();

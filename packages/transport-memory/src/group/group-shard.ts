@@ -29,6 +29,7 @@ export interface GroupShardSurroundings {
   readonly record: RecordEvent;
   readonly sessionTimeoutMs: number;
   readonly offsetsRetentionMs: number;
+  readonly nextMemberId: (groupId: string, name: string) => string;
   readonly isResident: (groupId: string, memberId: string) => boolean;
   /** The group is another than before: its members in this process look what they have now. */
   readonly groupChanged: (groupId: string) => void;
@@ -198,7 +199,8 @@ export class GroupShard {
     const store = (after: StoredClassicGroup, done: (errorCode: number) => void): void => {
       this.#replace(groupId, after, done);
     };
-    return new ClassicGroup({ runtime, nextLeader: ([oldest]) => oldest!, store }, stored);
+    const nextMemberId = (name: string): string => this.#surroundings.nextMemberId(groupId, name);
+    return new ClassicGroup({ runtime, nextMemberId, nextLeader: ([oldest]) => oldest!, store }, stored);
   }
 
   #makeConsumer(group: ConsumerGroup): LiveConsumerGroup {
@@ -208,6 +210,7 @@ export class GroupShard {
       runtime,
       topics,
       sessionTimeoutMs,
+      nextMemberId: (name) => this.#surroundings.nextMemberId(groupId, name),
       isResident: (memberId) => this.#surroundings.isResident(groupId, memberId),
       write: (after, done) => {
         const isNew = after.epoch > live.state.epoch;

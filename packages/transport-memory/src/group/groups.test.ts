@@ -1,4 +1,4 @@
-import { findCoordinator, offsetFetch } from '@sendonce/kafka-protocol';
+import { findCoordinator, joinGroup, offsetFetch } from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import { beforeEach, describe, expect, it } from 'vitest';
 import { createMemoryCluster, type MemoryCluster } from '../index.ts';
@@ -10,13 +10,14 @@ const day = 24 * 60 * 60 * 1000;
 
 let runtime: SimulatedRuntime;
 let cluster: MemoryCluster;
+let ask: Ask;
 let play: (...step: GroupStep) => Promise<unknown>;
 
 beforeEach(() => {
   runtime = createSimulatedRuntime({ seed: 1 });
   cluster = createMemoryCluster({ brokers: 3, topics: { t: { partitions: 4 } }, runtime });
   const transport = cluster.transport();
-  const ask: Ask = async (connection, api, version, body) => {
+  ask = async (connection, api, version, body) => {
     const options = { timeoutMs: 60_000, connection, versions: { min: version, max: version } };
     return (await transport.request(await coordinator(), api, body, options)).body;
   };
@@ -61,6 +62,22 @@ describe('M9: when its coordinator dies', () => {
     expect(await play('beat', ['b', 2])).toEqual({ error: 0 });
     expect(await play('sync', ['a', 'b'])).toEqual(synced);
     expect(await play('state', [])).toMatchObject({ state: 'Stable', members: ['a', 'b'] });
+  });
+
+  it.each([
+    ['classic', () => play('commit', ['', -1, 2, 7])],
+    ['KIP-848', () => play('heartbeat', ['M', join])],
+  ])('no member id is given twice, though the log of a %s group does not have it yet', async (_, begin) => {
+    await begin();
+    const protocols = [{ name: 'range', metadata: Buffer.alloc(10) }];
+    const request = { groupId: 'g', sessionTimeoutMs: 10_000, protocolType: 'consumer', protocols };
+    const askForId = async () => (await runtime.runUntilSettled(ask('new', joinGroup, 5, request))).memberId;
+    const ids = new Set([await askForId()]);
+    for (const _ of ['once', 'twice']) {
+      cluster.broker(logOfGroup().leader).kill();
+      ids.add(await askForId());
+    }
+    expect(ids.size).toBe(3);
   });
 
   it('nothing committed is lost, not even when all brokers die one after the other', async () => {

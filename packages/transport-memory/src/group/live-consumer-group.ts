@@ -42,6 +42,8 @@ export interface ConsumerGroupSurroundings {
   readonly runtime: Runtime;
   readonly topics: TopicDirectory;
   readonly sessionTimeoutMs: number;
+  /** An id that no member of the group ever had, which begins with this name. */
+  readonly nextMemberId: (name: string) => string;
   /** Whether a member lives in this process, and need not say that it is there. */
   readonly isResident: (memberId: string) => boolean;
   /** Writes what becomes of the group into its log. `done` gets an error code. */
@@ -71,12 +73,10 @@ export class LiveConsumerGroup {
   /** Until then a member has to give partitions back, or to do what a rebalance asks of it. */
   readonly #limitsMs = new Map<string, number>();
   #group: ConsumerGroup;
-  #named = 0;
 
   constructor(group: ConsumerGroup, surroundings: ConsumerGroupSurroundings) {
     this.#surroundings = surroundings;
     this.#group = group;
-    this.#named = group.epoch * idsPerEpoch;
     for (const member of group.members.values()) this.#touch(member);
   }
 
@@ -125,7 +125,7 @@ export class LiveConsumerGroup {
   join(request: JoinRequest, done: (answer: JoinAnswer) => void): void {
     this.removeExpired();
     const { protocols, protocolType, needsId, instanceId } = request;
-    const memberId = request.memberId || `${instanceId ?? request.clientId}-${++this.#named}`;
+    const memberId = request.memberId || this.#surroundings.nextMemberId(instanceId ?? request.clientId);
     if (protocolType !== consumerProtocolType || !this.#knowsOneOf(protocols.map(({ name }) => name))) {
       done(unjoined(INCONSISTENT_GROUP_PROTOCOL, request.memberId));
       return;
@@ -345,9 +345,6 @@ export class LiveConsumerGroup {
       for (const memberId of deadlines.keys()) if (!group.members.has(memberId)) deadlines.delete(memberId);
   }
 }
-
-/** Member ids of an earlier coordinator have lower numbers. */
-const idsPerEpoch = 1_000;
 
 function checkEpoch({ epoch, classic }: ConsumerMember, given: number): number {
   if (given === epoch) return NONE;
