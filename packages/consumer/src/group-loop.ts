@@ -157,7 +157,7 @@ export class GroupLoop {
       // Nothing ran for longer than the group waits: others may have the partitions already.
       if (lateMs + heartbeatIntervalMs >= sessionTimeoutMs) this.#wasFrozen(lateMs);
       try {
-        if (await this.#member.heartbeat()) this.#rejoin();
+        if (await this.#member.heartbeat(this.#holdings.list)) this.#rejoin();
         this.#confirmedAtMs = this.#runtime.monotonicMs();
         for (const partition of this.#holdings.list) partition.letGoOn();
         this.#troubles.ended(groupPlace);

@@ -71,9 +71,9 @@ export class ChoosingMember implements GroupMember {
     }
   }
 
-  async heartbeat(): Promise<boolean> {
+  async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
     try {
-      return await this.#chosen.heartbeat();
+      return await this.#chosen.heartbeat(owned);
     } catch (error) {
       // KIP-848 was switched off under it. The next round hears the same, and changes over.
       if (this.#needsClassic(error)) return true;

@@ -60,23 +60,21 @@ export class ConsumerMember implements GroupMember {
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
     this.#state = nextState(this.#state, 'joining');
     const { topics, rebalanceTimeoutMs } = this.#options;
-    const topicPartitions = groupByTopic(owned).map(({ topic, partitions }) => ({
-      topicId: this.#cluster.topicIdOf(topic),
-      partitions: partitions.map(({ partition }) => partition),
-    }));
     this.#mayHaveMissed = false;
     await this.#say({
       memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
       rebalanceTimeoutMs,
       subscribedTopicNames: topics,
-      topicPartitions,
+      topicPartitions: this.#byIds(owned),
     });
     this.#state = nextState(this.#state, 'stable');
     return this.#named(this.#target);
   }
 
-  async heartbeat(): Promise<boolean> {
-    return (await this.#say({ memberEpoch: this.#epoch })) || this.#mayHaveMissed;
+  async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
+    // The group forgives the epoch before the present one only to who says what it has.
+    const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
+    return (await this.#say({ memberEpoch: this.#epoch, topicPartitions })) || this.#mayHaveMissed;
   }
 
   async leave(): Promise<void> {
@@ -112,6 +110,8 @@ export class ConsumerMember implements GroupMember {
   #check({ errorCode }: Answer): void {
     const action = groupActionFor(errorCode);
     if (action === 'fine') return;
+    // A coordinator that gives up waiting for its replicas may have written the change all the same.
+    this.#mayHaveMissed = true;
     if (action === 'move') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') this.#lose();
     throw new GroupError(errorCode, 'ConsumerGroupHeartbeat');
@@ -121,6 +121,13 @@ export class ConsumerMember implements GroupMember {
     if (this.#state !== 'outside') this.#state = nextState(this.#state, 'outside');
     this.#epoch = -1;
     this.#target = { topicPartitions: [] };
+  }
+
+  #byIds(owned: readonly TopicPartition[]) {
+    return groupByTopic(owned).map(({ topic, partitions }) => ({
+      topicId: this.#cluster.topicIdOf(topic),
+      partitions: partitions.map(({ partition }) => partition),
+    }));
   }
 
   /** The group names topics by their ids. One that was just made may not be known here. */

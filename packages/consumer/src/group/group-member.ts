@@ -56,7 +56,7 @@ export interface GroupMember {
    */
   join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]>;
   /** Says that it lives. Resolves with whether another round is due. */
-  heartbeat(): Promise<boolean>;
+  heartbeat(owned: readonly TopicPartition[]): Promise<boolean>;
   /** One with a `groupInstanceId` keeps its place and its partitions for its next process, until the session's time is over. */
   leave(): Promise<void>;
 }

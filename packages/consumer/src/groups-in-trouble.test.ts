@@ -1,0 +1,18 @@
+import { expect, test } from 'vitest';
+import { SimulatedGroup } from './simulated-group.testkit.ts';
+
+const handle = (): void => {};
+const api = 'consumerGroupHeartbeat';
+
+test('H5: by KIP-848 a member keeps its partitions when the answer with its new epoch gets lost', async () => {
+  const group = new SimulatedGroup(2);
+  await group.play(async () => {
+    const first = await group.consume({ handle });
+    const second = await group.consume({ handle });
+    await group.pause(20_000);
+    await second.close();
+    group.cluster.faults.loseReply({ api });
+    await group.pause(12_000);
+    expect([first.assignment.length, group.eventsOf('partitions-lost')]).toEqual([2, []]);
+  });
+});
