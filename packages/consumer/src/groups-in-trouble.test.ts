@@ -1,4 +1,5 @@
 import { expect, test } from 'vitest';
+import { groupErrorCodes } from './group/group-errors.ts';
 import { SimulatedGroup } from './simulated-group.testkit.ts';
 
 const handle = (): void => {};
@@ -14,5 +15,19 @@ test('H5: by KIP-848 a member keeps its partitions when the answer with its new 
     group.cluster.faults.loseReply({ api });
     await group.pause(12_000);
     expect([first.assignment.length, group.eventsOf('partitions-lost')]).toEqual([2, []]);
+  });
+});
+
+test('H5: by KIP-848 a member whose epoch was refused does not wait for the end of its own session', async () => {
+  const group = new SimulatedGroup(2);
+  await group.play(async () => {
+    const first = await group.consume({ handle });
+    const second = await group.consume({ handle });
+    await group.pause(20_000);
+    await second.close();
+    await group.pause(5_000);
+    group.cluster.faults.answerWith(groupErrorCodes.FENCED_MEMBER_EPOCH, { api });
+    await group.pause(5_000);
+    expect([first.assignment.length, group.eventsOf('partitions-lost').length]).toEqual([2, 1]);
   });
 });

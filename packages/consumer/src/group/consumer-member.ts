@@ -3,7 +3,7 @@ import { ProtocolError, protocolErrorCodes, type Runtime, SendonceError } from '
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { groupByTopic, type TopicPartition, toldPartitions } from '../topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
-import { groupActionFor } from './group-errors.ts';
+import { groupActionFor, groupErrorCodes } from './group-errors.ts';
 import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
 
 const idBytes = 16;
@@ -31,6 +31,8 @@ export class ConsumerMember implements GroupMember {
   #target: Assignment = { topicPartitions: [] };
   /** An answer got lost that may have said so. Another round asks for all of it. */
   #mayHaveMissed = false;
+  /** The group knows it under another epoch, and keeps its partitions and refuses it until it leaves or its session ends. */
+  #isEpochRefused = false;
 
   constructor(coordinator: Coordinator, options: MemberOptions, cluster: ClusterView, runtime: Runtime) {
     this.#coordinator = coordinator;
@@ -59,6 +61,12 @@ export class ConsumerMember implements GroupMember {
 
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
     this.#state = nextState(this.#state, 'joining');
+    if (this.#isEpochRefused) {
+      await this.#sayGoodbye();
+      this.#isEpochRefused = false;
+      // It was closed meanwhile.
+      if (this.#state === 'outside') return [];
+    }
     const { topics, rebalanceTimeoutMs } = this.#options;
     this.#mayHaveMissed = false;
     await this.#say({
@@ -79,9 +87,12 @@ export class ConsumerMember implements GroupMember {
 
   async leave(): Promise<void> {
     // The group may have taken it in, with partitions, though its answer has not come.
-    const mayBeMember = this.#state !== 'outside';
+    const mayBeMember = this.#state !== 'outside' || this.#isEpochRefused;
     this.#lose();
-    if (!mayBeMember) return;
+    if (mayBeMember) await this.#sayGoodbye();
+  }
+
+  async #sayGoodbye(): Promise<void> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const memberEpoch = instanceId === null ? leaving : leavingForAWhile;
     await this.#coordinator.ask(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch });
@@ -112,6 +123,7 @@ export class ConsumerMember implements GroupMember {
     if (action === 'fine') return;
     // A coordinator that gives up waiting for its replicas may have written the change all the same.
     this.#mayHaveMissed = true;
+    if (errorCode === groupErrorCodes.FENCED_MEMBER_EPOCH) this.#isEpochRefused = true;
     if (action === 'move') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') this.#lose();
     throw new GroupError(errorCode, 'ConsumerGroupHeartbeat');
