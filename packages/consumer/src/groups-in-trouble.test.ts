@@ -31,3 +31,17 @@ test('H5: by KIP-848 a member whose epoch was refused does not wait for the end 
     expect([first.assignment.length, group.eventsOf('partitions-lost').length]).toEqual([2, 1]);
   });
 });
+
+test('by KIP-848 a consumer is not ready before it knows the names of the topics that it was given', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    group.cluster.faults.delay({ api: 'metadata' }, { replyMs: 1_000 });
+    const consumer = await group.consume({ from: 'latest', handle: ({ value }) => handled.push(String(value)) });
+    await group.pause(200);
+    await consumer.ready();
+    await group.send(['first']);
+    await group.pause(5_000);
+  });
+  expect(handled).toEqual(['first']);
+});

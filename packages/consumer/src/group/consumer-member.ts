@@ -75,8 +75,9 @@ export class ConsumerMember implements GroupMember {
       subscribedTopicNames: topics,
       topicPartitions: this.#byIds(owned),
     });
+    const named = await this.#named(this.#target);
     this.#state = nextState(this.#state, 'stable');
-    return this.#named(this.#target);
+    return named;
   }
 
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
