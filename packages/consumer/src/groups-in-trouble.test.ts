@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import { groupErrorCodes } from './group/group-errors.ts';
-import { SimulatedGroup } from './simulated-group.testkit.ts';
+import { groupProtocols, SimulatedGroup } from './simulated-group.testkit.ts';
 
 const handle = (): void => {};
 const api = 'consumerGroupHeartbeat';
@@ -45,3 +45,26 @@ test('by KIP-848 a consumer is not ready before it knows the names of the topics
   });
   expect(handled).toEqual(['first']);
 });
+
+test.each(groupProtocols)(
+  'H1: a topic that was gone for a while is read from its beginning, also from latest (%s)',
+  async (groupProtocol) => {
+    const group = new SimulatedGroup(1, { autoCreateTopics: false });
+    const handled: string[] = [];
+    await group.play(async () => {
+      const consumer = await group.consume({
+        groupProtocol,
+        from: 'latest',
+        handle: ({ value }) => handled.push(String(value)),
+      });
+      await group.pause(5_000);
+      group.cluster.deleteTopic('payments');
+      await group.until(() => consumer.assignment.length === 0);
+      await group.pause(500);
+      group.cluster.createTopic('payments', {});
+      await group.send(['first']);
+      await group.pause(15_000);
+    });
+    expect(handled).toEqual(['first']);
+  },
+);

@@ -19,6 +19,8 @@ export class ClusterView {
   readonly #transport: ProtocolTransport;
   readonly #topics: ReadonlySet<string>;
   readonly #onAnswer: () => void;
+  /** The id that each topic had when it was first heard of. */
+  readonly #firstIds = new Map<string, string>();
   #known: ReadonlyMap<string, KnownTopic> = new Map();
   #asking: Promise<void> | null = null;
 
@@ -49,6 +51,12 @@ export class ClusterView {
 
   topicIdOf(topic: string): string | undefined {
     return this.#known.get(topic)?.topicId;
+  }
+
+  /** Whether another topic had this name before. */
+  wasMadeAgain(topic: string): boolean {
+    const topicId = this.topicIdOf(topic);
+    return topicId !== undefined && topicId !== this.#firstIds.get(topic);
   }
 
   topicNameOf(topicId: string): string | undefined {
@@ -102,6 +110,8 @@ export class ClusterView {
 
   async #ask(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     const metadata: ClusterMetadata = await this.#transport.metadata(topics, { allowAutoTopicCreation: false });
+    for (const { topic, topicId } of metadata.topics)
+      if (topicId !== undefined && !this.#firstIds.has(topic)) this.#firstIds.set(topic, topicId);
     return new Map(
       metadata.topics.map(({ topic, errorCode, topicId, partitions }) => [
         topic,

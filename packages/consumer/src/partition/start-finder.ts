@@ -160,6 +160,8 @@ export class StartFinder {
 
   /** What lies in a delay topic is this group's own, also when another member wrote it before this one was there. */
   #fromOf({ topic }: Partition): StartPosition {
+    // All of it was written since this consumer began.
+    if (this.#cluster.wasMadeAgain(topic)) return 'earliest';
     const { delays, from } = this.#options;
     return delays.some((delay) => delay.topic === topic) ? 'earliest' : from;
   }
