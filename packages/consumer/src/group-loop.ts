@@ -40,6 +40,8 @@ export class GroupLoop {
   readonly #alarm: Alarm;
   /** Rings at the end alone. */
   readonly #closing: Alarm;
+  /** Rings when topics should be looked at before their time, and at the end. */
+  readonly #topicsDue: Alarm;
   #isClosing = false;
   #isOver = false;
   /** Joining again would only push out the other one, and so on for ever. */
@@ -69,6 +71,7 @@ export class GroupLoop {
     this.#joined = joined;
     this.#alarm = new Alarm(runtime);
     this.#closing = new Alarm(runtime);
+    this.#topicsDue = new Alarm(runtime);
   }
 
   /** Resolves after `close` and `end`. Never rejects. */
@@ -108,6 +111,7 @@ export class GroupLoop {
   end(): void {
     this.#isOver = true;
     this.#closing.ring();
+    this.#topicsDue.ring();
   }
 
   /** Joins, and goes on with what the group gave. */
@@ -127,6 +131,8 @@ export class GroupLoop {
     this.#holdings.take(added, group);
     // By KIP-848 the group may be the first to say that a topic is there now.
     for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#troubles.ended(`topic ${topic}`);
+    // Or that one is gone, by taking its partitions away.
+    if (revoked.length > 0 && this.#member.groupProtocol === 'consumer') this.#topicsDue.ring();
     if (added.length > 0)
       this.#observer.event({
         type: 'partitions-assigned',
@@ -195,7 +201,7 @@ export class GroupLoop {
   /** Topics grow, appear and go: the member that deals has the group dealt anew then. */
   async #watchTopics(): Promise<void> {
     for (let waitMs = 0; !this.#isOver; ) {
-      if (waitMs > 0) await this.#closing.wait(waitMs);
+      if (waitMs > 0) await this.#topicsDue.wait(waitMs);
       if (this.#isOver) return;
       try {
         await this.#cluster.refresh();

@@ -68,3 +68,15 @@ test.each(groupProtocols)(
     expect(handled).toEqual(['first']);
   },
 );
+
+test('H1: by KIP-848 a topic that is deleted is told as soon as the group takes its partitions away', async () => {
+  const group = new SimulatedGroup(1, { autoCreateTopics: false });
+  await group.play(async () => {
+    const consumer = await group.consume({ handle });
+    await group.pause(5_000);
+    group.cluster.deleteTopic('payments');
+    await group.pause(10_000);
+    expect(consumer.health().blocked).toMatchObject([{ name: 'topic payments' }]);
+    expect(group.eventsOf('trouble')).toMatchObject([{ place: 'topic payments' }]);
+  });
+});
