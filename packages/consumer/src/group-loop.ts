@@ -165,6 +165,7 @@ export class GroupLoop {
       try {
         if (await this.#member.heartbeat(this.#holdings.list)) this.#rejoin();
         this.#confirmedAtMs = this.#runtime.monotonicMs();
+        if (this.#member.groupProtocol === 'consumer') this.#passOnEpoch();
         for (const partition of this.#holdings.list) partition.letGoOn();
         this.#troubles.ended(groupPlace);
         failures = 0;
@@ -177,6 +178,12 @@ export class GroupLoop {
         if (this.#isUnheardFor(sessionTimeoutMs)) this.#hold();
       }
     }
+  }
+
+  /** Transactions need the member's present epoch also where no round follows, as while the consumer closes. */
+  #passOnEpoch(): void {
+    const generationId = this.#member.generation;
+    for (const partition of this.#holdings.list) partition.group = { ...partition.group, generationId };
   }
 
   /** Whether the group has not said for so long that this member is in it. */

@@ -1,3 +1,4 @@
+import { createProducer } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
 import { groupErrorCodes } from './group/group-errors.ts';
 import { groupProtocols, SimulatedGroup } from './simulated-group.testkit.ts';
@@ -78,5 +79,22 @@ test('H1: by KIP-848 a topic that is deleted is told as soon as the group takes 
     await group.pause(10_000);
     expect(consumer.health().blocked).toMatchObject([{ name: 'topic payments' }]);
     expect(group.eventsOf('trouble')).toMatchObject([{ place: 'topic payments' }]);
+  });
+});
+
+test('X7: by KIP-848 the last transaction of a consumer that closes is committed, though another member goes meanwhile', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    const { cluster, runtime } = group;
+    await using transactions = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'a' });
+    const first = await group.consume({ transactions, handle: () => group.pause(8_000) });
+    await first.ready();
+    const second = await group.consume({ handle });
+    await group.pause(10_000);
+    await group.send(['last']);
+    await group.pause(1_000);
+    await Promise.all([first.close(), second.close()]);
+    await group.pause(1_000);
+    expect(group.committed()).toBe(1);
   });
 });
