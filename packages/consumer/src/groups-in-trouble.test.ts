@@ -98,3 +98,23 @@ test('X7: by KIP-848 the last transaction of a consumer that closes is committed
     expect(group.committed()).toBe(1);
   });
 });
+
+test.each(groupProtocols)(
+  'H5: one that closes just after its coordinator has died tells the next one (%s)',
+  async (groupProtocol) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      let consumer = await group.consume({ groupProtocol, handle });
+      for (const brokerId of [1, 2, 3]) {
+        await group.pause(5_000);
+        group.cluster.broker(brokerId).kill();
+        await group.pause(200);
+        await consumer.close();
+        consumer = await group.consume({ groupProtocol, handle });
+        await group.pause(5_000);
+        expect(consumer.assignment).toHaveLength(1);
+        group.cluster.broker(brokerId).restart();
+      }
+    });
+  },
+);

@@ -124,7 +124,9 @@ export class ClassicMember implements GroupMember {
     if (memberId === '' || this.groupInstanceId !== null) return;
     const { groupId } = this.#options;
     this.#memberId = '';
-    await this.#coordinator.ask(leaveGroup, { groupId, memberId, members: [{ memberId }] });
+    await this.#coordinator.follow(() =>
+      this.#coordinator.ask(leaveGroup, { groupId, memberId, members: [{ memberId }] }),
+    );
   }
 
   /** The group has gone on without it. */

@@ -96,7 +96,9 @@ export class ConsumerMember implements GroupMember {
   async #sayGoodbye(): Promise<void> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const memberEpoch = instanceId === null ? leaving : leavingForAWhile;
-    await this.#coordinator.ask(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch });
+    await this.#coordinator.follow(() =>
+      this.#coordinator.ask(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch }),
+    );
   }
 
   /**

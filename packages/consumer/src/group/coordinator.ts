@@ -8,7 +8,7 @@ import {
   SendonceError,
   TransportError,
 } from '@sendonce/producer-core/transport';
-import { groupErrorText } from './group-errors.ts';
+import { groupActionFor, groupErrorText } from './group-errors.ts';
 
 /** Longer than a broker waits for the replicas of a commit. */
 const requestTimeoutMs = 7_000;
@@ -45,6 +45,14 @@ export class Coordinator {
       if (error instanceof TransportError && this.#finding === finding) this.forget();
       throw error;
     }
+  }
+
+  /** For a last word, which no later request makes up for: said once more when the broker that was known is away, or coordinates no more. */
+  async follow(say: () => Promise<{ readonly body: { readonly errorCode: number } }>): Promise<void> {
+    const answer = await say().catch(() => null);
+    if (answer !== null && groupActionFor(answer.body.errorCode) !== 'move') return;
+    this.forget();
+    await say();
   }
 
   forget(): void {
