@@ -1,4 +1,5 @@
 import { createProducer } from '@sendonce/producer-core';
+import { type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
 import { groupErrorCodes } from './group/group-errors.ts';
 import { groupProtocols, SimulatedGroup } from './simulated-group.testkit.ts';
@@ -118,3 +119,42 @@ test.each(groupProtocols)(
     });
   },
 );
+
+/** As Kafka 4 answers a user without rights to a topic: it refuses the whole heartbeat that names it. */
+function withoutRights(transport: ProtocolTransport, isForbidden: (topic: string) => boolean): ProtocolTransport {
+  const errorCode = protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED;
+  const changed: Partial<ProtocolTransport> = {
+    metadata: async (...asked) => {
+      const answer = await transport.metadata(...asked);
+      const topics = answer.topics.map((each) =>
+        isForbidden(each.topic) ? { topic: each.topic, errorCode, partitions: [] } : each,
+      );
+      return { ...answer, topics };
+    },
+    request: async (brokerId, kind, body, options) => {
+      const { subscribedTopicNames } = body as { readonly subscribedTopicNames?: readonly string[] };
+      if (subscribedTopicNames?.some(isForbidden)) return { version: 1, body: { errorCode } } as never;
+      return transport.request(brokerId, kind, body, options);
+    },
+  };
+  return new Proxy(transport, {
+    get: (target, name) => Reflect.get(changed, name) ?? Reflect.get(target, name).bind(target),
+  });
+}
+
+test('H1: by KIP-848 a topic that may not be read holds up no other, and is read as soon as it may', async () => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });
+  await group.play(async () => {
+    const forbidden = new Set(['refunds']);
+    const transport = withoutRights(group.cluster.transport(), (topic) => forbidden.has(topic));
+    const consumer = await group.consume({ transport, topics: ['payments', 'refunds'], handle });
+    await group.pause(5_000);
+    expect(consumer.health()).toMatchObject({
+      blocked: [{ name: 'topic refunds' }],
+      partitions: [{ topic: 'payments' }],
+    });
+    forbidden.clear();
+    await group.pause(10_000);
+    expect([consumer.assignment.length, consumer.health().blocked]).toEqual([2, []]);
+  });
+});

@@ -63,6 +63,10 @@ export class ClusterView {
     return [...this.#known].find(([, known]) => known.topicId === topicId)?.[0];
   }
 
+  isForbidden(topic: string): boolean {
+    return this.#known.get(topic)?.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED;
+  }
+
   /** Why a topic can't be read; `null` when it can. */
   faultOf(topic: string): string | null {
     const known = this.#known.get(topic);

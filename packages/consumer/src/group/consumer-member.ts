@@ -27,6 +27,7 @@ export class ConsumerMember implements GroupMember {
   readonly #cluster: ClusterView;
   #state: MemberState = 'outside';
   #epoch = -1;
+  #subscribed: readonly string[] = [];
   /** What it shall have, as the group last said: it says so once. */
   #target: Assignment = { topicPartitions: [] };
   /** An answer got lost that may have said so. Another round asks for all of it. */
@@ -67,12 +68,13 @@ export class ConsumerMember implements GroupMember {
       // It was closed meanwhile.
       if (this.#state === 'outside') return [];
     }
-    const { topics, rebalanceTimeoutMs } = this.#options;
+    const { rebalanceTimeoutMs } = this.#options;
+    this.#subscribed = this.#allowedTopics;
     this.#mayHaveMissed = false;
     await this.#say({
       memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
       rebalanceTimeoutMs,
-      subscribedTopicNames: topics,
+      subscribedTopicNames: this.#subscribed,
       topicPartitions: this.#byIds(owned),
     });
     const named = await this.#named(this.#target);
@@ -83,7 +85,8 @@ export class ConsumerMember implements GroupMember {
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
     // The group forgives the epoch before the present one only to who says what it has.
     const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
-    return (await this.#say({ memberEpoch: this.#epoch, topicPartitions })) || this.#mayHaveMissed;
+    const isChanged = await this.#say({ memberEpoch: this.#epoch, topicPartitions });
+    return isChanged || this.#mayHaveMissed || this.#allowedTopics.some((topic) => !this.#subscribed.includes(topic));
   }
 
   async leave(): Promise<void> {
@@ -91,6 +94,13 @@ export class ConsumerMember implements GroupMember {
     const mayBeMember = this.#state !== 'outside' || this.#isEpochRefused;
     this.#lose();
     if (mayBeMember) await this.#sayGoodbye();
+  }
+
+  /** One topic without rights has the whole request refused. Where none is left, that refusal is what people should hear. */
+  get #allowedTopics(): readonly string[] {
+    const { topics } = this.#options;
+    const allowed = topics.filter((topic) => !this.#cluster.isForbidden(topic));
+    return allowed.length > 0 ? allowed : topics;
   }
 
   async #sayGoodbye(): Promise<void> {
@@ -113,6 +123,8 @@ export class ConsumerMember implements GroupMember {
         this.#mayHaveMissed = true;
         return asAnswer(error);
       });
+    // It doesn't say which.
+    if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#cluster.refresh();
     this.#check(body);
     const isChanged = body.assignment !== null || body.memberEpoch !== this.#epoch;
     this.#epoch = body.memberEpoch;
