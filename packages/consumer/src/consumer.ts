@@ -151,8 +151,10 @@ export class Consumer implements AsyncDisposable {
   }
 
   health(): ConsumerHealth {
+    const { topics, delays } = this.#options;
     return healthOf({
       state: this.#state,
+      topics: topics.filter((topic) => !delays.some((delay) => delay.topic === topic)),
       partitions: this.#holdings.list,
       troubles: this.#troubles,
       nowMs: this.#runtime.monotonicMs(),

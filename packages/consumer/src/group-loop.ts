@@ -3,7 +3,7 @@ import type { ClusterView } from './cluster/cluster-view.ts';
 import { GroupError, type GroupMember } from './group/group-member.ts';
 import type { GroupMetadata } from './handler.ts';
 import type { Observer } from './observe/observer.ts';
-import { clusterPlace, eventLoopPlace, groupPlace } from './observe/places.ts';
+import { clusterPlace, eventLoopPlace, groupPlace, topicPlaceOf } from './observe/places.ts';
 import type { Troubles } from './observe/troubles.ts';
 import type { Holdings } from './partition/holdings.ts';
 import { Alarm } from './time/alarm.ts';
@@ -130,7 +130,7 @@ export class GroupLoop {
     for (const partition of this.#holdings.list) if (names.has(partition.name)) partition.group = group;
     this.#holdings.take(added, group);
     // By KIP-848 the group may be the first to say that a topic is there now.
-    for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#troubles.ended(`topic ${topic}`);
+    for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#troubles.ended(topicPlaceOf(topic));
     // Or that one is gone, by taking its partitions away.
     if (revoked.length > 0 && this.#member.groupProtocol === 'consumer') this.#topicsDue.ring();
     if (added.length > 0)
@@ -228,10 +228,10 @@ export class GroupLoop {
   #tellOfTopics(): boolean {
     const { faults } = this.#cluster;
     for (const { topic, fault } of faults) {
-      if (fault === null) this.#troubles.ended(`topic ${topic}`);
+      if (fault === null) this.#troubles.ended(topicPlaceOf(topic));
       else
         this.#troubles.failed(
-          `topic ${topic}`,
+          topicPlaceOf(topic),
           new SendonceError(fault, { code: 'TOPIC_UNREADABLE', retriable: true }),
         );
     }

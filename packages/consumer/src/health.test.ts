@@ -99,3 +99,22 @@ test('H1: the reason is what keeps new messages from being handled, and not olde
     expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('no account new') });
   });
 });
+
+test.each(groupProtocols)(
+  'H1: a consumer whose only topic is gone can’t handle anything (%s)',
+  async (groupProtocol) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const consumer = await group.consume({ groupProtocol, handle: () => {} });
+      await consumer.ready();
+      group.cluster.deleteTopic('payments');
+      await group.pause(120_000);
+      expect(consumer.health()).toMatchObject({
+        canHandle: false,
+        reason: expect.stringContaining('no topic "payments"'),
+      });
+      group.cluster.createTopic('payments', {});
+      await group.until(() => isFine(consumer));
+    });
+  },
+);

@@ -1,4 +1,4 @@
-import { fetchingPlaceOf, groupPlace, placeOf } from './observe/places.ts';
+import { fetchingPlaceOf, groupPlace, placeOf, topicPlaceOf } from './observe/places.ts';
 import type { Troubles } from './observe/troubles.ts';
 import type { Partition, PartitionState } from './partition/partition.ts';
 
@@ -13,7 +13,7 @@ export interface ConsumerHealth {
   readonly state: ConsumerState;
   /**
    * Whether a message that comes now can be expected to be handled. False out of the group, once the group has not answered for ten seconds, and
-   * when every partition is blocked.
+   * when every partition is blocked or none of its topics can be read.
    */
   readonly canHandle: boolean;
   /** Why it can't; `null` while it can. */
@@ -58,6 +58,8 @@ export interface PartitionHealth {
 
 export interface Vitals {
   readonly state: ConsumerState;
+  /** Without delay topics. */
+  readonly topics: readonly string[];
   readonly partitions: readonly Partition[];
   readonly troubles: Troubles;
   readonly nowMs: number;
@@ -83,16 +85,19 @@ function partitionHealth(partition: Partition, troubles: Troubles): PartitionHea
   };
 }
 
-export function healthOf({ state, partitions, troubles, nowMs, wallClockMs }: Vitals): ConsumerHealth {
+export function healthOf({ state, topics, partitions, troubles, nowMs, wallClockMs }: Vitals): ConsumerHealth {
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();
   const all = partitions.map((each) => partitionHealth(each, troubles));
   // What lies in a delay topic is none that comes now.
   const forNew = partitions.filter(({ triesBefore }) => triesBefore === 0);
   const isStuck = forNew.length > 0 && forNew.every((each) => isBlocked(each, troubles));
   const isAlone = troubles.isLasting(groupPlace);
-  const canHandle = state === 'ready' && !isAlone && !isStuck;
+  const hasNoTopic = topics.every((topic) => troubles.isLasting(topicPlaceOf(topic)));
+  const canHandle = state === 'ready' && !isAlone && !isStuck && !hasNoTopic;
   // Older trouble may concern others: a delay topic, say.
-  const stops = new Set(isAlone ? [groupPlace] : isStuck ? forNew.flatMap(placesOf) : []);
+  const stops = new Set(
+    isAlone ? [groupPlace] : isStuck ? forNew.flatMap(placesOf) : hasNoTopic ? topics.map(topicPlaceOf) : [],
+  );
   const cause = troubles.all.find(({ place }) => stops.has(place)) ?? troubles.all[0];
   const lags = all.map(({ lag }) => lag);
   return {

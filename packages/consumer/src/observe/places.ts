@@ -16,3 +16,7 @@ export function placeOf(partition: TopicPartition): string {
 export function fetchingPlaceOf(partition: TopicPartition): string {
   return `fetching from ${nameOf(partition)}`;
 }
+
+export function topicPlaceOf(topic: string): string {
+  return `topic ${topic}`;
+}
