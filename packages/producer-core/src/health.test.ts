@@ -80,6 +80,19 @@ describe('health()', () => {
     expect(log).toHaveLength(1);
   });
 
+  test('brokers that fail one after the other: it can’t send, since the last record was stored', async () => {
+    const { producer, runtime, transport } = await working();
+    transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.answer());
+    watch(producer.send(record('a', 1)));
+    await runtime.advance(2_000);
+    const since = new Date(runtime.wallClockMs()).toISOString();
+    await runtime.runUntilSettled(producer.send(record('b', 0)));
+    transport.onProduce = (request) => request.lose();
+    watch(producer.send(record('c', 0)));
+    await runtime.advance(20_000);
+    expect(producer.health()).toMatchObject({ canSend: false, since });
+  });
+
   test('an outage that ended because nobody waits any more does not hide the next one', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
     transport.onProduce = (request) => request.lose('no');

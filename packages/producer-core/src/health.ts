@@ -76,8 +76,9 @@ export function healthOf(vitals: Vitals): ProducerHealth {
     return { ...known, canSend: false, since: null, reason: error?.message ?? `The producer is ${state}.` };
   }
   // While anything is stored, what fails is a part.
-  if (oldest === undefined || outages.storedAtMs > oldest.sinceMs) {
+  if (oldest === undefined || nowMs - outages.storedAtMs < outageAfterMs) {
     return { ...known, canSend: true, since: null, reason: null };
   }
-  return { ...known, canSend: false, since: timeOf(oldest.sinceMs), reason: `${oldest.name}: ${oldest.reason}` };
+  const since = timeOf(Math.max(oldest.sinceMs, outages.storedAtMs));
+  return { ...known, canSend: false, since, reason: `${oldest.name}: ${oldest.reason}` };
 }
