@@ -192,6 +192,14 @@ describe('SASL with a listener that means harm', () => {
     expect(error.cause!.errors[0]).toMatchObject({ code: 'CREDENTIALS_WITHHELD', sent: 'no', retriable: true });
     expect(thief.connections).toBe(0);
   });
+
+  test('nor to an address whose zone ends as an allowed name does', async () => {
+    await using thief = await listen(answering(apiVersionsBody, handshakeAccepted));
+    const disguised = thief.address.replace('127.0.0.1', '[::ffff:127.0.0.1%kafka.internal]');
+    const error = await refusal({ brokers: [disguised], sasl, unencryptedCredentialsTo: ['.internal'] });
+    expect(thief.connections).toBe(0);
+    expect(error.cause!.errors[0]).toMatchObject({ code: 'CREDENTIALS_WITHHELD' });
+  });
 });
 
 describe('wrong credentials', () => {

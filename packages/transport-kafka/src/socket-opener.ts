@@ -79,7 +79,9 @@ function checkMayLogIn(
 ): void {
   if (ssl || !showsCredentials(sasl)) return;
   const host = address.host.toLowerCase();
-  const isMeant = (allowed: string) => (allowed.startsWith('.') ? host.endsWith(allowed) : host === allowed);
+  // An IPv6 address may end in any text, its zone, and leads to the same place whatever that says.
+  const isName = !/[:%]/.test(host);
+  const isMeant = (allowed: string) => (allowed.startsWith('.') ? isName && host.endsWith(allowed) : host === allowed);
   if (unencryptedCredentialsTo.some((allowed) => isMeant(allowed.toLowerCase()))) return;
   throw new TransportError(
     `No credentials were sent to ${addressText(address)}: they would go unencrypted, and \`unencryptedCredentialsTo\` does not name that host. Set \`ssl\`, or add it.`,
