@@ -53,6 +53,18 @@ describe('metadata that makes no sense', () => {
     expect(closed).toEqual({ value: undefined });
   });
 
+  test('a topic that an answer leaves out is asked about again', async () => {
+    const { producer, runtime, transport } = await bench();
+    transport.onProduce = (request) => request.answer();
+    transport.onMetadata = async () => {
+      transport.onMetadata = null;
+      return transport.describe([]);
+    };
+    const sent = watch(producer.send({ topic: 'payments', value: 'x' }));
+    await runtime.advance(61_000);
+    expect(sent).toMatchObject({ value: { partition: 0 } });
+  });
+
   test('invented partitions are given up when right answers go on without them', async () => {
     const { producer, runtime } = await misled(partitionsOf(...Array(50).keys()));
     const early = watch(producer.send({ topic: 'payments', partition: 0, value: 'x' }));

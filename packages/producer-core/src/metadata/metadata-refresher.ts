@@ -122,6 +122,8 @@ export class MetadataRefresher {
     if (this.#closed) return;
     this.#failures = 0;
     const again = new Set(this.#listener!.onMetadata(metadata));
+    const described = new Set(metadata.topics.map(({ topic }) => topic));
+    for (const topic of topics) if (!described.has(topic) && this.#listener!.isWaitedFor(topic)) again.add(topic);
     for (const topic of topics) if (!again.has(topic)) this.#troubles.delete(topic);
     for (const topic of again) {
       const troubles = (this.#troubles.get(topic) ?? 0) + 1;
