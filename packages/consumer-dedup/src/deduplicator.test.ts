@@ -29,6 +29,16 @@ describe('messages without a key', () => {
     expect(statuses).toEqual(['processed', 'duplicate', 'processed']);
   });
 
+  it('D1: the same position in a topic that was made again is another record', async () => {
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', onMissingKey: 'use-position' });
+    const statuses = [];
+    for (const topicId of ['former', 'present', 'present']) {
+      const at = { topic: 't', partition: 0, topicId };
+      statuses.push((await dedup.process({ offset: 0, value: 'x' }, () => undefined, at)).status);
+    }
+    expect(statuses).toEqual(['processed', 'processed', 'duplicate']);
+  });
+
   it('D1: a key function that throws fails its message alone, with its own error', async () => {
     const error = new Error('no id');
     const dedup = createDeduplicator({

@@ -292,7 +292,8 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
           'commitOffsets',
         ]);
       }
-      const businessKey = this.#readKey(message) ?? (onMissingKey === 'use-position' ? positionKey(source) : null);
+      const businessKey =
+        this.#readKey(message) ?? (onMissingKey === 'use-position' ? positionKey(source, at?.topicId) : null);
       if (businessKey === null) {
         throw new KeyError(
           "the message has no key where the option `key` looks; let the producer set it, or set onMissingKey: 'use-position'",

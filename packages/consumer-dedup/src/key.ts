@@ -156,12 +156,13 @@ function storedKey(key: Buffer): Buffer {
   return plain ? key : hashedKey(key);
 }
 
-/** The key of a message that has none of its own: its place in the log. */
-export function positionKey({ topic, partition, offset }: MessageSource): Buffer {
+/** The key of a message that has none of its own: its place in the log. A topic that was made again has the same offsets, and another id. */
+export function positionKey({ topic, partition, offset }: MessageSource, topicId?: string): Buffer {
   if (topic === null || partition === null || offset === null) {
     throw new KeyError('the message has no key, and no topic, partition and offset to use in its place', 'MISSING_KEY');
   }
-  const key = Buffer.concat([positionPrefix, Buffer.from(`${partition}:${offset}:${topic}`)]);
+  const log = topicId === undefined ? topic : `${topic}:${topicId}`;
+  const key = Buffer.concat([positionPrefix, Buffer.from(`${partition}:${offset}:${log}`)]);
   return key.length <= maxPlainKeyBytes ? key : hashedKey(key);
 }
 
