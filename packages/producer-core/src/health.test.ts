@@ -287,6 +287,21 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject({ state: 'closed', canSend: false });
   });
 
+  test('a producer that has stopped says since when, and so does a pool that has none', async () => {
+    const { producer, runtime, transport } = await working();
+    const now = () => new Date(runtime.wallClockMs()).toISOString();
+    const createdAt = now();
+    const never = createProducerPool({ runtime, create: () => Promise.reject(new Error('no broker')) });
+    const once = createProducerPool({ runtime, create: async () => producer });
+    await once.start();
+    await runtime.advance(10_000);
+    const stoppedAt = now();
+    transport.onProduce = (request) => request.refuse('INVALID_PRODUCER_EPOCH');
+    watch(producer.send(record('a')));
+    await runtime.advance(10_000);
+    expect([producer, once, never].map((each) => each.health().since)).toEqual([stoppedAt, stoppedAt, createdAt]);
+  });
+
   test('a pool says why it has no producer', async () => {
     const pool = createProducerPool({ create: () => Promise.reject(new Error('no broker')) });
     expect(pool.health()).toMatchObject({ state: 'initializing', canSend: false });

@@ -30,6 +30,8 @@ export interface Vitals {
   readonly state: ProducerState;
   /** Why it is not ready, if there is a reason. */
   readonly error: Error | null;
+  /** When it ceased to be ready, or was made. */
+  readonly notReadySinceMs: number;
   readonly pendingRecords: number;
   readonly outages: Outages;
   readonly partitions: Iterable<Partition>;
@@ -73,7 +75,8 @@ export function healthOf(vitals: Vitals): ProducerHealth {
     .map(({ name, sinceMs, reason }) => ({ name, since: timeOf(sinceMs), reason }));
   const known = { state, pendingRecords, blocked };
   if (state !== 'ready') {
-    return { ...known, canSend: false, since: null, reason: error?.message ?? `The producer is ${state}.` };
+    const since = timeOf(vitals.notReadySinceMs);
+    return { ...known, canSend: false, since, reason: error?.message ?? `The producer is ${state}.` };
   }
   // While anything is stored, what fails is a part.
   if (oldest === undefined || nowMs - outages.storedAtMs < outageAfterMs) {

@@ -61,6 +61,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   readonly #maxBlockMs: number;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
+  readonly #createdAt: string;
   /** In the order of the calls. Empty while the producer is up: nothing may pass what waits. */
   readonly #waiting = new Set<WaitingCall>();
   /** The last one made, whatever its state. */
@@ -78,6 +79,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     this.#create = create;
     this.#maxBlockMs = maxBlockMs;
     this.#runtime = runtime;
+    this.#createdAt = new Date(runtime.wallClockMs()).toISOString();
     this.#deadlines = new DeadlineQueue(runtime, outsideCallers);
   }
 
@@ -173,7 +175,8 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     const reason = this.#closing.hasBegun
       ? `The pool is ${state}.`
       : (this.#lastProblem ?? 'A producer is being made.');
-    return { state, canSend: false, since: null, reason, pendingRecords: this.#waiting.size, blocked: [] };
+    const since = this.#made?.health().since ?? this.#createdAt;
+    return { state, canSend: false, since, reason, pendingRecords: this.#waiting.size, blocked: [] };
   }
 
   /** A service that is not ready gets no requests, and so makes no call that would need a producer: the question has to do. */

@@ -82,6 +82,7 @@ export class SessionProducer extends Producer {
   #state: ProducerState = 'initializing';
   /** When the brokers were asked for a sign of life, while they owe it. */
   #askedForLifeAtMs: number | null = null;
+  #stoppedAtMs: number | null = null;
   #fatalError: Error | null = null;
   readonly #closing = new Closing();
 
@@ -262,6 +263,7 @@ export class SessionProducer extends Producer {
     return healthOf({
       state: this.#state,
       error: this.#fatalError,
+      notReadySinceMs: this.#stoppedAtMs ?? this.#createdAtMs,
       pendingRecords: this.#flushes.pendingRecords,
       outages: this.#outages,
       partitions: this.#partitions(),
@@ -325,6 +327,7 @@ export class SessionProducer extends Producer {
 
   #moveTo(next: ProducerState): void {
     if (!transitions[this.#state].includes(next)) throw new Error(`A producer can't go from ${this.#state} to ${next}`);
+    if (this.#state === 'ready') this.#stoppedAtMs = this.#options.runtime.monotonicMs();
     this.#state = next;
   }
 
