@@ -27,6 +27,11 @@ describe('mechanisms', () => {
     expect(await messages({ ...aws, sessionToken: 't' })).toEqual(['i\0k\0s\0t']);
   });
 
+  test('an authenticationProvider that is undefined is none', async () => {
+    const sasl = { mechanism: 'plain', username: 'u', password: 'p', authenticationProvider: undefined } as const;
+    expect(await messages(sasl)).toEqual(['\0u\0p']);
+  });
+
   test('OAUTHBEARER sends the token with its extensions, and asks a broker that refuses it why', async () => {
     const sasl: SaslOptions = {
       mechanism: 'oauthbearer',

@@ -15,7 +15,7 @@ export const showsCredentials = (sasl: SaslOptions | SaslPlugIn) => !provingMech
 
 /** The messages that log in at one broker. */
 export function authenticateBy(sasl: SaslOptions | SaslPlugIn, address: BrokerAddress, texts: TextGuard): Authenticate {
-  if ('authenticationProvider' in sasl) return plugIn(sasl, address);
+  if ('authenticationProvider' in sasl && sasl.authenticationProvider !== undefined) return plugIn(sasl, address);
   // Checked with the options; the names may be in capitals.
   switch (sasl.mechanism.toLowerCase() as SaslOptions['mechanism']) {
     case 'plain': {
