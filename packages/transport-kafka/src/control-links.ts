@@ -30,6 +30,8 @@ export class ControlLinks {
   readonly #runtime: Runtime;
   readonly #headStartMs: number;
   readonly #links = new Map<string, BrokerLink>();
+  /** As the last search got it. The caller's function may fail or hang, and only a search has to wait for it. */
+  #bootstrap: readonly BrokerAddress[] = [];
   /** The link that served last. */
   #preferred: BrokerLink | null = null;
   /** For everybody who asks meanwhile. */
@@ -115,8 +117,8 @@ export class ControlLinks {
   }
 
   /** Closes links to addresses that are in no list any more. */
-  async prune(): Promise<void> {
-    const addresses = [...this.#book.known(), ...(await this.#book.bootstrap())].map(addressText);
+  prune(): void {
+    const addresses = [...this.#book.known(), ...this.#bootstrap].map(addressText);
     for (const [address, link] of this.#links) {
       if (addresses.includes(address) || link === this.#preferred) continue;
       link.close();
@@ -140,7 +142,8 @@ export class ControlLinks {
     const turnOf = (address: BrokerAddress) => tried.get(addressText(address)) ?? -1;
     const inTurn = (addresses: readonly BrokerAddress[]) => [...addresses].sort((a, b) => turnOf(a) - turnOf(b));
     const known = inTurn(this.#book.known()).slice(0, knownPerSearch);
-    const bootstrap = inTurn(await this.#book.bootstrap());
+    this.#bootstrap = await this.#book.bootstrap();
+    const bootstrap = inTurn(this.#bootstrap);
     const candidates = new Map<string, BrokerAddress>();
     for (let i = 0; i < Math.max(known.length, bootstrap.length); i++) {
       for (const address of [known[i], bootstrap[i]]) if (address) candidates.set(addressText(address), address);

@@ -35,6 +35,17 @@ function transportTo(brokers: string[], requestTimeoutMs = 5_000) {
 const addressOf = ({ host, port }: ScriptedBroker) => `${host}:${port}`;
 
 describe('createKafkaTransport', () => {
+  test('a broker that is connected serves on while the function that names brokers fails', async () => {
+    await using broker = await startScriptedBroker();
+    broker.onRequest = ({ reply }) => reply(metadataReply(broker));
+    let discover = async () => [addressOf(broker)];
+    const transport = createKafkaTransport({ brokers: () => discover() });
+    onTestFinished(() => transport.close());
+    await transport.connect();
+    discover = () => Promise.reject(new Error('discovery is down'));
+    expect((await transport.metadata([])).brokers).toHaveLength(1);
+  });
+
   test('a bootstrap list of which only the last entry is alive is enough', async () => {
     await using broker = await startScriptedBroker();
     broker.onRequest = ({ reply }) => reply(metadataReply(broker));

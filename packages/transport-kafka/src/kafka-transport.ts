@@ -97,7 +97,7 @@ export class KafkaTransport implements ProtocolTransport {
     const mayCreate = allowAutoTopicCreation && this.#options.allowAutoTopicCreation;
     const cluster = await this.#askAnyBroker(metadataQuestion(topics, mayCreate));
     this.#brokerLinks.learnAll(cluster.brokers);
-    await this.#controlLinks.prune();
+    this.#controlLinks.prune();
     return cluster;
   }
 
