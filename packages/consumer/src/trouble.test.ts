@@ -1,6 +1,6 @@
 import { createProducer } from '@sendonce/producer-core';
 import { loadAvailableCodecs } from '@sendonce/producer-core/record-batch';
-import { expect, test } from 'vitest';
+import { expect, test, vi } from 'vitest';
 import type { ConsumerMessage } from './index.ts';
 import { numbers, SimulatedGroup } from './simulated-group.testkit.ts';
 import { watchFetches } from './watch-fetches.testkit.ts';
@@ -70,6 +70,34 @@ test('H1: a batch that takes more memory than it may blocks its partition, until
   });
   expect(handled).toEqual([10_000]);
 });
+
+test.each(['in order', 'by key', 'in batches'])(
+  'H7: many batches that each stay below the limit are not unpacked all at once, %s',
+  async (way) => {
+    const codecs = await loadAvailableCodecs();
+    const gzip = codecs.find(({ name }) => name === 'gzip')!;
+    const decompress = vi.fn((bytes: Uint8Array, maxBytes: number) => gzip.decompress(bytes, maxBytes));
+    const group = new SimulatedGroup(1, { codecs });
+    await group.play(async () => {
+      const { cluster, runtime } = group;
+      const producer = await createProducer({ transport: cluster.transport(), runtime, compression: gzip });
+      for (let sent = 0; sent < 20; sent++) await producer.send({ topic: 'payments', value: 'x'.repeat(10_000) });
+      await producer.close();
+      const released = Promise.withResolvers<void>();
+      const handle = () => released.promise;
+      await group.consume({
+        codecs: [{ ...gzip, decompress }],
+        maxDecompressedBytes: 15_000,
+        ...(way === 'in batches' ? { handleBatch: handle } : { handle, concurrency: way === 'by key' ? 4 : 1 }),
+      });
+      await group.pause(10_000);
+      const unpacked = decompress.mock.calls.length;
+      released.resolve();
+      await group.until(() => group.committed() === 20);
+      expect(unpacked).toBe(2);
+    });
+  },
+);
 
 test('H6: every codec is read', async () => {
   const codecs = await loadAvailableCodecs();

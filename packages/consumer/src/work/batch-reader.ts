@@ -29,11 +29,11 @@ function listOf(pairs: readonly (readonly [string, Buffer | null])[]): MessageHe
 /** Makes messages of batches. A codec is loaded when a batch first needs it. */
 export class BatchReader {
   readonly #codecs: CompressionCodec[];
-  readonly #maxDecompressedBytes: number;
+  readonly maxDecompressedBytes: number;
 
   constructor(codecs: readonly CompressionCodec[], maxDecompressedBytes: number) {
     this.#codecs = [...codecs];
-    this.#maxDecompressedBytes = maxDecompressedBytes;
+    this.maxDecompressedBytes = maxDecompressedBytes;
   }
 
   /** The codec that has to be loaded before the batch can be read; null when there is none. */
@@ -76,7 +76,7 @@ export class BatchReader {
       value: fields.value,
       headers: fields.headers === null ? noHeaders : listOf(fields.headers),
     });
-    const limits = { codecs: this.#codecs, maxDecompressedBytes: this.#maxDecompressedBytes };
+    const limits = { codecs: this.#codecs, maxDecompressedBytes: this.maxDecompressedBytes };
     const records = new RecordReader(bytes, header, limits, toMessage);
     // A batch is fetched whole also when a consumer begins in its middle.
     return new OpenBatch(records, first < readTo ? readTo : null);
@@ -91,6 +91,10 @@ export class OpenBatch {
   constructor(records: RecordReader<ConsumerMessage>, from: number | null) {
     this.#records = records;
     this.#from = from;
+  }
+
+  get memoryBytes(): number {
+    return this.#records.memoryBytes;
   }
 
   get isAtEnd(): boolean {

@@ -13,6 +13,8 @@ interface Begun {
   readonly interruptions: number;
   /** Where the log goes on behind it. */
   nextOffset: number;
+  /** What is free again when it and all before it are done. */
+  memoryBytes: number;
   isDone: boolean;
 }
 
@@ -29,10 +31,12 @@ export class ByKey implements Handling {
   readonly #handle: MessageHandler;
   readonly #settler: Settler;
   readonly #concurrency: number;
+  readonly #maxMemoryBytes: number;
   readonly #onHandled: () => void;
   readonly #firstAttempt: MessageContext;
   /** Taken and not committable yet, in the order of the log. */
   #open: Begun[] = [];
+  #openBytes = 0;
   /** Of each key that has a message running or ready, those that wait for it. */
   readonly #waiting = new Map<string, Begun[]>();
   /** Could run, and there are too many. */
@@ -47,17 +51,19 @@ export class ByKey implements Handling {
     settler: Settler,
     onHandled: () => void,
     concurrency: number,
+    maxMemoryBytes: number,
   ) {
     this.#partition = partition;
     partition.isInOrder = false;
     this.#handle = handle;
     this.#settler = settler;
     this.#concurrency = concurrency;
+    this.#maxMemoryBytes = maxMemoryBytes;
     this.#onHandled = onHandled;
     this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
   }
 
-  async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
+  async take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void> {
     const partition = this.#partition;
     const { interruptions } = partition;
     if (this.#open.length > 0 && this.#open[0]!.interruptions !== interruptions) await this.end();
@@ -67,7 +73,14 @@ export class ByKey implements Handling {
         await partition.alarm.wait();
       if (partition.interruptions !== interruptions) return;
       const key = message.key === null ? null : message.key.toString('latin1');
-      const begun: Begun = { message, key, interruptions, nextOffset: Number(message.offset) + 1, isDone: false };
+      const begun: Begun = {
+        message,
+        key,
+        interruptions,
+        nextOffset: Number(message.offset) + 1,
+        memoryBytes: 0,
+        isDone: false,
+      };
       this.#open.push(begun);
       const before = key === null ? undefined : this.#waiting.get(key);
       if (before !== undefined) before.push(begun);
@@ -82,12 +95,19 @@ export class ByKey implements Handling {
     if (last === undefined) {
       partition.handled(nextOffset);
       this.#onHandled();
-    } else last.nextOffset = nextOffset;
+      return;
+    }
+    last.nextOffset = nextOffset;
+    last.memoryBytes += memoryBytes;
+    this.#openBytes += memoryBytes;
+    while (partition.interruptions === interruptions && this.#openBytes > this.#maxMemoryBytes)
+      await partition.alarm.wait();
   }
 
   async end(): Promise<void> {
     while (this.#running > 0) await this.#partition.alarm.wait();
     this.#open = [];
+    this.#openBytes = 0;
   }
 
   get #isFull(): boolean {
@@ -147,7 +167,7 @@ export class ByKey implements Handling {
     while (this.#open[done]?.isDone) done++;
     if (done === 0) return;
     partition.handled(this.#open[done - 1]!.nextOffset);
-    this.#open.splice(0, done);
+    for (const { memoryBytes } of this.#open.splice(0, done)) this.#openBytes -= memoryBytes;
     this.#onHandled();
   }
 }

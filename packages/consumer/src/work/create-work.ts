@@ -30,7 +30,8 @@ export function createWork(
   const handlingOf = (partition: Partition, settler: Settler): Handling => {
     if (handle === undefined)
       return new InBatches(partition, handleBatch!, settler, turns, onHandled, maxBatchMessages);
-    if (concurrency > 1) return new ByKey(partition, handle, settler, onHandled, concurrency);
+    if (concurrency > 1)
+      return new ByKey(partition, handle, settler, onHandled, concurrency, options.maxDecompressedBytes);
     return new InOrder(partition, handle, settler, turns, onHandled);
   };
   return (partition) => {

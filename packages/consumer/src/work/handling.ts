@@ -12,9 +12,9 @@ export interface Handling {
   readonly wanted: number;
   /**
    * Takes messages in order; `nextOffset` is where the log goes on after them. Resolves when more may be read. What is left over when the
-   * partition is interrupted is dropped.
+   * partition is interrupted is dropped. `memoryBytes` were unpacked for them.
    */
-  take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void>;
+  take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void>;
   /** Resolves when no handler runs any more. */
   end(): Promise<void>;
 }

@@ -9,6 +9,7 @@ import { type Settler, textOf } from './settler.ts';
 interface Read {
   readonly messages: readonly ConsumerMessage[];
   readonly nextOffset: number;
+  readonly memoryBytes: number;
 }
 
 interface Unreadable {
@@ -80,7 +81,7 @@ export class Worker {
         if (failures > 0) this.#settler.recovered();
         failures = 0;
         partition.isBusy = true;
-        await this.#handling.take(read.messages, read.nextOffset);
+        await this.#handling.take(read.messages, read.nextOffset, read.memoryBytes);
         partition.isBusy = false;
         partition.isInTransactions ??= false;
         if (partition.isInTransactions && !partition.isCountedBy(interruptions)) partition.commitAgain();
@@ -118,9 +119,11 @@ export class Worker {
     }
     let messages: ConsumerMessage[] = [];
     let nextOffset = -1;
-    while (messages.length < wanted) {
+    let memoryBytes = 0;
+    while (messages.length < wanted && memoryBytes < this.#reader.maxDecompressedBytes) {
       const batch = this.#begun?.batch ?? partition.next;
       if (batch === undefined) break;
+      const countedBytes = this.#begun?.open?.memoryBytes ?? 0;
       try {
         if (this.#begun === null) {
           if (nextOffset >= 0 && !batch.isSilent && this.#reader.missingCodec(batch) !== null) break;
@@ -130,6 +133,7 @@ export class Worker {
         }
         const { open } = this.#begun;
         const more = open?.read(wanted - messages.length) ?? [];
+        memoryBytes += (open?.memoryBytes ?? 0) - countedBytes;
         // Small batches are many: a list made anew for each would cost more than they do.
         if (messages.length === 0) messages = more;
         else for (const message of more) messages.push(message);
@@ -146,6 +150,6 @@ export class Worker {
       }
     }
     partition.read(nextOffset);
-    return { messages, nextOffset };
+    return { messages, nextOffset, memoryBytes };
   }
 }

@@ -199,6 +199,7 @@ export function decodeRecords(batch: Buffer, header: RecordBatchHeader, options:
  */
 export class RecordReader<T> {
   readonly #cursor: RecordCursor;
+  readonly #maxBytes: number;
   readonly #recordCount: number;
   readonly #make: (fields: RecordFields) => T;
   #index = 0;
@@ -227,8 +228,14 @@ export class RecordReader<T> {
       );
     }
     this.#cursor = new RecordCursor(section, memoryLeftBytes);
+    this.#maxBytes = maxBytes;
     this.#recordCount = recordCount;
     this.#make = make;
+  }
+
+  /** What counts against `maxDecompressedBytes` so far: all records, and the headers of those that were read. */
+  get memoryBytes(): number {
+    return this.#maxBytes - this.#cursor.memoryLeftBytes;
   }
 
   get isAtEnd(): boolean {

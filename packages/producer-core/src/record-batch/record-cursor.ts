@@ -52,6 +52,10 @@ export class RecordCursor implements RecordFields {
     this.#memoryLeftBytes = memoryBytes;
   }
 
+  get memoryLeftBytes(): number {
+    return this.#memoryLeftBytes;
+  }
+
   get at(): number {
     return this.#at;
   }
