@@ -325,3 +325,15 @@ describe('ids that can’t be used', () => {
     await expect(createProducer(given as never)).rejects.toMatchObject({ name: 'ConfigError', fields });
   });
 });
+
+test('X2: a commit is unknown when close stops waiting for it, and ends its connection', async () => {
+  const { producer, runtime, transport } = await transactionBench(2);
+  const answer = Promise.withResolvers<void>();
+  transport.next('commit', answer.promise);
+  const done = watch(producer.transaction((tx) => tx.send(payment('a'))));
+  await runtime.advance(100);
+  await runtime.runUntilSettled(producer.close({ timeoutMs: 100 }));
+  answer.reject(new Error('The transport was closed.'));
+  await runtime.advance(10_000);
+  expect(done.error).toMatchObject({ code: 'COMMIT_UNKNOWN', outcome: 'unknown' });
+});
