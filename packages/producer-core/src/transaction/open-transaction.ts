@@ -19,6 +19,8 @@ export class OpenTransaction {
   readonly consumed = new ConsumedPositions();
   /** The coordinator may know of it: it has to be ended there. */
   isKnown = false;
+  /** It was ended without its work, which may go on and not know. */
+  isCutOff = false;
   /** `null` while it is not over. */
   outcome: TransactionOutcome | null = null;
   /** What hooks see of it. */
@@ -61,6 +63,7 @@ export class OpenTransaction {
   }
 
   cutOff(error: Error): void {
+    this.isCutOff = true;
     this.#cut.reject(error);
   }
 

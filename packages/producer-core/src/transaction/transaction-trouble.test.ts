@@ -337,3 +337,22 @@ test('X2: a commit is unknown when close stops waiting for it, and ends its conn
   await runtime.advance(10_000);
   expect(done.error).toMatchObject({ code: 'COMMIT_UNKNOWN', outcome: 'unknown' });
 });
+
+test('X1: a send of work that was cut off need not be looked at either', async () => {
+  const bench = await transactionBench(2, { transactionTimeoutMs: 20_000 });
+  const slow = Promise.withResolvers<void>();
+  const late: Promise<unknown>[] = [];
+  const error = await failureOf(bench, async (tx) => {
+    await slow.promise;
+    late.push(tx.send(payment('a')));
+  });
+  expect(error).toMatchObject({ code: 'TRANSACTION_TIMEOUT' });
+  const unhandled: unknown[] = [];
+  const note = (reason: unknown) => unhandled.push(reason);
+  process.on('unhandledRejection', note);
+  slow.resolve();
+  await new Promise((resolve) => setImmediate(resolve));
+  process.off('unhandledRejection', note);
+  await expect(late[0]).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'aborted' });
+  expect(unhandled).toEqual([]);
+});

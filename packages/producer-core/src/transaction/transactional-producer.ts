@@ -59,8 +59,8 @@ class TransactionHandle implements Transaction {
       return sent;
     }
     const refused = Promise.reject<T>(this.#refusal());
-    // Whoever waits for the transaction hears of it. After its end nobody would.
-    if (this.isAwaited && this.signal.aborted) refused.catch(nothing);
+    // Whoever waits for the transaction hears of it, or has heard that it was cut off. After another end nobody would.
+    if ((this.isAwaited || this.open.isCutOff) && this.signal.aborted) refused.catch(nothing);
     return refused;
   }
 
