@@ -356,3 +356,14 @@ test('X1: a send of work that was cut off need not be looked at either', async (
   await expect(late[0]).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'aborted' });
   expect(unhandled).toEqual([]);
 });
+
+test('who listens to the signal may abort, and it is aborted once', async () => {
+  const bench = await transactionBench(2, { transactionTimeoutMs: 20_000 });
+  const tx = await bench.producer.begin();
+  const aborted = watch(new Promise((resolve) => tx.signal.addEventListener('abort', () => resolve(tx.abort()))));
+  tx.send(payment('a'));
+  await bench.runtime.advance(21_000);
+  expect(aborted.error).toBeUndefined();
+  expect(bench.transport.said()).toEqual(['Produce', 'abort']);
+  await run(bench, (next) => next.send(payment('b')));
+});

@@ -156,9 +156,12 @@ export class Transactions implements TransactionRules {
   /** Resolves when nobody waits for it any more: it is aborted, or will be when its time is over. */
   abort(open: OpenTransaction, reason: Error): Promise<void> {
     if (open.abortion === null) {
+      // Before the signal tells of it: who listens there may abort or close, too.
+      const { promise, resolve, reject } = Promise.withResolvers<void>();
+      open.abortion = promise;
+      this.#ending = promise;
       this.spoil(reason, open);
-      open.abortion = this.#abort(open, reason);
-      this.#ending = open.abortion;
+      this.#abort(open, reason).then(resolve, reject);
     }
     return open.abortion;
   }
