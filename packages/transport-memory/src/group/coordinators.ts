@@ -22,6 +22,8 @@ export interface Resident {
 const sessionTimeoutMs = 45_000;
 const offsetsRetentionMs = 7 * 24 * 60 * 60 * 1000;
 const segmentBytes = 128 * 1024;
+/** The log is compacted instead: its oldest record may still hold. */
+const retentionBytes = Number.POSITIVE_INFINITY;
 const maxMessageBytes = 0x7fffffff;
 
 /** The group coordinators of a cluster, one on each broker, and the members in this process that they have. */
@@ -72,7 +74,12 @@ export class GroupCoordinators {
   /** Where a group is kept. The topic is made when the first one is asked for. */
   partitionOf(groupId: string): Partition {
     if (this.#controller.partitionsOf(offsetsTopic).length === 0) {
-      this.#controller.createTopic(offsetsTopic, { partitions: offsetsPartitions, segmentBytes, maxMessageBytes });
+      this.#controller.createTopic(offsetsTopic, {
+        partitions: offsetsPartitions,
+        segmentBytes,
+        retentionBytes,
+        maxMessageBytes,
+      });
       for (const partition of this.#controller.partitionsOf(offsetsTopic)) {
         for (const { coordinator } of this.#coordinators.values()) coordinator.follow(partition);
         this.#followLeader(partition);

@@ -12,6 +12,8 @@ import { writeMarker } from './write-marker.ts';
 
 const noDelay: DelayRange = { minMs: 0, maxMs: 0 };
 const segmentBytes = 128 * 1024;
+/** The log is compacted instead: its oldest record may still hold. */
+const retentionBytes = Number.POSITIVE_INFINITY;
 const maxMessageBytes = 0x7fffffff;
 
 /** The transaction coordinators of a cluster, one on each broker, and who asks them. */
@@ -59,7 +61,7 @@ export class TransactionCoordinators {
   partitionOf(transactionalId: string): Partition {
     if (this.#controller.partitionsOf(stateTopic).length === 0) {
       const partitions = this.#settings.brokers;
-      this.#controller.createTopic(stateTopic, { partitions, segmentBytes, maxMessageBytes });
+      this.#controller.createTopic(stateTopic, { partitions, segmentBytes, retentionBytes, maxMessageBytes });
       for (const partition of this.#controller.partitionsOf(stateTopic))
         for (const { coordinator } of this.#coordinators.values()) coordinator.follow(partition);
     }

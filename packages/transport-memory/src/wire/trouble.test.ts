@@ -1,4 +1,14 @@
-import { apiVersions, consumerGroupHeartbeat, fetch, joinGroup, metadata, produce } from '@sendonce/kafka-protocol';
+import {
+  apiVersions,
+  consumerGroupHeartbeat,
+  fetch,
+  initProducerId,
+  joinGroup,
+  metadata,
+  offsetCommit,
+  offsetFetch,
+  produce,
+} from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { expect, it } from 'vitest';
 import { batchOf } from '../batches.testkit.ts';
@@ -145,4 +155,34 @@ it('a member whose subscription makes no sense is refused by a group of KIP-848,
   };
   const { memberId } = await client.ask(joinGroup, 7, join);
   expect(await client.ask(joinGroup, 7, { ...join, memberId })).toMatchObject({ errorCode: -1 });
+});
+
+const commitOf = (groupId: string, committedOffset: bigint, committedMetadata = '') => ({
+  groupId,
+  topics: [{ name: 'payments', partitions: [{ partitionIndex: 0, committedOffset, committedMetadata }] }],
+});
+
+async function committedOf(client: RawClient, groupId: string): Promise<bigint> {
+  const answer = await client.ask(offsetFetch, 1, { groupId, topics: [{ name: 'payments', partitionIndexes: [0] }] });
+  return answer.topics[0]!.partitions[0]!.committedOffset;
+}
+
+it('retention takes neither committed offsets nor transactional ids', async () => {
+  const cluster = createMemoryCluster({ topics, retentionBytes: 20_000 });
+  await using address = await cluster.listen();
+  using before = new RawClient(address.brokers[0]!);
+  const quiet = { transactionalId: 'quiet', transactionTimeoutMs: 1_000 };
+  const { producerId } = await before.ask(initProducerId, 1, quiet);
+  await before.ask(offsetCommit, 2, commitOf('a', 7n));
+  const long = 'x'.repeat(4_000);
+  for (let round = 0; round < 100; round++) {
+    // Groups a and d share a partition.
+    await before.ask(offsetCommit, 2, commitOf('d', 1n, long));
+    await before.ask(initProducerId, 1, { ...quiet, transactionalId: long });
+  }
+  cluster.broker(1).restart();
+  await before.closed;
+  using after = new RawClient(address.brokers[0]!);
+  expect(await committedOf(after, 'a')).toBe(7n);
+  expect(await after.ask(initProducerId, 1, quiet)).toMatchObject({ producerId, producerEpoch: 1 });
 });
