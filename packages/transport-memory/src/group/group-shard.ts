@@ -1,3 +1,4 @@
+import { zeroUuid } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { RecordEvent } from '../events.ts';
 import type { PartitionName } from '../partition-name.ts';
@@ -296,7 +297,10 @@ export class GroupShard {
   /** What was committed for a topic that is gone does not count for another of that name. */
   committed(groupId: string, name: PartitionName): CommittedOffset | undefined {
     const found = this.log.offsets.find(groupId, name);
-    if (found === undefined || found.topicId !== this.#surroundings.topics.idOf(name.topic)) return undefined;
+    const topicId = this.#surroundings.topics.idOf(name.topic);
+    if (found === undefined || topicId === undefined) return undefined;
+    // The record of a commit with a retention time has no place for the id.
+    if (found.topicId !== topicId && found.topicId !== zeroUuid) return undefined;
     return this.#hasExpired(groupId, name.topic, found) ? undefined : found;
   }
 

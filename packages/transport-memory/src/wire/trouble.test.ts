@@ -186,3 +186,10 @@ it('retention takes neither committed offsets nor transactional ids', async () =
   expect(await committedOf(after, 'a')).toBe(7n);
   expect(await after.ask(initProducerId, 1, quiet)).toMatchObject({ producerId, producerEpoch: 1 });
 });
+
+it('an offset that is committed with a retention time is there', async () => {
+  await using address = await createMemoryCluster({ topics }).listen();
+  using client = new RawClient(address.brokers[0]!);
+  await client.ask(offsetCommit, 2, { ...commitOf('g', 7n), retentionTimeMs: 86_400_000n });
+  expect(await committedOf(client, 'g')).toBe(7n);
+});
