@@ -17,6 +17,7 @@ import {
   offsetCommitValue,
 } from '@sendonce/kafka-protocol';
 import type { CoordinatorRecord } from '../coordinator-batch.ts';
+import { toInt64 } from '../int64.ts';
 import type { PartitionName } from '../partition-name.ts';
 import { byTopic, toAssignment } from './assignment.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
@@ -62,9 +63,9 @@ export function offsetRecord(
       committed &&
       offsetCommitValue.encode(committed.expiresMs === null ? offsetVersion : 1, {
         ...committed,
-        offset: BigInt(committed.offset),
+        offset: toInt64(committed.offset),
         commitTimestamp: BigInt(committed.committedMs),
-        expireTimestamp: BigInt(committed.expiresMs ?? -1),
+        expireTimestamp: toInt64(committed.expiresMs ?? -1),
       }),
   };
 }

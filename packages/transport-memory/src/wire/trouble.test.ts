@@ -193,3 +193,11 @@ it('an offset that is committed with a retention time is there', async () => {
   await client.ask(offsetCommit, 2, { ...commitOf('g', 7n), retentionTimeMs: 86_400_000n });
   expect(await committedOf(client, 'g')).toBe(7n);
 });
+
+it('the largest offset is committed for the longest time, and the broker lives', async () => {
+  await using address = await createMemoryCluster({ topics }).listen();
+  using client = new RawClient(address.brokers[0]!);
+  const largest = 2n ** 63n - 1n;
+  await client.ask(offsetCommit, 2, { ...commitOf('g', largest), retentionTimeMs: largest });
+  expect(await committedOf(client, 'g')).toBe(largest);
+});

@@ -1,6 +1,7 @@
 import { offsetCommit, offsetDelete, offsetFetch, txnOffsetCommit } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { GroupReply } from '../../group/group-requests.ts';
+import { toInt64 } from '../../int64.ts';
 import type { ClusterReply } from '../../requests.ts';
 import { errorAt, groupReply, serve } from './served-api.ts';
 import { abortableAs } from './transactions.ts';
@@ -155,7 +156,7 @@ function fetchedOf(reply: GroupReply) {
       name,
       partitions: offsets.map(({ partition, offset, leaderEpoch, metadata, errorCode }) => ({
         partitionIndex: partition,
-        committedOffset: BigInt(offset),
+        committedOffset: toInt64(offset),
         committedLeaderEpoch: leaderEpoch,
         metadata,
         errorCode,
