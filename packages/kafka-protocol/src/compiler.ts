@@ -3,6 +3,9 @@ import { MalformedMessageError, type Reader } from './reader.ts';
 import { isWithin } from './versions.ts';
 import { Writer } from './writer.ts';
 
+/** Kafka's own limit, also where the length could say more. */
+const textBytesMax = 32_767;
+
 /** Reads and writes a table in one version. */
 export interface Codec {
   read(reader: Reader): Values;
@@ -188,7 +191,12 @@ function readValue(reader: Reader, column: Column): unknown {
       return reader.text('base64url', numberBytes.uuid);
     case 'string': {
       const bytes = reader.length(isCompact, 2);
-      return bytes === -1 ? nothing(column) : reader.text('utf8', bytes);
+      if (bytes === -1) return nothing(column);
+      const text = reader.text('utf8', bytes);
+      // A byte that is no UTF-8 becomes three.
+      if (3 * bytes > textBytesMax && Buffer.byteLength(text) > textBytesMax)
+        throw new MalformedMessageError(`${column.name} is longer than ${textBytesMax} bytes`);
+      return text;
     }
     case 'bytes': {
       const bytes = reader.length(isCompact, 4);

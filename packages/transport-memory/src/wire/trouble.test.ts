@@ -1,6 +1,7 @@
 import {
   apiVersions,
   consumerGroupHeartbeat,
+  createTopics,
   fetch,
   initProducerId,
   joinGroup,
@@ -200,4 +201,20 @@ it('the largest offset is committed for the longest time, and the broker lives',
   const largest = 2n ** 63n - 1n;
   await client.ask(offsetCommit, 2, { ...commitOf('g', largest), retentionTimeMs: largest });
   expect(await committedOf(client, 'g')).toBe(largest);
+});
+
+it.each([
+  [
+    'a request',
+    (client: RawClient) =>
+      client.send(initProducerId, 4, 1, { transactionalId: 'x'.repeat(40_000), transactionTimeoutMs: 1_000 }),
+  ],
+  ['an answer', (client: RawClient) => client.send(createTopics, 2, 1, { topics: [{ name: 'x'.repeat(32_767) }] })],
+])('a text that is too long for %s ends its connection, and the broker lives', async (_, send) => {
+  const cluster = createMemoryCluster();
+  await using address = await cluster.listen();
+  using client = new RawClient(address.brokers[0]!);
+  send(client);
+  await client.closed;
+  expect(cluster.events.at(-1)).toMatchObject({ type: 'connection-refused', reason: expect.stringContaining('32767') });
 });

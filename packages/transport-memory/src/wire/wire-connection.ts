@@ -146,7 +146,13 @@ export class WireConnection implements MemoryHolder {
     this.#unansweredBytes += frame.length;
     const answer = (reply: ClusterReply): void => {
       this.#done(unanswered, isSilent(request));
-      this.#write(encode(reply) ?? []);
+      try {
+        this.#write(encode(reply) ?? []);
+      } catch (error) {
+        // An answer repeats what was asked, and may have no room for it.
+        if (!(error instanceof RangeError)) throw error;
+        this.refuse(`its request can't be answered: ${error.message}`);
+      }
       this.#read();
     };
     // When it rejects, the connection has ended, and the client sees it.
