@@ -32,6 +32,7 @@ export function encodeStates(
 export function readStates(log: PartitionLog): Map<string, Transaction> {
   const found = new Map<string, Transaction>();
   for (const { bytes, header } of log.batches()) {
+    if (header.isControl) continue;
     for (const { key, value } of decodeRecords(bytes, header)) {
       found.set(transactionLogKey.decode(key!).transactionalId, decodeState(value!));
     }

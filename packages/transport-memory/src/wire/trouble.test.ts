@@ -9,6 +9,7 @@ import {
   offsetCommit,
   offsetFetch,
   produce,
+  writeTxnMarkers,
 } from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { expect, it } from 'vitest';
@@ -217,4 +218,15 @@ it.each([
   send(client);
   await client.closed;
   expect(cluster.events.at(-1)).toMatchObject({ type: 'connection-refused', reason: expect.stringContaining('32767') });
+});
+
+it('a marker in the log of transactions does not keep its coordinator from starting', async () => {
+  const cluster = createMemoryCluster();
+  await using address = await cluster.listen();
+  using client = new RawClient(address.brokers[0]!);
+  await client.ask(initProducerId, 1, { transactionalId: 't', transactionTimeoutMs: 1_000 });
+  await client.ask(writeTxnMarkers, 1, {
+    markers: [{ topics: [{ name: '__transaction_state', partitionIndexes: [0] }] }],
+  });
+  expect(() => cluster.broker(1).restart()).not.toThrow();
 });
