@@ -3,7 +3,7 @@ import { type BrokenOutcome, runBroken } from './broken-producers.testkit.ts';
 import { type BrokenProducer, brokenProducers } from './broken-producers.ts';
 
 const simulate = (broken: BrokenProducer, seeds: number): Promise<BrokenOutcome> =>
-  runBroken(broken, { count: seeds, mode: 'clean' });
+  runBroken(broken, { count: seeds, mode: broken.mode ?? 'clean' });
 
 describe('the checker can fail: it notices when', () => {
   test.concurrent.each(brokenProducers)(

@@ -11,6 +11,8 @@ export interface BrokenProducer {
   readonly given?: readonly Patch[];
   /** Where it takes a rare meeting of events: what to make likely. */
   readonly focus?: Focus;
+  /** Where it shows only when logs are cut. Default: clean. */
+  readonly mode?: 'unclean';
   /** The first seed, where it takes many to find one that notices. Default 0. */
   readonly from?: number;
   /** Within how many seeds the simulation must notice. */
@@ -43,6 +45,12 @@ const oneTopic: TopicPlan = {
 /** Several batches of a partition in flight as often as possible. */
 const pipelined: Focus['producer'] = { lingerMs: 0, batchSize: 512, maxInFlight: 5, idempotence: true };
 const busy: Focus['workload'] = { gapMs: 10, burstMax: 20, valueBytesMax: 400 };
+
+const nearLastSequence: Patch = {
+  file: partition,
+  find: '  nextSequence = 0;\n',
+  replace: '  nextSequence = 2_147_483_600;\n',
+};
 
 /** A broker that comes back knows only producers whose records are still in the log, and these are idle for longer than that. */
 const replacedBroker: Focus = {
@@ -203,12 +211,35 @@ export const brokenProducers: readonly BrokenProducer[] = [
     focus: { profile: 'kafka-4', cluster: { topics: [oneTopic] }, producer: pipelined, workload: busy },
     seedsMax: 100,
     seedsOnWireMax: 100,
-    given: [{ file: partition, find: '  nextSequence = 0;\n', replace: '  nextSequence = 2_147_483_600;\n' }],
+    given: [nearLastSequence],
     patches: [
       {
         file: partition,
         find: 'this.nextSequence = sequenceAfter(this.nextSequence, batch.recordCount);',
         replace: 'this.nextSequence += batch.recordCount;',
+      },
+    ],
+  },
+  {
+    name: 'offsets are compared as if sequence numbers did not go round',
+    rule: 'C11',
+    // Not on the wire, where every election is clean.
+    mode: 'unclean',
+    focus: {
+      profile: 'kafka-4',
+      durationMs: 3_000,
+      faultGapsMs: { kill: 300, uncleanElection: 300 },
+      cluster: { topics: [{ ...oneTopic, replicationFactor: 2 }] },
+      producer: pipelined,
+      workload: busy,
+    },
+    seedsMax: 40,
+    given: [nearLastSequence],
+    patches: [
+      {
+        file: 'producer-core/src/partition/leader-log.ts',
+        find: 'isSequenceAfter(batch.baseSequence, this.#lastAcknowledgedSequence)',
+        replace: 'batch.baseSequence > this.#lastAcknowledgedSequence',
       },
     ],
   },

@@ -24,6 +24,7 @@ export function checkEvidence(evidence: Evidence): Violation[] {
     checkStored(evidence, entry, places[entry.id] ?? [], violations);
   }
   checkOrder(evidence, places, violations);
+  if (evidence.mode === 'unclean') checkCutLogs(evidence, violations);
   if (evidence.topicIds) checkRecreations(evidence, places, violations);
   for (const former of evidence.formerLives) checkOffsets(former, violations);
   for (const partition of evidence.partitions) {
@@ -191,6 +192,27 @@ function checkRecreations(
     violations.push({
       property: 'a producer that goes on in a topic made again says so',
       message: `session ${session} had records acknowledged in ${size} lives of ${topic}, and said ${told} times that it was made again`,
+    });
+  }
+}
+
+/** A producer that hears a lower offset for a later record can know that the log was cut. Only in a pause may it forget the earlier one. */
+function checkCutLogs({ entries, sessions }: Evidence, violations: Violation[]): void {
+  const latest = new Map<string, { readonly offset: number; readonly settledAtMs: number }>();
+  for (const entry of entries) {
+    const { session, topic, outcome, sentAtMs, settledAtMs } = entry;
+    const { idempotence, crashed, suspected } = sessions[session]!;
+    if (outcome?.kind !== 'acknowledged' || outcome.offset < 0) continue;
+    if (!idempotence || crashed || suspected.has(topic)) continue;
+    const place = `${session} ${topic} ${outcome.partition}`;
+    const before = latest.get(place);
+    latest.set(place, { offset: outcome.offset, settledAtMs });
+    if (before === undefined || outcome.offset > before.offset) continue;
+    if (sentAtMs >= before.settledAtMs || settledAtMs <= before.settledAtMs) continue;
+    violations.push({
+      property: 'a loss that shows in the offsets is reported',
+      message: `${describe(entry)} got offset ${outcome.offset}, and the one before it ${before.offset}`,
+      entryId: entry.id,
     });
   }
 }
