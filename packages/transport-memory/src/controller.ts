@@ -11,6 +11,7 @@ import { afterBrokerDown, afterBrokerUp, elect, electUnclean, firstAvailable, no
 import {
   type ClusterSettings,
   isTopicName,
+  partitionsForClientsMax,
   partitionsMax,
   readTopicOptions,
   type Topic,
@@ -266,11 +267,19 @@ export class Controller {
     return made;
   }
 
+  /** Whether a client may have so many partitions more: a request of a few bytes must not take all memory. */
+  hasRoomFor(partitions: number): boolean {
+    let count = partitions;
+    for (const topic of this.#topics.values()) count += topic.partitions.length;
+    return count <= partitionsForClientsMax;
+  }
+
   /** What a client asks for and nobody has made, where the cluster makes it then. */
   createMissing(names: readonly string[]): void {
     if (!this.#settings.autoCreateTopics) return;
     for (const name of names)
-      if (isTopicName(name) && !isInternal(name) && !this.#topics.has(name)) this.createTopic(name);
+      if (isTopicName(name) && !isInternal(name) && !this.#topics.has(name) && this.hasRoomFor(1))
+        this.createTopic(name);
   }
 
   addTopic(name: string, options: Topic, assignments: Assignments = []): TopicEntry {

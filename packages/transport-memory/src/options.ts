@@ -148,6 +148,8 @@ const dayMs = 24 * 60 * 60 * 1000;
 const segmentBytesMax = 16 * 1024 * 1024;
 const brokersMax = 100;
 export const partitionsMax = 100_000;
+/** Of a whole cluster: beyond that clients can make no topics. */
+export const partitionsForClientsMax = 10_000;
 const int32Max = 0x7fffffff;
 /** Kafka's own limit on the length of a topic's name, and the characters it may have. */
 const topicNamePattern = /^(?!\.{1,2}$)[a-zA-Z0-9._-]{1,249}$/;

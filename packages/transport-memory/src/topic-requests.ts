@@ -1,5 +1,6 @@
 import { ConfigError, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { Controller } from './controller.ts';
+import { partitionsForClientsMax } from './options.ts';
 import { wrongReplicas } from './placement-requests.ts';
 import type { NewTopic, NewTopicResult, TopicResult } from './requests.ts';
 
@@ -83,6 +84,11 @@ function createTopic(controller: Controller, wanted: NewTopic, validateOnly: boo
   const options = first
     ? { ...wanted.options, partitions: assignments.length, replicationFactor: first.brokerIds.length }
     : wanted.options;
+  if (!controller.hasRoomFor(options.partitions ?? 1))
+    return refuse(
+      errorCodes.partitions,
+      `Clients can make topics up to ${partitionsForClientsMax} partitions in all. Delete some.`,
+    );
   try {
     const made = validateOnly
       ? controller.checkNewTopic(topic, options)

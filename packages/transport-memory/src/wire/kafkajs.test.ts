@@ -71,6 +71,7 @@ it('kafkajs creates, lists and deletes topics, and is told why it can not', asyn
   expect(await admin.createTopics({ topics: [{ topic: 'refunds' }] })).toBe(false);
   const compacted = { topic: 'compacted', configEntries: [{ name: 'cleanup.policy', value: 'compact' }] };
   await expect(admin.createTopics({ topics: [compacted] })).rejects.toThrow();
+  await expect(admin.createTopics({ topics: [{ topic: 'huge', numPartitions: 9_999 }] })).rejects.toThrow();
   await admin.deleteTopics({ topics: ['refunds'] });
   expect(await admin.listTopics()).toEqual(['payments']);
   const producer = kafka.producer();
