@@ -31,7 +31,7 @@ export interface MessageWatch {
    */
   run?(work: () => void): void;
   /** Just before the call answers, and before `onOutcome`. */
-  onOutcome?(event: OutcomeEvent): void;
+  onOutcome?: ((event: OutcomeEvent) => void) | undefined;
 }
 
 /** What a store is asked to do. `transaction` is claim, handler and commit together. */
@@ -97,14 +97,14 @@ export interface PartitionBlockedEvent {
  */
 export interface DedupHooks {
   /** A message was given to `process` or `processBatch`; once for each, in the caller's async context, before anything is done with it. */
-  onMessage?(message: ConsumedMessage, source: MessageSource): MessageWatch | undefined;
-  onOutcome?(event: OutcomeEvent): void;
-  onStoreOperation?(event: StoreOperationEvent): void;
-  onLeaseTakeover?(event: LeaseTakeoverEvent): void;
-  onLeaseLost?(event: LeaseLostEvent): void;
-  onClaimsForgotten?(event: ClaimsForgottenEvent): void;
-  onTransactionRetry?(event: TransactionRetryEvent): void;
-  onPartitionBlocked?(event: PartitionBlockedEvent): void;
+  onMessage?: ((message: ConsumedMessage, source: MessageSource) => MessageWatch | undefined) | undefined;
+  onOutcome?: ((event: OutcomeEvent) => void) | undefined;
+  onStoreOperation?: ((event: StoreOperationEvent) => void) | undefined;
+  onLeaseTakeover?: ((event: LeaseTakeoverEvent) => void) | undefined;
+  onLeaseLost?: ((event: LeaseLostEvent) => void) | undefined;
+  onClaimsForgotten?: ((event: ClaimsForgottenEvent) => void) | undefined;
+  onTransactionRetry?: ((event: TransactionRetryEvent) => void) | undefined;
+  onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
 }
 
 export const hookNames = [

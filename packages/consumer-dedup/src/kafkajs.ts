@@ -32,7 +32,9 @@ export interface EachMessageOptions<M> {
    * payload (a conflict). `'throw'`, the default, blocks its partition, and lets kafkajs deliver it again; `'commit'` goes past it for good, as
    * after writing it to a dead-letter topic (rule D2: what the caller decided).
    */
-  onUncommittable?(outcome: Uncommittable, message: M, at: TopicPartition): Verdict | Promise<Verdict>;
+  onUncommittable?:
+    | ((outcome: Uncommittable, message: M, at: TopicPartition) => Verdict | Promise<Verdict>)
+    | undefined;
 }
 
 export type Verdict = 'throw' | 'commit';

@@ -63,7 +63,7 @@ export type ConsumerEvent =
 
 /** Called while the consumer works: keep them short. One that throws changes nothing. */
 export interface ConsumerHooks {
-  onEvent?(event: ConsumerEvent): void;
+  onEvent?: ((event: ConsumerEvent) => void) | undefined;
 }
 
 /** Where the consumer says what a person should read. `console` fits. */

@@ -19,9 +19,9 @@ export interface RecordWatch {
   /** The record leaves with these headers in place of its own; its own object is left alone. Left out when they would make it too large. */
   readonly headers?: RecordHeaders | undefined;
   /** Its batch is about to leave for the first time: once, and again after a bump or a split. Comes before `onBatchDrained`. */
-  onDrained?(batch: BatchInfo): void;
+  onDrained?: ((batch: BatchInfo) => void) | undefined;
   /** Once, whatever becomes of the record, just before its caller is told. */
-  onSettled?(error: Error | null, metadata: RecordMetadata | null): void;
+  onSettled?: ((error: Error | null, metadata: RecordMetadata | null) => void) | undefined;
 }
 
 /** A batch as hooks see it: the same object in each call for that batch. It shows the batch as it is when it is read. */
@@ -178,32 +178,32 @@ export type ProducerEvent =
  */
 export interface ProducerHooks {
   /** Ready to take records. Once a producer. */
-  onProducerStarted?(producer: ProducerInfo): void;
+  onProducerStarted?: ((producer: ProducerInfo) => void) | undefined;
   /** Everything is settled and the transport is closed. Once for each `onProducerStarted`, if the producer is closed. */
-  onProducerClosed?(producer: ProducerInfo): void;
+  onProducerClosed?: ((producer: ProducerInfo) => void) | undefined;
   /** A producer id is asked for: at the start, and when epochs are used up. Once a request. */
-  onProducerIdRequested?(request: ProducerIdRequest): void;
+  onProducerIdRequested?: ((request: ProducerIdRequest) => void) | undefined;
   /** Once for each `onProducerIdRequested`. */
-  onProducerIdAnswered?(request: ProducerIdRequest, outcome: ProducerIdOutcome): void;
+  onProducerIdAnswered?: ((request: ProducerIdRequest, outcome: ProducerIdOutcome) => void) | undefined;
   /** `send`, `sendBatch` (once for each of its records) or `enqueue` was called with a record that is in order. Nothing of it is kept yet. */
-  onRecord?(record: ProducerRecord, producer: ProducerInfo): RecordWatch | undefined;
+  onRecord?: ((record: ProducerRecord, producer: ProducerInfo) => RecordWatch | undefined) | undefined;
   /** A record failed before it got into a batch: it was wrong, memory was full, its topic unknown, the producer closed. Once a record. */
-  onRecordRefused?(topic: string | null, error: Error, producer: ProducerInfo): void;
+  onRecordRefused?: ((topic: string | null, error: Error, producer: ProducerInfo) => void) | undefined;
   /** A batch left for the first time: it has its numbers. Once a batch, again after a bump. */
-  onBatchDrained?(batch: BatchInfo): void;
+  onBatchDrained?: ((batch: BatchInfo) => void) | undefined;
   /** The broker found the batch too large. Its records and numbers go on in `parts`; nothing more is heard of `batch`. */
-  onBatchSplit?(batch: BatchInfo, parts: readonly BatchInfo[]): void;
+  onBatchSplit?: ((batch: BatchInfo, parts: readonly BatchInfo[]) => void) | undefined;
   /** A produce request leaves; once for each batch in it. */
-  onAttemptStarted?(attempt: AttemptInfo): void;
+  onAttemptStarted?: ((attempt: AttemptInfo) => void) | undefined;
   /** That request's answer came, or will not come. Once for each `onAttemptStarted`; perhaps after the batch was settled. */
-  onAttemptEnded?(attempt: AttemptInfo, outcome: AttemptOutcome): void;
+  onAttemptEnded?: ((attempt: AttemptInfo, outcome: AttemptOutcome) => void) | undefined;
   /** The batch's callers are about to be told. Once a batch that was not split. */
-  onBatchSettled?(batch: BatchInfo, outcome: BatchOutcome): void;
+  onBatchSettled?: ((batch: BatchInfo, outcome: BatchOutcome) => void) | undefined;
   /** A transaction has begun. Runs in the async context of whoever began it. */
-  onTransactionStarted?(transaction: TransactionInfo): void;
+  onTransactionStarted?: ((transaction: TransactionInfo) => void) | undefined;
   /** Nothing of it is under way any more, and its caller is about to be told. Once for each `onTransactionStarted`, unless the producer stops before. */
-  onTransactionEnded?(transaction: TransactionInfo, end: TransactionEnd): void;
-  onEvent?(event: ProducerEvent, producer: ProducerInfo): void;
+  onTransactionEnded?: ((transaction: TransactionInfo, end: TransactionEnd) => void) | undefined;
+  onEvent?: ((event: ProducerEvent, producer: ProducerInfo) => void) | undefined;
 }
 
 export const hookNames = [

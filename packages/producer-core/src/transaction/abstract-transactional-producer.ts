@@ -73,6 +73,11 @@ export abstract class TransactionalProducer implements AsyncDisposable {
   /** Only says what to write instead: records go through a transaction. Rejects with a {@link TransactionError}. */
   abstract send(record: never): Promise<never>;
 
+  /** As {@link send}. */
+  sendBatch(records: never): Promise<never> {
+    return this.send(records);
+  }
+
   /** Counters since the start, and gauges of now. */
   abstract stats(): ProducerStats;
 

@@ -68,11 +68,15 @@ export class ConsumedPositions {
   }
 }
 
+/** What the wire has room for. */
+const offsetMax = 2n ** 63n - 1n;
+const fitsInt32 = (given: number): boolean => Number.isInteger(given) && given >= 0 && given < 2 ** 31;
+
 function readGroup(given: ConsumerGroupMetadata): ConsumerGroupMetadata {
   const { groupId, memberId, generationId, groupInstanceId = null } = given ?? {};
   const isWhole = typeof groupId === 'string' && groupId !== '' && typeof memberId === 'string';
   // With one and not the other, a member that has lost its partitions would not be refused.
-  const isMember = memberId !== '' && Number.isSafeInteger(generationId) && generationId >= 0;
+  const isMember = memberId !== '' && fitsInt32(generationId);
   const isAlone = memberId === '' && generationId === -1;
   if (isWhole && (isMember || isAlone)) return { groupId, memberId, generationId, groupInstanceId };
   throw new ConfigError(
@@ -85,7 +89,7 @@ function readGroup(given: ConsumerGroupMetadata): ConsumerGroupMetadata {
 function readPosition(given: ConsumedRecord, index: number): Position {
   const { topic, partition, offset } = given ?? {};
   const isOffset = typeof offset === 'bigint' ? offset >= 0n : typeof offset === 'string' && /^\d+$/.test(offset);
-  if (typeof topic === 'string' && topic !== '' && Number.isSafeInteger(partition) && partition >= 0 && isOffset) {
+  if (typeof topic === 'string' && topic !== '' && fitsInt32(partition) && isOffset && BigInt(offset) < offsetMax) {
     return { topic, partition, nextOffset: BigInt(offset) + 1n };
   }
   throw new ConfigError(

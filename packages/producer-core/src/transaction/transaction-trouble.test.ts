@@ -32,6 +32,7 @@ describe('calls that can’t be part of a transaction', () => {
     const error = await producer.send(payment('a') as never).catch((error: unknown) => error);
     expect(error).toBeInstanceOf(TransactionError);
     expect(error).toMatchObject({ code: 'NO_TRANSACTION', outcome: 'aborted', transactionalId: 'billing-1' });
+    await expect(producer.sendBatch([payment('a')] as never)).rejects.toMatchObject({ code: 'NO_TRANSACTION' });
     expect(transport.said()).toEqual([]);
   });
 

@@ -386,11 +386,20 @@ describe('X7: offsets of what was consumed', () => {
     },
   );
 
+  test('a partition or an offset that the wire has no room for is the caller’s mistake', async () => {
+    const bench = await transactionBench(2);
+    for (const wrong of [{ partition: 2 ** 31 }, { offset: 2n ** 63n }]) {
+      const record = { topic: 'orders', partition: 0, offset: 1n, ...wrong };
+      expect(await failureOf(bench, (tx) => tx.consumed(group, [record]))).toMatchObject({ name: 'ConfigError' });
+    }
+  });
+
   test('without the generation nothing is committed', async () => {
     const bench = await transactionBench(2);
     const records = [{ topic: 'orders', partition: 0, offset: 1n }];
     for (const incomplete of [
       { ...group, generationId: undefined },
+      { ...group, generationId: 2 ** 31 },
       { ...group, memberId: '' },
       { groupId: 'ledger' },
     ]) {
