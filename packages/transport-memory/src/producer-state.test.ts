@@ -4,6 +4,7 @@ import { batchOf, type TestBatch } from './batches.testkit.ts';
 import { LogBatch } from './log-batch.ts';
 import { ProducerState } from './producer-state.ts';
 import { profiles } from './profile.ts';
+import { encodeMarker } from './transaction/marker.ts';
 
 const expirationMs = 1_000;
 
@@ -95,5 +96,49 @@ describe('M5: what is forgotten', () => {
     state.note(logBatch(0, 0, {}));
     expect(state.forgetBefore(1)).toEqual([]);
     expect(ranges(state)).toEqual(['0-0@0']);
+  });
+});
+
+describe('M8: a transaction', () => {
+  const none = Number.POSITIVE_INFINITY;
+  const record = (offset: number, producerId = 1) =>
+    logBatch(offset, 0, { producerId, count: 1, isTransactional: true });
+
+  function marker(offset: number, producerId = 1n, epoch = 0): LogBatch {
+    const bytes = encodeMarker({ producerId, epoch, isCommit: true, coordinatorEpoch: 4 }, 0);
+    placeBatch(bytes, BigInt(offset), 0);
+    return new LogBatch(bytes, 0);
+  }
+
+  it('holds readers back from its first record on, until its marker is replicated', () => {
+    const state = stateOf('kafka-4');
+    expect(state.firstUnstableOffset(0)).toBe(none);
+    for (const batch of [record(3), record(4, 2), record(5)]) state.note(batch);
+    expect(state.firstUnstableOffset(6)).toBe(3);
+    expect(state.note(marker(6))).toEqual({ producerId: 1n, isCommit: true, firstOffset: 3, markerOffset: 6 });
+    state.note(marker(7, 2n));
+    expect([6, 7, 8].map((highWatermark) => state.firstUnstableOffset(highWatermark))).toEqual([3, 4, none]);
+  });
+
+  it('that wrote nothing here ends nothing, and its marker begins the next epoch all the same', () => {
+    const state = stateOf('tutorial');
+    state.note(logBatch(0, 0, { count: 1 }));
+    expect(state.find(1n)!.coordinatorEpoch).toBe(-1);
+    expect(state.note(marker(1, 1n, 1))).toBeNull();
+    expect(state.find(1n)).toMatchObject({ epoch: 1, lastSequence: -1, coordinatorEpoch: 4 });
+    expect([state.forgetBefore(1), state.forgetBefore(2)]).toEqual([[], [1n]]);
+  });
+
+  it('that is open keeps its producer from being forgotten, by time or by retention', () => {
+    const state = stateOf('tutorial');
+    state.note(record(0));
+    expect([state.expire(2 * expirationMs), state.forgetBefore(10)]).toEqual([[], []]);
+  });
+
+  it('is open again after a snapshot, and no other is', () => {
+    const [before, after] = [stateOf('kafka-4'), stateOf('kafka-4')];
+    for (const batch of [logBatch(0, 0, { producerId: 2, count: 1 }), record(3)]) before.note(batch);
+    for (const [producerId, entry] of before.entries()) after.restore(producerId, entry.copy());
+    expect(after.firstUnstableOffset(4)).toBe(3);
   });
 });

@@ -59,6 +59,13 @@ export class Exchange {
     });
   }
 
+  /** A batch that still takes records. */
+  addOpen(): ProducerBatch {
+    const batch = new ProducerBatch(this.partition, null, this.nowMs, this.#flushes.enter());
+    this.partition.add(batch);
+    return batch;
+  }
+
   /** Does what the sender does after each call. */
   carryOut(decisions: readonly Decision[]): void {
     for (const decision of decisions) {

@@ -1,0 +1,45 @@
+import { expect, test } from 'vitest';
+import { Exchange, sequences } from './exchange.testkit.ts';
+
+const afterOneBatch = (): Exchange => new Exchange({ transactionalId: 'billing' }).open();
+
+test.each([
+  ['go on under the same epoch', { producerId: 7n, epoch: 0 }, [2, 4]],
+  ['begin anew, one batch at a time, under another epoch', { producerId: 7n, epoch: 1 }, [0]],
+  ['begin anew, one batch at a time, under another producer id', { producerId: 8n, epoch: 0 }, [0]],
+])('X3, C7: in the next transaction sequences %s', (_, identity, expected) => {
+  const exchange = afterOneBatch();
+  exchange.partition.joinTransaction(identity);
+  exchange.add(2);
+  expect(sequences(exchange.drain())).toEqual(expected);
+});
+
+test('X3: an answer of a transaction that was lost changes nothing, and the next one can’t begin before it', () => {
+  const exchange = afterOneBatch();
+  const { partition } = exchange;
+  exchange.add(1);
+  const attempt = exchange.only();
+  partition.stop();
+  expect(() => partition.joinTransaction({ producerId: 7n, epoch: 1 })).toThrow('requests of an earlier transaction');
+  expect(partition.attemptEnded(attempt, true)).toBe(false);
+});
+
+test('C11: a log that was cut between two transactions is told', () => {
+  const exchange = afterOneBatch();
+  exchange.partition.joinTransaction({ producerId: 7n, epoch: 1 });
+  exchange.add(1);
+  exchange.stored(exchange.only(), 0n);
+  expect(exchange.logsWentBack).toBe(1);
+});
+
+test('X3: a batch that may be missing spoils the transaction with its error, and nothing else is decided', () => {
+  const exchange = afterOneBatch();
+  const { partition } = exchange;
+  const batch = exchange.add(1)[0]!;
+  partition.attemptEnded(exchange.only(), true);
+  batch.lastError = new Error('no answer');
+  expect(partition.retriable(batch, 0)).toEqual([]);
+  expect(partition.resolve('delivery-timeout', 0)).toEqual([
+    { do: 'spoil-transaction', trigger: 'delivery-timeout', cause: batch.lastError },
+  ]);
+});
