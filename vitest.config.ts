@@ -83,7 +83,8 @@ export default defineConfig({
           include: [long],
           exclude: ['**/node_modules/**'],
           ...patience,
-          fileParallelism: false,
+          // Storms and the soak wait by the clock for a quarter of an hour: others compute meanwhile.
+          maxWorkers: 2,
           maxConcurrency: availableParallelism(),
           sequence: { groupOrder: 3 },
         },
