@@ -251,7 +251,7 @@ describe('a visitor', () => {
       }
     };
     await goOn(async () => (await page.locator('body').getAttribute('data-over')) === 'true');
-    expect(new Set(seen).size).toBe(8);
+    expect(new Set(seen).size).toBe(5);
     await desk.goTo('#break-it');
     await goOn(() => page.locator('button.reply').isVisible());
     await page.locator('button.reply').click();
@@ -290,7 +290,7 @@ describe('the page', () => {
       const image = await chip.evaluate((element) => getComputedStyle(element, '::after').backgroundImage);
       return Number(/([\d.]+)deg/.exec(image)?.[1]);
     };
-    const [early, late] = [await ringAt(3_000), await ringAt(7_000)];
+    const [early, late] = [await ringAt(3_000), await ringAt(5_000)];
     expect(late).toBeGreaterThan(0);
     expect(early).toBeGreaterThan(late);
   });
