@@ -2,6 +2,7 @@ import { consumerGroupHeartbeat } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import { ProtocolError, type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
+import { changedTransport } from './changed-transport.testkit.ts';
 import { numbers, SimulatedGroup } from './simulated-group.testkit.ts';
 
 const handle = (): void => {};
@@ -44,9 +45,7 @@ describe.each(['does not know the request', 'refuses it'])('a broker without KIP
       if (how === 'refuses it') return { version: 0, body: { errorCode } } as never;
       throw new ProtocolError('The broker does not know it.', errorCode);
     };
-    return new Proxy(transport, {
-      get: (target, name) => (name === 'request' ? request : Reflect.get(target, name).bind(target)),
-    });
+    return changedTransport(transport, { request });
   }
 
   test('H5: is spoken to by the classic protocol, and nobody is warned', async () => {

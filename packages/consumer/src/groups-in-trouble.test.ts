@@ -1,6 +1,7 @@
 import { createProducer } from '@sendonce/producer-core';
 import { type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
+import { changedTransport } from './changed-transport.testkit.ts';
 import { groupErrorCodes } from './group/group-errors.ts';
 import { groupProtocols, SimulatedGroup } from './simulated-group.testkit.ts';
 
@@ -137,9 +138,7 @@ function withoutRights(transport: ProtocolTransport, isForbidden: (topic: string
       return transport.request(brokerId, kind, body, options);
     },
   };
-  return new Proxy(transport, {
-    get: (target, name) => Reflect.get(changed, name) ?? Reflect.get(target, name).bind(target),
-  });
+  return changedTransport(transport, changed);
 }
 
 test('H1: by KIP-848 a topic that may not be read holds up no other, and is read as soon as it may', async () => {

@@ -9,6 +9,7 @@ import {
 } from '@sendonce/kafka-protocol';
 import { maxPartitions, type ProtocolTransport } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
+import { changedTransport } from './changed-transport.testkit.ts';
 import { SimulatedGroup } from './simulated-group.testkit.ts';
 
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
@@ -25,12 +26,7 @@ function lying<A extends Api>(
     if (api.key === lied.key) lie(answer.body as unknown as BodyOf<A>);
     return answer;
   };
-  return new Proxy(transport, {
-    get: (target, name) => {
-      const value: unknown = name === 'request' ? request : Reflect.get(target, name);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
+  return changedTransport(transport, { request });
 }
 
 /** The same one a million times, and all that an int32 can say but no topic has. */

@@ -1,5 +1,6 @@
 import { fetch } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import { changedTransport } from './changed-transport.testkit.ts';
 
 /** Shows what fetches bring, before the consumer sees it: it may be damaged on the way. */
 export function watchFetches(
@@ -14,10 +15,5 @@ export function watchFetches(
       for (const { records } of partitions) for (const piece of records ?? []) onRecords(piece);
     return answer;
   };
-  return new Proxy(transport, {
-    get: (target, name) => {
-      const value: unknown = name === 'request' ? request : Reflect.get(target, name);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
+  return changedTransport(transport, { request });
 }
