@@ -180,7 +180,7 @@ export class GroupLoop {
     }
   }
 
-  /** Transactions need the member's present epoch also where no round follows, as while the consumer closes. */
+  /** The member's epoch rises whenever anybody comes or goes, without a round, and transactions that name the one before are refused. */
   #passOnEpoch(): void {
     const generationId = this.#member.generation;
     for (const partition of this.#holdings.list) partition.group = { ...partition.group, generationId };

@@ -111,10 +111,7 @@ export class ConsumerMember implements GroupMember {
     );
   }
 
-  /**
-   * Resolves with whether the answer changed what this member shall have, or its epoch. That rises whenever anybody comes or goes, and
-   * transactions that name the one before are refused.
-   */
+  /** Resolves with whether the answer changed what this member shall have. */
   async #say(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const { body } = await this.#coordinator
@@ -126,10 +123,10 @@ export class ConsumerMember implements GroupMember {
     // It doesn't say which.
     if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#cluster.refresh();
     this.#check(body);
-    const isChanged = body.assignment !== null || body.memberEpoch !== this.#epoch;
     this.#epoch = body.memberEpoch;
-    this.#target = body.assignment ?? this.#target;
-    return isChanged;
+    if (body.assignment === null) return false;
+    this.#target = body.assignment;
+    return true;
   }
 
   /** @throws {GroupError} */
