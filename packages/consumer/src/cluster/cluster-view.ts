@@ -19,7 +19,7 @@ export class ClusterView {
   readonly #transport: ProtocolTransport;
   readonly #topics: ReadonlySet<string>;
   readonly #onAnswer: () => void;
-  /** The id that each topic had when it was first heard of. */
+  /** The id that each of its own topics had when it was first heard of. */
   readonly #firstIds = new Map<string, string>();
   #known: ReadonlyMap<string, KnownTopic> = new Map();
   #asking: Promise<void> | null = null;
@@ -115,7 +115,8 @@ export class ClusterView {
   async #ask(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     const metadata: ClusterMetadata = await this.#transport.metadata(topics, { allowAutoTopicCreation: false });
     for (const { topic, topicId } of metadata.topics)
-      if (topicId !== undefined && !this.#firstIds.has(topic)) this.#firstIds.set(topic, topicId);
+      if (topicId !== undefined && this.#topics.has(topic) && !this.#firstIds.has(topic))
+        this.#firstIds.set(topic, topicId);
     return new Map(
       metadata.topics.map(({ topic, errorCode, topicId, partitions }) => [
         topic,
