@@ -85,19 +85,22 @@ function partitionHealth(partition: Partition, troubles: Troubles): PartitionHea
   };
 }
 
+/** Where the trouble is that keeps every new message from being handled; empty while one can be. */
+function placesThatStop(topics: readonly string[], partitions: readonly Partition[], troubles: Troubles): string[] {
+  if (troubles.isLasting(groupPlace)) return [groupPlace];
+  // What lies in a delay topic is none that comes now.
+  const forNew = partitions.filter(({ triesBefore }) => triesBefore === 0);
+  if (forNew.length > 0 && forNew.every((each) => isBlocked(each, troubles))) return forNew.flatMap(placesOf);
+  const topicPlaces = topics.map(topicPlaceOf);
+  return topicPlaces.every((place) => troubles.isLasting(place)) ? topicPlaces : [];
+}
+
 export function healthOf({ state, topics, partitions, troubles, nowMs, wallClockMs }: Vitals): ConsumerHealth {
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();
   const all = partitions.map((each) => partitionHealth(each, troubles));
-  // What lies in a delay topic is none that comes now.
-  const forNew = partitions.filter(({ triesBefore }) => triesBefore === 0);
-  const isStuck = forNew.length > 0 && forNew.every((each) => isBlocked(each, troubles));
-  const isAlone = troubles.isLasting(groupPlace);
-  const hasNoTopic = topics.every((topic) => troubles.isLasting(topicPlaceOf(topic)));
-  const canHandle = state === 'ready' && !isAlone && !isStuck && !hasNoTopic;
+  const stops = new Set(placesThatStop(topics, partitions, troubles));
+  const canHandle = state === 'ready' && stops.size === 0;
   // Older trouble may concern others: a delay topic, say.
-  const stops = new Set(
-    isAlone ? [groupPlace] : isStuck ? forNew.flatMap(placesOf) : hasNoTopic ? topics.map(topicPlaceOf) : [],
-  );
   const cause = troubles.all.find(({ place }) => stops.has(place)) ?? troubles.all[0];
   const lags = all.map(({ lag }) => lag);
   return {
