@@ -5,7 +5,12 @@ import type { ClusterSettings } from '../options.ts';
 import type { Partition } from '../partition.ts';
 import type { PartitionName } from '../partition-name.ts';
 import { scheduleQuietly } from '../quiet-timer.ts';
-import { offsetsPartitionOf, offsetsPartitions, offsetsTopic } from '../transaction/internal-topics.ts';
+import {
+  internalTopicOptions,
+  offsetsPartitionOf,
+  offsetsPartitions,
+  offsetsTopic,
+} from '../transaction/internal-topics.ts';
 import { GroupCoordinator, type GroupCoordinatorProcess } from './coordinator.ts';
 import type { TopicDirectory } from './dealing.ts';
 import { GroupPartition } from './group-partition.ts';
@@ -21,10 +26,6 @@ export interface Resident {
 /** Kafka's `group.consumer.session.timeout.ms` and `offsets.retention.minutes`. */
 const sessionTimeoutMs = 45_000;
 const offsetsRetentionMs = 7 * 24 * 60 * 60 * 1000;
-const segmentBytes = 128 * 1024;
-/** The log is compacted instead: its oldest record may still hold. */
-const retentionBytes = Number.POSITIVE_INFINITY;
-const maxMessageBytes = 0x7fffffff;
 
 /** The group coordinators of a cluster, one on each broker, and the members in this process that they have. */
 export class GroupCoordinators {
@@ -76,9 +77,7 @@ export class GroupCoordinators {
     if (this.#controller.partitionsOf(offsetsTopic).length === 0) {
       this.#controller.createTopic(offsetsTopic, {
         partitions: offsetsPartitions,
-        segmentBytes,
-        retentionBytes,
-        maxMessageBytes,
+        ...internalTopicOptions,
       });
       for (const partition of this.#controller.partitionsOf(offsetsTopic)) {
         for (const { coordinator } of this.#coordinators.values()) coordinator.follow(partition);

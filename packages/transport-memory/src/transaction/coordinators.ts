@@ -7,14 +7,10 @@ import type { Partition } from '../partition.ts';
 import type { PartitionName } from '../partition-name.ts';
 import { type CoordinatorProcess, type CoordinatorSurroundings, TransactionCoordinator } from './coordinator.ts';
 import { transactionErrorCodes } from './error-codes.ts';
-import { hashOf, stateTopic } from './internal-topics.ts';
+import { hashOf, internalTopicOptions, stateTopic } from './internal-topics.ts';
 import { writeMarker } from './write-marker.ts';
 
 const noDelay: DelayRange = { minMs: 0, maxMs: 0 };
-const segmentBytes = 128 * 1024;
-/** The log is compacted instead: its oldest record may still hold. */
-const retentionBytes = Number.POSITIVE_INFINITY;
-const maxMessageBytes = 0x7fffffff;
 
 /** The transaction coordinators of a cluster, one on each broker, and who asks them. */
 export class TransactionCoordinators {
@@ -61,7 +57,7 @@ export class TransactionCoordinators {
   partitionOf(transactionalId: string): Partition {
     if (this.#controller.partitionsOf(stateTopic).length === 0) {
       const partitions = this.#settings.brokers;
-      this.#controller.createTopic(stateTopic, { partitions, segmentBytes, retentionBytes, maxMessageBytes });
+      this.#controller.createTopic(stateTopic, { partitions, ...internalTopicOptions });
       for (const partition of this.#controller.partitionsOf(stateTopic))
         for (const { coordinator } of this.#coordinators.values()) coordinator.follow(partition);
     }

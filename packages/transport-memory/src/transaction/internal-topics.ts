@@ -19,3 +19,11 @@ export function hashOf(text: string): number {
 }
 
 export const offsetsPartitionOf = (groupId: string): number => hashOf(groupId) % offsetsPartitions;
+
+/** What the logs of all coordinators are like. */
+export const internalTopicOptions = {
+  segmentBytes: 128 * 1024,
+  // They are compacted instead: the oldest record may still hold.
+  retentionBytes: Number.POSITIVE_INFINITY,
+  maxMessageBytes: 0x7fffffff,
+} as const;
