@@ -41,7 +41,7 @@ export class FrameReader {
   /** The beginning of a frame whose end has not arrived, its length included. */
   #partial: Buffer = Buffer.alloc(0);
   #partialBytes = 0;
-  /** The largest frame that has arrived whole: who sent that much is believed that it will again. */
+  /** The largest frame that has arrived whole: the next one grows from that size on, and not from nothing. */
   #provenBytes = 0;
 
   /** `longestBytes` is asked at the beginning of each frame. */
