@@ -1,4 +1,4 @@
-import { endOfTurn } from '#platform';
+import { cancelTimeout, endOfTurn } from '#platform';
 
 /** A pending timer, to be handed back to {@link Runtime.cancel}. */
 export type TimerHandle = unknown;
@@ -56,7 +56,7 @@ export const platformRuntime: Runtime = {
   wallClockMs: () => Date.now(),
   schedule: (delayMs, callback) =>
     delayMs > longestTimerMs ? new LongTimer(delayMs, callback) : setTimeout(callback, Math.max(0, delayMs)),
-  cancel: (timer) => (timer instanceof LongTimer ? timer.cancel() : clearTimeout(timer as NodeJS.Timeout)),
+  cancel: (timer) => (timer instanceof LongTimer ? timer.cancel() : cancelTimeout(timer as NodeJS.Timeout)),
   endOfTurn,
   random: () => Math.random(),
 };

@@ -8,6 +8,8 @@ export const channel = (() => ({ hasSubscribers: false, publish() {} })) as unkn
 /** A browser has no async context, so nothing is inherited from callers. */
 export const outsideCallers: typeof node.outsideCallers = (work) => work();
 
+export const cancelTimeout: typeof node.cancelTimeout = (timer) => clearTimeout(timer);
+
 const waiting: (() => void)[] = [];
 /** The types here are Node's, whose ports have other handlers. */
 interface Port {

@@ -69,8 +69,12 @@ export interface RecordBatchHeader {
   readonly recordCount: number;
 }
 
+// Headers are read and written here, and copied. A view of each batch takes 100 ns to make, and `writeBigInt64BE` 80 a call.
+const scratch = new Uint8Array(batchHeaderBytes);
+const view = new DataView(scratch.buffer);
+
 /** A signed 64-bit number without a BigInt: exact up to 2^53. */
-function readInt64(view: DataView, at: number): number {
+function readInt64(at: number): number {
   return view.getInt32(at) * 2 ** 32 + view.getUint32(at + 4);
 }
 
@@ -88,7 +92,7 @@ export function readBatchHeader(bytes: Uint8Array, at = 0): RecordBatchHeader {
       `${batchHeaderBytes} bytes expected, ${available} left`,
     );
   }
-  const view = new DataView(bytes.buffer, bytes.byteOffset + at, batchHeaderBytes);
+  for (let index = 0; index < batchHeaderBytes; index++) scratch[index] = bytes[at + index]!;
   const attributes = view.getInt16(headerAt.attributes);
   return {
     baseOffset: view.getBigInt64(headerAt.baseOffset),
@@ -102,8 +106,8 @@ export function readBatchHeader(bytes: Uint8Array, at = 0): RecordBatchHeader {
     isTransactional: (attributes & transactionalBit) !== 0,
     isControl: (attributes & controlBit) !== 0,
     lastOffsetDelta: view.getInt32(headerAt.lastOffsetDelta),
-    baseTimestampMs: readInt64(view, headerAt.baseTimestamp),
-    maxTimestampMs: readInt64(view, headerAt.maxTimestamp),
+    baseTimestampMs: readInt64(headerAt.baseTimestamp),
+    maxTimestampMs: readInt64(headerAt.maxTimestamp),
     producerId: view.getBigInt64(headerAt.producerId),
     producerEpoch: view.getInt16(headerAt.producerEpoch),
     baseSequence: view.getInt32(headerAt.baseSequence),
@@ -112,10 +116,16 @@ export function readBatchHeader(bytes: Uint8Array, at = 0): RecordBatchHeader {
 }
 
 /** The inverse of {@link readInt64}. */
-function writeInt64(batch: Buffer, at: number, value: number): void {
+function writeInt64(at: number, value: number): void {
   const high = Math.floor(value / 2 ** 32);
-  batch.writeInt32BE(high, at);
-  batch.writeUInt32BE(value - high * 2 ** 32, at + 4);
+  view.setInt32(at, high);
+  view.setUint32(at + 4, value - high * 2 ** 32);
+}
+
+function writeBigInt64(batch: Buffer, at: number, value: bigint): void {
+  if (BigInt.asIntN(64, value) !== value) throw new RangeError(`${value} has more than 64 bits`);
+  view.setBigInt64(0, value);
+  for (let index = 0; index < 8; index++) batch[at + index] = scratch[index]!;
 }
 
 /** What a producer knows of a batch when its last record is in it. */
@@ -128,18 +138,20 @@ export interface FinishedBatch {
 
 /** Writes the header of a batch of `size` bytes as a producer sends it, without numbers and CRC: rule C2 writes those later. */
 export function writeBatchHeader(batch: Buffer, size: number, finished: FinishedBatch): void {
-  batch.fill(0, headerAt.baseOffset, headerAt.batchLength);
-  batch.writeInt32BE(size - batchLengthOverheadBytes, headerAt.batchLength);
-  batch.writeInt32BE(-1, headerAt.partitionLeaderEpoch);
-  batch.writeInt8(recordBatchMagic, headerAt.magic);
-  batch.fill(0, headerAt.crc, headerAt.attributes);
-  batch.writeInt16BE(finished.codecId, headerAt.attributes);
-  batch.writeInt32BE(finished.recordCount - 1, headerAt.lastOffsetDelta);
-  writeInt64(batch, headerAt.baseTimestamp, finished.baseTimestampMs);
-  writeInt64(batch, headerAt.maxTimestamp, finished.maxTimestampMs);
-  // No producer id, epoch -1, sequence -1.
-  batch.fill(0xff, headerAt.producerId, headerAt.recordCount);
-  batch.writeInt32BE(finished.recordCount, headerAt.recordCount);
+  writeInt64(headerAt.baseOffset, 0);
+  view.setInt32(headerAt.batchLength, size - batchLengthOverheadBytes);
+  view.setInt32(headerAt.partitionLeaderEpoch, -1);
+  view.setInt8(headerAt.magic, recordBatchMagic);
+  view.setUint32(headerAt.crc, 0);
+  view.setInt16(headerAt.attributes, finished.codecId);
+  view.setInt32(headerAt.lastOffsetDelta, finished.recordCount - 1);
+  writeInt64(headerAt.baseTimestamp, finished.baseTimestampMs);
+  writeInt64(headerAt.maxTimestamp, finished.maxTimestampMs);
+  writeInt64(headerAt.producerId, -1);
+  view.setInt16(headerAt.producerEpoch, -1);
+  view.setInt32(headerAt.baseSequence, -1);
+  view.setInt32(headerAt.recordCount, finished.recordCount);
+  batch.set(scratch);
 }
 
 /** What rule C2 writes when a batch is drained for its first attempt. */
@@ -161,7 +173,7 @@ export function markTransactional(batch: Buffer): void {
 
 /** Rule C2: numbers a finished batch of `size` bytes, then seals it with its CRC32C. Nothing else of it changes. */
 export function stampBatch(batch: Buffer, size: number, numbers: BatchNumbers): void {
-  batch.writeBigInt64BE(numbers.producerId, headerAt.producerId);
+  writeBigInt64(batch, headerAt.producerId, numbers.producerId);
   batch.writeInt16BE(numbers.epoch, headerAt.producerEpoch);
   batch.writeInt32BE(numbers.baseSequence, headerAt.baseSequence);
   writeBatchCrc(batch, size);
@@ -176,6 +188,6 @@ export function sealCompressedBatch(batch: Buffer, codecId: number): void {
 
 /** A broker's part: where the batch is in the log. The CRC does not cover these two fields. */
 export function placeBatch(batch: Buffer, baseOffset: bigint, partitionLeaderEpoch: number, at = 0): void {
-  batch.writeBigInt64BE(baseOffset, at + headerAt.baseOffset);
+  writeBigInt64(batch, at + headerAt.baseOffset, baseOffset);
   batch.writeInt32BE(partitionLeaderEpoch, at + headerAt.partitionLeaderEpoch);
 }
