@@ -65,9 +65,12 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
 
   /** The highest version that the table and all of the ranges have; null when there is none. */
   commonVersion(...ranges: readonly VersionRange[]): number | null {
-    const all = [this.versions, ...ranges];
-    const version = Math.min(...all.map(({ max }) => max));
-    return all.every(({ min }) => version >= min) ? version : null;
+    let { min, max } = this.versions;
+    for (const range of ranges) {
+      min = Math.max(min, range.min);
+      max = Math.min(max, range.max);
+    }
+    return max >= min ? max : null;
   }
 
   isFlexible(version: number): boolean {

@@ -1,5 +1,5 @@
 import type { Field, Fields, PrimitiveName } from './fields.ts';
-import { MalformedMessageError, type Reader } from './reader.ts';
+import { MalformedMessageError, type Reader, zeroUuid } from './reader.ts';
 import { isWithin } from './versions.ts';
 import { Writer } from './writer.ts';
 
@@ -30,7 +30,6 @@ interface Column {
   readonly version: number;
 }
 
-export const zeroUuid = 'AAAAAAAAAAAAAAAAAAAAAA';
 const noBytes = new Uint8Array();
 /** One for all: large answers are full of lists without anything. */
 const noElements: readonly unknown[] = Object.freeze([]);
@@ -188,11 +187,11 @@ function readValue(reader: Reader, column: Column): unknown {
     case 'bool':
       return reader.int8() !== 0;
     case 'uuid':
-      return reader.text('base64url', numberBytes.uuid);
+      return reader.uuid();
     case 'string': {
       const bytes = reader.length(isCompact, 2);
       if (bytes === -1) return nothing(column);
-      const text = reader.text('utf8', bytes);
+      const text = reader.text(bytes);
       // A byte that is no UTF-8 becomes three.
       if (3 * bytes > textBytesMax && Buffer.byteLength(text) > textBytesMax)
         throw new MalformedMessageError(`${column.name} is longer than ${textBytesMax} bytes`);

@@ -1,5 +1,4 @@
 export { Api, peekRequest, type RequestHeader } from './api.ts';
-export { zeroUuid } from './compiler.ts';
 export { EmbeddedMessage } from './embedded-message.ts';
 export type { Field, FieldOptions, Fields, Given, PrimitiveName, PrimitiveTypes, ValueOf } from './fields.ts';
 export { FrameSplitter } from './frames.ts';
@@ -58,5 +57,5 @@ export { syncGroup } from './messages/sync-group.ts';
 export { transactionLogKey, transactionLogValue } from './messages/transaction-log.ts';
 export { txnOffsetCommit } from './messages/txn-offset-commit.ts';
 export { writeTxnMarkers } from './messages/write-txn-markers.ts';
-export { MalformedMessageError } from './reader.ts';
+export { MalformedMessageError, zeroUuid } from './reader.ts';
 export type { VersionRange, Versions } from './versions.ts';

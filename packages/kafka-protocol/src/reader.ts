@@ -1,19 +1,27 @@
+export const zeroUuid = 'AAAAAAAAAAAAAAAAAAAAAA';
+
 /** Bytes that are not what their message and version promise. The connection they came on can't be trusted any more. */
 export class MalformedMessageError extends Error {
   override readonly name = 'MalformedMessageError';
 }
 
 const varintBytesMax = 5;
+const uuidBytes = 16;
+
+/** A view of each message would take longer to make than its numbers to copy. */
+const int64Bytes = new Uint8Array(8);
+const int64View = new DataView(int64Bytes.buffer);
+
+/** Answers name the same topic again and again, and to make its text takes 120 ns. */
+const lastUuid = { bytes: new Uint8Array(uuidBytes), text: zeroUuid };
 
 /** Reads Kafka's primitive types. Every length is checked against what is left before anything is made of it. */
 export class Reader {
   readonly #buffer: Buffer;
-  readonly #view: DataView;
   #at = 0;
 
   constructor(buffer: Buffer) {
     this.#buffer = buffer;
-    this.#view = new DataView(buffer.buffer, buffer.byteOffset, buffer.length);
   }
 
   get remaining(): number {
@@ -32,16 +40,17 @@ export class Reader {
     return this.#buffer.readInt32BE(this.#advance(4));
   }
 
-  /** By the view: `readBigInt64BE` takes four times as long. */
   int64(): bigint {
-    return this.#view.getBigInt64(this.#advance(8));
+    const at = this.#advance(8);
+    for (let i = 0; i < 8; i++) int64Bytes[i] = this.#buffer[at + i]!;
+    return int64View.getBigInt64(0);
   }
 
   unsignedVarint(): number {
     let value = 0;
-    for (let i = 0; i < varintBytesMax; i++) {
+    for (let i = 0, weight = 1; i < varintBytesMax; i++, weight *= 0x80) {
       const byte = this.#buffer[this.#advance(1)]!;
-      value += (byte & 0x7f) * 2 ** (7 * i);
+      value += (byte & 0x7f) * weight;
       if (byte < 0x80) return value;
     }
     throw new MalformedMessageError(`a variable-length number is longer than ${varintBytesMax} bytes`);
@@ -64,9 +73,21 @@ export class Reader {
     return new Reader(this.view(bytes));
   }
 
-  text(encoding: 'utf8' | 'base64url', bytes: number): string {
+  text(bytes: number): string {
     const at = this.#advance(bytes);
-    return this.#buffer.toString(encoding, at, at + bytes);
+    return this.#buffer.toString('utf8', at, at + bytes);
+  }
+
+  uuid(): string {
+    const at = this.#advance(uuidBytes);
+    let isLast = true;
+    for (let i = 0; i < uuidBytes; i++) {
+      const byte = this.#buffer[at + i]!;
+      if (byte !== lastUuid.bytes[i]) isLast = false;
+      lastUuid.bytes[i] = byte;
+    }
+    if (!isLast) lastUuid.text = this.#buffer.toString('base64url', at, at + uuidBytes);
+    return lastUuid.text;
   }
 
   #advance(bytes: number): number {
