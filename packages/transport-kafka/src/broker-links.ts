@@ -8,7 +8,8 @@ export class BrokerLinks {
   readonly #createLink: (address: BrokerAddress) => BrokerLink;
   /** As metadata and hints told; one entry for each broker of the cluster. */
   readonly #addresses = new Map<number, BrokerAddress>();
-  readonly #links = new Map<string, { readonly brokerId: number; readonly link: BrokerLink }>();
+  /** By broker, then by the connection's name. */
+  readonly #links = new Map<number, Map<string, BrokerLink>>();
 
   constructor(createLink: (address: BrokerAddress) => BrokerLink) {
     this.#createLink = createLink;
@@ -20,9 +21,9 @@ export class BrokerLinks {
 
   /** @throws {TransportError} when nothing told where the broker lives. */
   to(brokerId: number, connection: string): BrokerLink {
-    const id = `${brokerId} ${connection}`;
-    const known = this.#links.get(id);
-    if (known !== undefined) return known.link;
+    const links = this.#links.get(brokerId) ?? new Map<string, BrokerLink>();
+    const known = links.get(connection);
+    if (known !== undefined) return known;
     const address = this.#addresses.get(brokerId);
     if (!address) {
       throw new TransportError(`The address of broker ${brokerId} is not known. Ask for metadata first.`, {
@@ -31,7 +32,7 @@ export class BrokerLinks {
       });
     }
     const link = this.#createLink(address);
-    this.#links.set(id, { brokerId, link });
+    this.#links.set(brokerId, links.set(connection, link));
     return link;
   }
 
@@ -42,9 +43,13 @@ export class BrokerLinks {
       if (!ids.has(brokerId)) this.#addresses.delete(brokerId);
     }
     for (const { brokerId, host, port } of brokers) this.#learn(brokerId, { host, port });
-    for (const [id, { brokerId, link }] of this.#links) {
-      if (ids.has(brokerId) || link.isConnected) continue;
-      this.#drop(id, link, `Broker ${brokerId} is not in the cluster any more.`, 'UNKNOWN_BROKER');
+    for (const [brokerId, links] of this.#links) {
+      if (ids.has(brokerId)) continue;
+      for (const [name, link] of links) {
+        if (!link.isConnected)
+          drop(links, name, `Broker ${brokerId} is not in the cluster any more.`, 'UNKNOWN_BROKER');
+      }
+      if (links.size === 0) this.#links.delete(brokerId);
     }
   }
 
@@ -56,22 +61,25 @@ export class BrokerLinks {
   }
 
   close(): void {
-    for (const { link } of this.#links.values()) link.close();
+    for (const links of this.#links.values()) for (const link of links.values()) link.close();
     this.#links.clear();
   }
 
   #learn(brokerId: number, address: BrokerAddress): void {
     this.#addresses.set(brokerId, address);
     const to = addressText(address);
-    for (const [id, { brokerId: owner, link }] of this.#links) {
+    const links = this.#links.get(brokerId);
+    if (links === undefined) return;
+    for (const [name, link] of links) {
       // Requests under way to the old place may never be answered.
-      if (owner === brokerId && link.address !== to)
-        this.#drop(id, link, `Broker ${brokerId} moved from ${link.address} to ${to}.`, 'CONNECTION_LOST');
+      if (link.address !== to)
+        drop(links, name, `Broker ${brokerId} moved from ${link.address} to ${to}.`, 'CONNECTION_LOST');
     }
   }
+}
 
-  #drop(id: string, link: BrokerLink, why: string, code: string): void {
-    this.#links.delete(id);
-    link.close(new TransportError(why, { sent: 'no', code }));
-  }
+function drop(links: Map<string, BrokerLink>, name: string, why: string, code: string): void {
+  const link = links.get(name)!;
+  links.delete(name);
+  link.close(new TransportError(why, { sent: 'no', code }));
 }

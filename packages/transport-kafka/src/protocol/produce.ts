@@ -66,6 +66,10 @@ export function produceQuestion(
 }
 
 function groupByTopic({ partitions }: ProduceRequest): readonly TopicGroup[] {
+  // Most requests are for one topic, and need no map.
+  const first = partitions[0];
+  if (first !== undefined && partitions.every(({ topic }) => topic === first.topic))
+    return [{ name: first.topic, topicId: first.topicId, positions: partitions.map((_, position) => position) }];
   const groups = new Map<string, TopicGroup>();
   for (const [position, { topic: name, topicId }] of partitions.entries()) {
     const group = groups.get(name);
@@ -101,9 +105,11 @@ function readResults(
 ): PartitionResult[] {
   const results = new Array<PartitionResult>(request.partitions.length);
   let answered = 0;
-  for (const [i, topic] of responses.entries()) {
+  for (let i = 0; i < responses.length; i++) {
+    const topic = responses[i]!;
     const { name, positions } = groupOf(topic, version, groups, i);
-    for (const [j, partition] of topic.partitionResponses.entries()) {
+    for (let j = 0; j < topic.partitionResponses.length; j++) {
+      const partition = topic.partitionResponses[j]!;
       const position = positionOf(request, positions, j, partition.index);
       if (position === undefined || results[position] !== undefined) {
         const problem = position === undefined ? 'not asked for' : 'answered twice';
