@@ -46,6 +46,24 @@ describe('createKafkaTransport', () => {
     expect((await transport.metadata([])).brokers).toHaveLength(1);
   });
 
+  test.each([
+    ['names none', async () => [], 'returned no address'],
+    ['fails', () => Promise.reject(new Error('discovery is down')), 'failed'],
+  ])('a function for brokers that %s at the start is worth another try', async (_, atFirst, why) => {
+    await using broker = await startScriptedBroker();
+    broker.onRequest = ({ reply }) => reply(metadataReply(broker));
+    let discover: () => Promise<string[]> = atFirst;
+    const transport = createKafkaTransport({ brokers: () => discover() });
+    onTestFinished(() => transport.close());
+    await expect(transport.connect()).rejects.toMatchObject({
+      code: 'NO_BROKER_REACHABLE',
+      retriable: true,
+      message: expect.stringContaining(why),
+    });
+    discover = async () => [addressOf(broker)];
+    await transport.connect();
+  });
+
   test('a bootstrap list of which only the last entry is alive is enough', async () => {
     await using broker = await startScriptedBroker();
     broker.onRequest = ({ reply }) => reply(metadataReply(broker));

@@ -13,7 +13,7 @@ import {
   withDefault,
   withMethods,
 } from '@sendonce/producer-core/option-reader';
-import { ConfigError, type Runtime } from '@sendonce/producer-core/transport';
+import { ConfigError, type Runtime, TransportError } from '@sendonce/producer-core/transport';
 import type { BrokerAddress, ConnectionOpener } from './connection/connection-opener.ts';
 import type { SocketFactory } from './dial.ts';
 import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
@@ -244,9 +244,26 @@ function readSasl(given: unknown, field: string): SaslOptions | SaslPlugIn {
 }
 
 function bootstrapOf(brokers: unknown): () => Promise<BrokerAddress[]> {
-  if (typeof brokers === 'function') return async () => parseAddresses(await brokers());
+  if (typeof brokers === 'function') return () => discover(brokers as () => unknown);
   const addresses = parseAddresses(brokers);
   return async () => addresses;
+}
+
+/** Where the addresses come from may start late, as brokers may. What it throws may hold a secret, so that is only the cause. */
+async function discover(brokers: () => unknown): Promise<BrokerAddress[]> {
+  const details = { sent: 'no', code: 'NO_BROKER_REACHABLE' } as const;
+  let found: unknown;
+  try {
+    found = await brokers();
+  } catch (cause) {
+    throw new TransportError('No broker can be reached: the function `brokers` failed. This error’s cause says how.', {
+      ...details,
+      cause,
+    });
+  }
+  if (Array.isArray(found) && found.length === 0)
+    throw new TransportError('No broker can be reached: the function `brokers` returned no address.', details);
+  return parseAddresses(found);
 }
 
 function parseAddresses(brokers: unknown): BrokerAddress[] {
