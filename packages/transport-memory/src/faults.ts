@@ -312,8 +312,10 @@ function planAnswers(plan: FaultPlan, struck: readonly Struck[], answer: Omit<In
 }
 
 const readErrorCode: FieldReader<number> = (given, field) => {
-  if (Number.isSafeInteger(given) && given !== 0) return given as number;
-  throw new ConfigError(`${field} must be a Kafka error code other than 0, not ${describe(given)}`, [field]);
+  if (Number.isInteger(given) && given !== 0 && Math.abs(given as number) < 2 ** 15) return given as number;
+  throw new ConfigError(`${field} must be a Kafka error code other than 0, of 16 bits, not ${describe(given)}`, [
+    field,
+  ]);
 };
 
 const readWhen = (given: unknown): When => oneOf(['before', 'after'], 'before')(given, 'when');

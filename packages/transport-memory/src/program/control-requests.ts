@@ -93,7 +93,7 @@ export type ControlAnswer = object | readonly object[] | null;
 
 /** @throws {ConfigError} for wrong arguments, as the cluster's own methods do. */
 export function answerControl(cluster: MemoryCluster, method: string, path: string, given: Given): ControlAnswer {
-  const [kind = '', name = '', detail = '', ...rest] = path.split('/').slice(1).map(decodeURIComponent);
+  const [kind = '', name = '', detail = '', ...rest] = segmentsOf(path);
   const asked = `${method} ${kind}`;
   if (asked === 'POST topics' && rest.length === 1)
     return changePartition(cluster.partition(name, Number(detail)), rest[0]!, given);
@@ -135,6 +135,14 @@ export function answerControl(cluster: MemoryCluster, method: string, path: stri
   if (asked === 'GET topics') return cluster.dump(name, Number(detail || 0));
   if (asked === 'GET events' && name === '') return cluster.events;
   return null;
+}
+
+function segmentsOf(path: string): string[] {
+  try {
+    return path.split('/').slice(1).map(decodeURIComponent);
+  } catch (cause) {
+    throw new ConfigError('the path has a % that stands for no character; the sign itself is %25', ['path'], { cause });
+  }
 }
 
 function changePartition(partition: PartitionHandle, action: string, given: Given): ControlAnswer {

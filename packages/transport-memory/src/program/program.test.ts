@@ -97,6 +97,11 @@ it('what makes no sense is told, and web pages get nothing', async () => {
     expect.stringContaining('has no option \\"topik\\"'),
   ]);
   expect(await ask('/faults/lose-reply', {}, 'topic=payments')).toEqual([400, expect.stringContaining('must be JSON')]);
+  expect(await ask('/topics/%', {})).toEqual([400, expect.stringContaining('%25')]);
+  expect(await ask('/faults/answer-with', {}, '{"errorCode":99999}')).toEqual([
+    400,
+    expect.stringContaining('16 bits'),
+  ]);
   expect(await ask('/brokers/7/kill', {})).toEqual([400, expect.stringContaining('no broker 7')]);
   expect(await ask('/faults/toString', {})).toEqual([404, expect.stringContaining('faults/lose-reply')]);
   expect(await ask('/faults/lose-reply', {}, 'x'.repeat(70_000))).toEqual([400, expect.stringContaining('larger')]);

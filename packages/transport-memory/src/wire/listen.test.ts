@@ -30,6 +30,11 @@ it('brokers listen one behind the other from a chosen port on, and clients are l
   expect(await metadataOf([`127.0.0.1:${port}`])).toEqual(address.brokers);
 });
 
+it('an IPv6 address is given in brackets, as clients take it', async () => {
+  await using address = await createMemoryCluster({ brokers: 1 }).listen({ advertisedHost: '::1' });
+  expect(address.brokers).toEqual([expect.stringMatching(/^\[::1\]:\d+$/)]);
+});
+
 it('a port that is taken is told, and leaves nothing open', async () => {
   const port = await freePort();
   await using _taken = await createMemoryCluster().listen({ port: port + 1 });

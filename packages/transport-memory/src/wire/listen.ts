@@ -1,5 +1,5 @@
 import { once } from 'node:events';
-import { type AddressInfo, createServer, type Server, type Socket } from 'node:net';
+import { type AddressInfo, createServer, isIPv6, type Server, type Socket } from 'node:net';
 import type { TlsOptions } from 'node:tls';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { Broker } from '../broker.ts';
@@ -112,7 +112,9 @@ export async function listen(
     ['broker-killed', 'broker-stopped', 'broker-started'],
   );
   return new ClusterAddress(
-    [...servers.keys()].map((brokerId) => `${advertisedHost}:${ports.get(brokerId)}`),
+    [...servers.keys()].map(
+      (brokerId) => `${isIPv6(advertisedHost) ? `[${advertisedHost}]` : advertisedHost}:${ports.get(brokerId)}`,
+    ),
     end,
   );
 }
