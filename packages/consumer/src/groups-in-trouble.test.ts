@@ -69,6 +69,7 @@ test.each(groupProtocols)(
       await group.pause(15_000);
     });
     expect(handled).toEqual(['first']);
+    expect(group.eventsOf('topic-recreated')).toMatchObject([{ topic: 'payments', partition: 0 }]);
   },
 );
 

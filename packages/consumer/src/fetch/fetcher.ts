@@ -67,6 +67,8 @@ export class Fetcher {
   readonly #strikes = new Map<Partition, number>();
   /** Of these it isn't known who leads them. */
   readonly #unsure = new Set<Partition>();
+  /** By partition, also of those that were given up: a group takes away the partitions of a topic that is deleted. */
+  readonly #topicIds = new Map<string, string>();
   /** Counts answers that had something. */
   #fills = 0;
   #isFindingLeaders = false;
@@ -149,11 +151,12 @@ export class Fetcher {
   #compareTopic(partition: Partition): void {
     const topicId = this.#cluster.topicIdOf(partition.topic);
     if (topicId === undefined || topicId === partition.topicId) return;
-    if (partition.topicId === undefined) {
-      partition.topicId = topicId;
-      return;
-    }
-    partition.startOver(topicId);
+    const lastId = this.#topicIds.get(partition.name) ?? topicId;
+    this.#topicIds.set(partition.name, topicId);
+    // One that was just taken begins where the group says: another member may have read the new topic meanwhile.
+    if (partition.topicId === undefined) partition.topicId = topicId;
+    else partition.startOver(topicId);
+    if (lastId === topicId) return;
     this.#observer.event({ type: 'topic-recreated', topic: partition.topic, partition: partition.partition });
   }
 
