@@ -106,10 +106,11 @@ CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_offsets" (
   next_offset bigint NOT NULL,
   updated_at timestamp with time zone NOT NULL DEFAULT pg_catalog.now(),
   topic_id pg_catalog.text,
+  reader pg_catalog.text,
   PRIMARY KEY (namespace, topic, partition)
 ) WITH (fillfactor = 50);
 
--- Tables of before offsets had a topic's id. Asked first, since ALTER TABLE would wait for every transaction that uses the table.
+-- Tables of before offsets had a topic's id, or a reader. Asked first, since ALTER TABLE would wait for every transaction that uses the table.
 DO $pinned$
 DECLARE
   search_path_before pg_catalog.text := pg_catalog.current_setting('search_path');
@@ -117,6 +118,9 @@ BEGIN
   PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
   IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = '"public"."sendonce_dedup_offsets"'::regclass AND attname = 'topic_id') THEN
     ALTER TABLE "public"."sendonce_dedup_offsets" ADD COLUMN topic_id text;
+  END IF;
+  IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = '"public"."sendonce_dedup_offsets"'::regclass AND attname = 'reader') THEN
+    ALTER TABLE "public"."sendonce_dedup_offsets" ADD COLUMN reader text;
   END IF;
   PERFORM set_config('search_path', search_path_before, true);
 END

@@ -76,7 +76,7 @@ describe('D2: offsets that may be stored', () => {
 
   it('end before the first message of the partition that may not be committed, whatever the order of the call', () => {
     expect(nextOffsets([source(0, 7n), source(0, 5n), source(0, 6n)], [ok, ok, bad], undefined)).toEqual([
-      { topic: 't', topicId: null, partition: 0, nextOffset: 6n, processedFrom: null },
+      { topic: 't', topicId: null, partition: 0, nextOffset: 6n, reader: null, processedFrom: null },
     ]);
   });
 
@@ -91,8 +91,8 @@ describe('D2: offsets that may be stored', () => {
     const at = { topic: 't', topicId: 'second', partition: 0 };
     const sources = [source(0, 4n), source(0, 5n), source(0, 6n), source(0, 8n), { ...source(0, 9n), topic: 'other' }];
     expect(nextOffsets(sources, [ok, done, done, bad, ok], at)).toEqual([
-      { topic: 'other', topicId: null, partition: 0, nextOffset: 10n, processedFrom: null },
-      { topic: 't', topicId: 'second', partition: 0, nextOffset: 7n, processedFrom: 5n },
+      { topic: 'other', topicId: null, partition: 0, nextOffset: 10n, reader: null, processedFrom: null },
+      { topic: 't', topicId: 'second', partition: 0, nextOffset: 7n, reader: null, processedFrom: 5n },
     ]);
   });
 });

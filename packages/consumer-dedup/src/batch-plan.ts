@@ -134,6 +134,7 @@ export function nextOffsets(
       topicId: (source.topic === at?.topic ? at?.topicId : null) ?? null,
       partition: source.partition!,
       nextOffset: source.offset! + 1n,
+      reader: at?.reader ?? null,
       processedFrom: partition.next?.processedFrom ?? (outcome.status === 'processed' ? source.offset : null),
     };
   }

@@ -84,6 +84,8 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
   ): EachBatch<T>;
   /** Checks the store, so that a wrong setup shows at start. Rejects with what is wrong; the first `process` does the same check. */
   ready(): Promise<void>;
+  /** Whether the option `commitOffsets` is on. */
+  readonly commitsOffsets: boolean;
   /**
    * What `commitOffsets` has stored: where to go on reading each partition. Name the topic's present id where you know it: offsets of an
    * earlier topic of that name are left out then.
@@ -191,6 +193,10 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       throw error;
     });
     return this.#opened;
+  }
+
+  get commitsOffsets(): boolean {
+    return this.#settings.commitOffsets;
   }
 
   async offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]> {

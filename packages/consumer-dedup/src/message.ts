@@ -45,6 +45,8 @@ export interface TopicPartition {
   readonly partition: number;
   /** What tells a topic from a later one of the same name, where the client knows it: for `commitOffsets`. */
   readonly topicId?: string | undefined;
+  /** Who reads it. `commitOffsets` keeps that with the offset, so that whoever finds one knows whose it is. */
+  readonly reader?: string | undefined;
   /** Where the topic holds messages of others, to be tried again: as the option `originalTopics` says it. */
   readonly originalTopic?: OriginalTopic | undefined;
 }

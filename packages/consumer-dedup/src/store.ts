@@ -99,6 +99,8 @@ export interface StoredOffset {
   readonly topicId: string | null;
   readonly partition: number;
   readonly nextOffset: bigint;
+  /** Who stored it; `null` when they did not say. */
+  readonly reader: string | null;
 }
 
 /** An offset to be stored. */

@@ -446,7 +446,7 @@ describe('tables', () => {
       expect(reasonOf(await dedup.process(message, () => undefined))).toBe('processed');
       expect(reasonOf(await dedup.process(message, () => undefined))).toBe('duplicate');
       expect(await dedup.offsets(['payments'])).toEqual([
-        { topic: 'payments', topicId: null, partition: 0, nextOffset: 4n },
+        { topic: 'payments', topicId: null, partition: 0, nextOffset: 4n, reader: null },
       ]);
     }
   });

@@ -38,15 +38,15 @@ it('the first version’s tables keep their keys, and its consumers go on beside
   expect(await process('c')).toBe('duplicate');
 });
 
-it('tables of before offsets had a topic’s id get it, and keep what they hold', async () => {
+it('tables of before offsets had a topic’s id and a reader get them, and keep what they hold', async () => {
   const store = pgliteStore({ db, table: 'early' });
   await store.ensureSchema();
-  await db.exec(`ALTER TABLE early_offsets DROP COLUMN topic_id;
+  await db.exec(`ALTER TABLE early_offsets DROP COLUMN topic_id, DROP COLUMN reader;
     INSERT INTO early_offsets (namespace, topic, partition, next_offset) VALUES ('ledger', 'payments', 3, 42)`);
   await store.ensureSchema();
   await store.ensureSchema();
   expect(await store.offsets('ledger', ['payments'])).toEqual([
-    { topic: 'payments', topicId: null, partition: 3, nextOffset: 42n },
+    { topic: 'payments', topicId: null, partition: 3, nextOffset: 42n, reader: null },
   ]);
 });
 

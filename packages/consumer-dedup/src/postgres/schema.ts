@@ -62,12 +62,16 @@ CREATE TABLE IF NOT EXISTS ${offsets} (
   next_offset bigint NOT NULL,
   updated_at timestamp with time zone NOT NULL DEFAULT pg_catalog.now(),
   topic_id pg_catalog.text,
+  reader pg_catalog.text,
   PRIMARY KEY (namespace, topic, partition)
 ) WITH (fillfactor = 50);
 
--- Tables of before offsets had a topic's id. Asked first, since ALTER TABLE would wait for every transaction that uses the table.
+-- Tables of before offsets had a topic's id, or a reader. Asked first, since ALTER TABLE would wait for every transaction that uses the table.
 ${pinned(`  IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = '${offsets}'::regclass AND attname = 'topic_id') THEN
     ALTER TABLE ${offsets} ADD COLUMN topic_id text;
+  END IF;
+  IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = '${offsets}'::regclass AND attname = 'reader') THEN
+    ALTER TABLE ${offsets} ADD COLUMN reader text;
   END IF;`)}
 
 CREATE OR REPLACE VIEW ${view} AS

@@ -44,7 +44,7 @@ export function claimStatements({ keys, claims }: TableNames, epoch: number): Cl
 }
 
 export interface OffsetStatements {
-  /** 1 namespace, 2 topics, 3 partitions, 4 next offsets, 5 topic ids, 6 first offsets that were processed. */
+  /** 1 namespace, 2 topics, 3 partitions, 4 next offsets, 5 topic ids, 6 first offsets that were processed, 7 readers. */
   readonly store: string;
   /** 1 namespace, 2 topics. */
   readonly read: string;
@@ -52,14 +52,14 @@ export interface OffsetStatements {
 
 export function offsetStatements({ offsets }: TableNames): OffsetStatements {
   return {
-    store: `INSERT INTO ${offsets} AS stored (namespace, topic, partition, next_offset, topic_id)
-SELECT $1, given.* FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$4::pg_catalog.int8[]', '$5::pg_catalog.text[]')} AS given
-ON CONFLICT (namespace, topic, partition) DO UPDATE SET next_offset = excluded.next_offset, updated_at = pg_catalog.now(),
+    store: `INSERT INTO ${offsets} AS stored (namespace, topic, partition, next_offset, topic_id, reader)
+SELECT $1, given.* FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$4::pg_catalog.int8[]', '$5::pg_catalog.text[]', '$7::pg_catalog.text[]')} AS given
+ON CONFLICT (namespace, topic, partition) DO UPDATE SET next_offset = excluded.next_offset, reader = excluded.reader, updated_at = pg_catalog.now(),
   topic_id = CASE WHEN stored.next_offset ${less} excluded.next_offset THEN coalesce(excluded.topic_id, stored.topic_id) ELSE excluded.topic_id END
 WHERE stored.next_offset ${less} excluded.next_offset OR stored.topic_id ${differs} excluded.topic_id OR EXISTS (
   SELECT FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$6::pg_catalog.int8[]')} AS given (topic, partition, processed_from)
   WHERE given.topic ${equals} excluded.topic AND given.partition ${equals} excluded.partition AND given.processed_from ${less} stored.next_offset
 )`,
-    read: `SELECT topic, topic_id, partition, next_offset::pg_catalog.text AS next_offset FROM ${offsets} WHERE namespace ${equals} $1 AND topic ${equals} ANY ($2::pg_catalog.text[]) ORDER BY topic, partition`,
+    read: `SELECT topic, topic_id, partition, next_offset::pg_catalog.text AS next_offset, reader FROM ${offsets} WHERE namespace ${equals} $1 AND topic ${equals} ANY ($2::pg_catalog.text[]) ORDER BY topic, partition`,
   };
 }

@@ -213,6 +213,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
         topicId: row.topic_id as string | null,
         partition: row.partition as number,
         nextOffset: BigInt(row.next_offset as string),
+        reader: row.reader as string | null,
       }));
     });
   }

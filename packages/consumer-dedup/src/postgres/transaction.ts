@@ -132,6 +132,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
       ArrayParameter.int8(offsets.map(({ nextOffset }) => nextOffset)),
       ArrayParameter.text(offsets.map(({ topicId }) => topicId)),
       ArrayParameter.int8(offsets.map(({ processedFrom }) => processedFrom)),
+      ArrayParameter.text(offsets.map(({ reader }) => reader)),
     ]);
   }
 

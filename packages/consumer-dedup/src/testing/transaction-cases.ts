@@ -25,8 +25,8 @@ export const transactionCases: readonly ConformanceCase[] = [
       );
       expectStatuses(outcomes, ['processed', 'processed', 'failed', 'processed', 'processed']);
       const stored = [
-        { topic: 'payments', topicId: null, partition: 0, nextOffset: 7n },
-        { topic: 'payments', topicId: null, partition: 1, nextOffset: 71n },
+        { topic: 'payments', topicId: null, partition: 0, nextOffset: 7n, reader: null },
+        { topic: 'payments', topicId: null, partition: 1, nextOffset: 71n, reader: null },
       ];
       expectEqual(await dedup.offsets(['payments', 'unknown']), stored);
       await dedup.process(messages[0]!, () => undefined);
@@ -61,6 +61,23 @@ export const transactionCases: readonly ConformanceCase[] = [
       expectEqual([await next('second'), await next('third')], [[], [8n]]);
       await process(3n, 'fourth');
       expectEqual([await next('third'), await next('fourth')], [[], [4n]]);
+    },
+  },
+  {
+    name: 'an offset names the reader that moved it last',
+    rule: 'D3',
+    applies: onTransactions,
+    async run(environment) {
+      const dedup = consumer(environment, uniqueName('readers'), { commitOffsets: true });
+      const readersAfter = async (offset: bigint, reader?: string) => {
+        const at = { topic: 'payments', partition: 0, reader };
+        await dedup.process(messageOf(`key-${offset}`, { offset }), () => undefined, at);
+        return (await dedup.offsets(['payments'])).map((stored) => stored.reader);
+      };
+      expectEqual(await readersAfter(0n, 'first'), ['first']);
+      expectEqual(await readersAfter(1n, 'second'), ['second']);
+      expectEqual(await readersAfter(0n, 'late'), ['second']);
+      expectEqual(await readersAfter(2n), [null]);
     },
   },
   {
