@@ -10,7 +10,6 @@ import type { GroupMember } from './group/group-member.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
 import { Observer } from './observe/observer.ts';
-import { placeOf } from './observe/places.ts';
 import { Troubles } from './observe/troubles.ts';
 import { type ConsumerOptions, type ResolvedOptions, resolveOptions } from './options.ts';
 import { Committer } from './partition/committer.ts';
@@ -201,8 +200,7 @@ export class Consumer implements AsyncDisposable {
     // It may have been given up meanwhile.
     const [partition] = this.#held([where]);
     partition!.restart();
-    partition!.startAt(offset);
-    this.#troubles.ended(placeOf(where));
+    this.#starts.start(partition!, offset);
   }
 
   /** What the group has committed of every partition of the consumer's topics, whoever has it: asked now. */
@@ -214,7 +212,7 @@ export class Consumer implements AsyncDisposable {
     );
     const offsets = await committedOffsets(this.#coordinator, this.groupId, all);
     return all.map((partition) => {
-      const offset = offsets.get(nameOf(partition));
+      const offset = offsets.get(nameOf(partition))?.offset;
       return { ...partition, committed: offset === undefined ? null : BigInt(offset) };
     });
   }

@@ -118,6 +118,24 @@ test('the deduplicator is told which topic of the name messages are from, since 
   expect(third!.topicId).not.toBe(first!.topicId);
 });
 
+test('H1: a database that never says its offsets blocks the partition, and is asked again', async () => {
+  const group = new SimulatedGroup(1);
+  let isSilent = true;
+  const dedup: MessageDeduplicator<unknown, unknown> = {
+    process: async () => ({ status: 'processed' }),
+    processBatch: async () => [],
+    commitsOffsets: true,
+    offsets: () => (isSilent ? new Promise(() => {}) : Promise.resolve([])),
+  };
+  await group.play(async () => {
+    const consumer = await group.consume({ dedup, handle: () => {} });
+    await group.pause(20_000);
+    expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('no answer came') });
+    isSilent = false;
+    await consumer.ready();
+  });
+});
+
 test('many messages are claimed together, and the one that can never be handled is parked without its neighbours', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   const batches: string[][] = [];

@@ -28,6 +28,15 @@ export interface ReadPlace extends TopicPartition {
   readonly topicId: string | undefined;
   /** In a delay topic: which header names the topic that a message was first written to. Keys are unique in that one. */
   readonly originalTopic: { readonly header: string } | undefined;
+  /** Where the deduplicator commits offsets: to be kept with them. */
+  readonly reader: string | undefined;
+}
+
+/** How far a partition's effects are done, as their own transaction has stored it. */
+export interface EffectOffset extends TopicPartition {
+  readonly topicId: string | null;
+  readonly nextOffset: bigint;
+  readonly reader: string | null;
 }
 
 /**
@@ -47,4 +56,7 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
     handler: (messages: readonly ConsumerMessage[], claim: BatchClaim) => void,
     options: { readonly at: ReadPlace },
   ): Promise<readonly DedupOutcome[]>;
+  /** Whether it stores each partition's next offset in the transaction of the effects. Then it must have `offsets`. */
+  readonly commitsOffsets?: boolean;
+  offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
 }

@@ -1,5 +1,5 @@
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
-export type { DedupOutcome, MessageDeduplicator, ReadPlace } from './deduplicator.ts';
+export type { DedupOutcome, EffectOffset, MessageDeduplicator, ReadPlace } from './deduplicator.ts';
 export { type DelayThenParkOptions, delayThenPark } from './delay-then-park.ts';
 export type { DelayTopic } from './delay-topic.ts';
 export { type Failure, type FailurePolicy, type RetryBackoff, retryForever, type Verdict } from './failure-policy.ts';

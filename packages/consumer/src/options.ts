@@ -49,7 +49,8 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
   /**
    * Has each business event handled once, though the log may hold it twice and messages may be read again: a deduplicator of
    * `@sendonce/consumer-dedup`. With Postgres its transaction is open while the handler runs, and `context.client` writes in it. The
-   * consumer doesn't close it. Not together with `transactions`.
+   * consumer doesn't close it. Not together with `transactions`. One with `commitOffsets` stores the offset in that transaction, too, and
+   * partitions go on from there; that doesn't go with `concurrency`.
    */
   readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
   /**
@@ -222,6 +223,15 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
       'Options dedup and transactions conflict: Kafka would commit the offset before the database commits the effect, and a process that dies in between would lose the effect for good. Write dedup alone where the handler writes to a database, and transactions alone where it writes to Kafka.',
       ['dedup', 'transactions'],
     );
+  }
+  if (dedup?.commitsOffsets) {
+    withMethods('offsets')(dedup, 'dedup');
+    if (concurrency > 1) {
+      throw new ConfigError(
+        'Options dedup and concurrency conflict: with commitOffsets the database would store the offset of a message while earlier ones are still worked on. Write handleBatch, or leave out concurrency or commitOffsets.',
+        ['dedup', 'concurrency'],
+      );
+    }
   }
   if (heartbeatIntervalMs * 2 > sessionTimeoutMs) {
     throw new ConfigError(

@@ -21,13 +21,13 @@ import type { Failure, Verdict } from './failure-policy.ts';
 import type { GroupMetadata, MessageContext } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
+import { textOf } from './observe/error-text.ts';
 import { type ConsumerOptions, resolveOptions } from './options.ts';
 import { originOf, recordAgain, recordBack } from './parked-message.ts';
 import { offsetsAt } from './partition/start-offsets.ts';
 import { hasReached } from './reading-to-end.ts';
 import { Alarm } from './time/alarm.ts';
 import { nameOf } from './topic-partition.ts';
-import { textOf } from './work/settler.ts';
 
 /** What is needed of a producer: one that was created with a `transactionalId` has it. */
 export interface ReturningProducer {

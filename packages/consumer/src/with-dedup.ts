@@ -5,9 +5,10 @@ import type { ConsumerMessage } from './message.ts';
 import { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';
 import { delayedPrefix } from './parked-message.ts';
+import { readerOf } from './partition/reading.ts';
 import { UnprocessableError } from './unprocessable-error.ts';
 import { Waits } from './waits.ts';
-import { changedContext, topicIdOf, withEither } from './work/context.ts';
+import { changedContext, readingOf, topicIdOf, withEither } from './work/context.ts';
 
 /**
  * Puts a deduplicator around a handler (rules H1, H4). A duplicate is passed over, and told. A message whose key belongs to another payload, or
@@ -30,6 +31,7 @@ class Once {
   /** Of messages whose keys can't be looked up, or belong to another consumer now. */
   readonly waits: Waits;
   readonly #dedup: MessageDeduplicator<object, object>;
+  readonly #groupId: string;
   readonly #observer: Observer;
   readonly #delays: readonly DelayTopic[];
   /** Of batches that failed: what needs not be asked about again when their halves are tried. */
@@ -37,6 +39,7 @@ class Once {
 
   constructor(dedup: MessageDeduplicator<object, object>, options: ResolvedOptions) {
     this.#dedup = dedup;
+    this.#groupId = options.groupId;
     this.#delays = options.delays;
     this.waits = new Waits(options.runtime);
     this.#observer = new Observer(options.hooks, options.logger);
@@ -44,18 +47,24 @@ class Once {
 
   async handle(message: ConsumerMessage, given: MessageContext, handle: MessageHandler): Promise<void> {
     const context = this.#contextOf(message, given);
+    const reading = readingOf(given);
     const outcome = await this.#dedup.process(
       message,
       (_, claim) => withClaim(claim, context, (claimed) => handle(message, claimed)),
       this.#placeOf(message, given),
     );
-    if (this.#passes(message, outcome)) return;
+    if (this.#passes(message, outcome)) {
+      if (reading !== null) reading.storedTo = Number(message.offset) + 1;
+      return;
+    }
     if (mustWait(outcome)) this.waits.add(message, outcome.error, given.attempt);
     throw errorOf(outcome);
   }
 
   async handleBatch(messages: readonly ConsumerMessage[], given: MessageContext, handle: BatchHandler): Promise<void> {
-    const open = messages.filter((message) => !this.#passed.has(message));
+    const reading = readingOf(given);
+    // A stored offset stops at a message that is refused. It gets past those behind that one only when they are asked about again.
+    const open = reading === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
     const [first] = open;
     if (first === undefined) return;
     this.waits.passOn(first, given.attempt);
@@ -74,6 +83,7 @@ class Once {
     const waiting = refused.find(mustWait);
     if (waiting !== undefined) this.waits.add(first, waiting.error, given.attempt);
     if (refused.length > 0) throw errorOf(waiting ?? refused[0]!);
+    if (reading !== null) reading.storedTo = Number(open.at(-1)!.offset) + 1;
   }
 
   #contextOf(message: ConsumerMessage, context: MessageContext): MessageContext {
@@ -83,12 +93,14 @@ class Once {
   #placeOf({ topic, partition }: ConsumerMessage, context: MessageContext): ReadPlace {
     const isDelayed = this.#delays.some((delay) => delay.topic === topic);
     const originalTopic = isDelayed ? { header: `${delayedPrefix}topic` } : undefined;
-    return { topic, partition, topicId: topicIdOf(context), originalTopic };
+    const reading = readingOf(context);
+    const reader = reading === null ? undefined : readerOf(reading, this.#groupId);
+    return { topic, partition, topicId: topicIdOf(context), originalTopic, reader };
   }
 
   /** Whether the message's effect was done, now or before. */
   #passes(message: ConsumerMessage, outcome: DedupOutcome): outcome is Exclude<DedupOutcome, Refused> {
-    if (outcome.status === 'duplicate') {
+    if (outcome.status === 'duplicate' && !this.#passed.has(message)) {
       const { topic, partition, offset } = message;
       this.#observer.event({ type: 'message-duplicate', topic, partition, offset, first: outcome.first.source });
     }

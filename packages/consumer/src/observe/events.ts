@@ -49,6 +49,11 @@ export type ConsumerEvent =
     } & TopicPartition)
   /** Messages that nobody handled are gone: retention removed them, or the log was cut. `from` to `to`, which is the next one that is there. */
   | ({ readonly type: 'messages-missed'; readonly from: bigint; readonly to: bigint } & TopicPartition)
+  /**
+   * The database of `dedup` has lost offsets, and so maybe effects: it had `had`, and has `has`. What lies between is read again. Where it has
+   * none (`null`), the partition goes on at the group's offset.
+   */
+  | ({ readonly type: 'store-behind'; readonly had: bigint; readonly has: bigint | null } & TopicPartition)
   /** The topic was deleted and made again under its name. The partition is read from its beginning. */
   | ({ readonly type: 'topic-recreated' } & TopicPartition)
   /** `place` is `partition payments-3`, `the group` or `the cluster`, say. Said when it begins, and again every minute while it lasts. */

@@ -7,6 +7,7 @@ import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
 import { groupByTopic, nameOf } from '../topic-partition.ts';
 import type { Partition } from './partition.ts';
+import { metadataOf } from './reading.ts';
 
 /** Who this consumer is in its group. A commit says so, and counts only as long as it is true. */
 export interface Identity {
@@ -114,10 +115,10 @@ export class Committer {
           generationIdOrMemberEpoch: generation,
           topics: groupByTopic(partitions).map(({ topic, partitions: members }) => ({
             name: topic,
-            partitions: members.map(({ partition, handledTo }) => ({
+            partitions: members.map(({ partition, handledTo, reading }) => ({
               partitionIndex: partition,
               committedOffset: BigInt(handledTo),
-              committedMetadata: '',
+              committedMetadata: metadataOf(reading),
             })),
           })),
         },

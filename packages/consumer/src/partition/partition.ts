@@ -4,6 +4,7 @@ import type { ConsumerMessage } from '../message.ts';
 import { Alarm } from '../time/alarm.ts';
 import { nameOf, type TopicPartition } from '../topic-partition.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
+import type { Reading } from './reading.ts';
 import { untilDueMs } from './until-due.ts';
 
 /**
@@ -66,6 +67,8 @@ export class Partition implements TopicPartition {
   /** End of what a consumer may read, as the last answer said; -1: nobody said. */
   readableTo = -1;
   logStartOffset = -1;
+  /** Where a deduplicator commits offsets; another one each time that it begins or is set elsewhere. */
+  reading: Reading | null = null;
 
   /** `onChange`: others may have something to do for it now: find out where it begins, fetch, commit. */
   constructor({ topic, partition }: TopicPartition, group: GroupMetadata, runtime: Runtime, onChange: () => void) {
@@ -189,6 +192,7 @@ export class Partition implements TopicPartition {
   /** Its topic was deleted and made again: nothing that is known of it holds. */
   startOver(topicId: string): void {
     this.topicId = topicId;
+    this.reading = null;
     this.handled(-1);
     this.#isOfNewTopic = true;
     if (this.#state === 'starting') this.#interrupt();

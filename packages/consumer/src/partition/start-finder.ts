@@ -1,17 +1,24 @@
 import { type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
+import type { EffectOffset, MessageDeduplicator } from '../deduplicator.ts';
 import type { DelayTopic } from '../delay-topic.ts';
 import type { Coordinator } from '../group/coordinator.ts';
+import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import { placeOf } from '../observe/places.ts';
 import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
+import { within } from '../time/within.ts';
+import { nameOf } from '../topic-partition.ts';
 import type { Partition } from './partition.ts';
-import { committedOffsets, offsetsAt, type StartPosition } from './start-offsets.ts';
+import { newReading } from './reading.ts';
+import { committedOffsets, type GroupOffset, offsetsAt, type StartPosition } from './start-offsets.ts';
+import { storedStart } from './stored-start.ts';
 
 export interface StartOptions {
   readonly groupId: string;
+  readonly dedup: MessageDeduplicator<object, object> | undefined;
   readonly from: StartPosition;
   readonly delays: readonly DelayTopic[];
   readonly isolation: 'read_committed' | 'read_uncommitted';
@@ -26,6 +33,12 @@ function offsetInLog(wanted: number, earliest: number, latest: number): number {
   return Math.min(Math.max(wanted, earliest), latest);
 }
 
+/** Rejects with the first failure, but not before the others have ended. */
+async function allEnded(asked: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(asked);
+  await Promise.all(asked);
+}
+
 const place = 'finding out where partitions begin';
 const patienceMs = 5_000;
 const longestPauseMs = 5_000;
@@ -33,7 +46,7 @@ const longestPauseMs = 5_000;
 const answerMs = 5_000;
 const answerMaxMs = 30_000;
 
-/** Finds out where partitions begin: after what the group committed, or where the consumer was told to begin. */
+/** Finds out where partitions begin: after what the group committed or a deduplicator stored, or where the consumer was told to begin. */
 export class StartFinder {
   readonly #transport: ProtocolTransport;
   readonly #coordinator: Coordinator;
@@ -96,6 +109,17 @@ export class StartFinder {
     this.#troubles.ended(place);
   }
 
+  /** Whatever was wrong with its messages was about others. */
+  start(partition: Partition, offset: number, storedTo = partition.reading?.storedTo ?? 0): void {
+    if (this.#options.dedup?.commitsOffsets) {
+      partition.reading = newReading(storedTo, this.#runtime);
+      // The group has to name the new reading, also where its offset stays.
+      partition.committedTo = -1;
+    }
+    partition.startAt(offset);
+    this.#troubles.ended(placeOf(partition));
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#alarm.ring();
@@ -144,18 +168,67 @@ export class StartFinder {
   async #begin(partitions: readonly Partition[]): Promise<void> {
     const { groupId } = this.#options;
     const committed = await committedOffsets(this.#coordinator, groupId, partitions);
+    if (this.#options.dedup?.commitsOffsets) return this.#beginWithStore(partitions, committed);
     for (const partition of partitions) {
-      const offset = committed.get(partition.name);
+      const offset = committed.get(partition.name)?.offset;
       if (offset === undefined || partition.state !== 'starting') continue;
       partition.committedTo = offset;
-      this.#start(partition, offset);
+      this.start(partition, offset);
     }
     const unknown = partitions.filter(({ name }) => !committed.has(name));
-    const asked = await Promise.allSettled(
-      this.#ofEachLeader(unknown, (led) => this.#beginAt(led, this.#fromOf(led[0]!))),
-    );
-    const failed = asked.find((each) => each.status === 'rejected');
-    if (failed !== undefined) throw failed.reason;
+    await allEnded(this.#ofEachLeader(unknown, (led) => this.#beginAt(led, this.#fromOf(led[0]!))));
+  }
+
+  async #beginWithStore(partitions: readonly Partition[], committed: ReadonlyMap<string, GroupOffset>): Promise<void> {
+    const offsets = await this.#storedOffsets(partitions);
+    if (offsets === null) return;
+    // By an id that is out of date, the offsets of a deleted topic would count for its successor.
+    await this.#cluster.refresh();
+    const present = offsets.filter(({ topic, topicId }) => topicId === (this.#cluster.topicIdOf(topic) ?? null));
+    const stored = new Map(present.map((each) => [nameOf(each), each]));
+    const begin = async (led: readonly Partition[]): Promise<void> => {
+      const ends = await this.#offsetsAt(led, 'latest');
+      const unknown: Partition[] = [];
+      for (const partition of led) {
+        const end = ends.get(partition.name);
+        if (end === undefined || partition.state !== 'starting' || partition.isOfNewTopic) continue;
+        const ofGroup = committed.get(partition.name);
+        const ofStore = stored.get(partition.name);
+        const offset =
+          ofStore === undefined ? (ofGroup?.offset ?? null) : storedStart(ofStore, ofGroup, end, this.#options.groupId);
+        if (offset === null) unknown.push(partition);
+        else this.start(partition, offset, Number(ofStore?.nextOffset ?? 0));
+        this.#tellIfBehind(partition, BigInt(ofGroup?.reading?.storedTo ?? 0), ofStore?.nextOffset ?? null);
+      }
+      await this.#beginAt(unknown, this.#fromOf(led[0]!));
+    };
+    await allEnded(this.#ofEachLeader(partitions, begin));
+  }
+
+  /** `null` where the database doesn't say. The partitions wait then: begun at the group's offsets, they would cover up what it has lost. */
+  async #storedOffsets(partitions: readonly Partition[]): Promise<readonly EffectOffset[] | null> {
+    try {
+      const asking = this.#options.dedup!.offsets!([...new Set(partitions.map(({ topic }) => topic))]);
+      const isAnswered = await within(this.#timeoutMs, Promise.allSettled([asking]), this.#runtime);
+      if (!isAnswered) throw new Error(`no answer came within ${this.#timeoutMs} ms`);
+      return await asking;
+    } catch (cause) {
+      const what = `The offsets in the database of dedup can't be read: ${textOf(cause)}`;
+      const error = new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
+      for (const each of partitions) if (each.state === 'starting') this.#troubles.failed(placeOf(each), error);
+      return null;
+    }
+  }
+
+  #tellIfBehind({ topic, partition, name }: Partition, had: bigint, has: bigint | null): void {
+    if ((has ?? 0n) >= had) return;
+    this.#observer.event({ type: 'store-behind', topic, partition, had, has });
+    const now =
+      has === null
+        ? 'has none now. If it has lost effects, set the group back'
+        : `has ${has} now. What lies between is read again`;
+    const what = `The database of dedup had offset ${had} of ${name}, and ${now}.`;
+    this.#troubles.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
   }
 
   /** What lies in a delay topic is this group's own, also when another member wrote it before this one was there. */
@@ -170,14 +243,8 @@ export class StartFinder {
     const offsets = await this.#offsetsAt(partitions, position);
     for (const partition of partitions) {
       const offset = offsets.get(partition.name);
-      if (offset !== undefined && partition.state === 'starting') this.#start(partition, offset);
+      if (offset !== undefined && partition.state === 'starting') this.start(partition, offset);
     }
-  }
-
-  /** Whatever was wrong with its messages was about others. */
-  #start(partition: Partition, offset: number): void {
-    partition.startAt(offset);
-    this.#troubles.ended(placeOf(partition));
   }
 
   #offsetsAt(partitions: readonly Partition[], position: StartPosition) {
@@ -206,7 +273,7 @@ export class StartFinder {
         this.#observer.event({ type: 'messages-missed', topic, partition: index, from: BigInt(from), to: BigInt(to) });
         this.#troubles.happened(placeOf(partition), what, 'SENDONCE_MESSAGES_MISSED');
       }
-      this.#start(partition, to);
+      this.start(partition, to);
     }
   }
 }

@@ -9,9 +9,16 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../topic-partition.ts';
+import { type Reading, readingIn } from './reading.ts';
 
 /** The oldest message that is there, the next one that comes, or the first that is not older than a time. */
 export type StartPosition = 'earliest' | 'latest' | Date;
+
+/** What a group has committed of a partition. */
+export interface GroupOffset {
+  readonly offset: number;
+  readonly reading: Reading | null;
+}
 
 const requestTimeoutMs = 30_000;
 
@@ -26,7 +33,7 @@ export async function committedOffsets(
   coordinator: Coordinator,
   groupId: string,
   partitions: readonly TopicPartition[],
-): Promise<Map<string, number>> {
+): Promise<Map<string, GroupOffset>> {
   const topics = groupByTopic(partitions).map(({ topic, partitions: members }) => ({
     name: topic,
     partitionIndexes: members.map(({ partition }) => partition),
@@ -38,7 +45,7 @@ export async function committedOffsets(
     { versions: { min: 1, max: 9 } },
   );
   const answer = version >= 8 ? body.groups[0]! : body;
-  const found = new Map<string, number>();
+  const found = new Map<string, GroupOffset>();
   const check = (errorCode: number): void => {
     const action = groupActionFor(errorCode);
     if (action === 'fine') return;
@@ -50,9 +57,13 @@ export async function committedOffsets(
   };
   check(answer.errorCode);
   for (const { name, partitions: members } of answer.topics) {
-    for (const { partitionIndex, committedOffset, errorCode } of members) {
+    for (const { partitionIndex, committedOffset, metadata, errorCode } of members) {
       check(errorCode);
-      if (committedOffset >= 0n) found.set(nameOf({ topic: name, partition: partitionIndex }), Number(committedOffset));
+      if (committedOffset < 0n) continue;
+      found.set(nameOf({ topic: name, partition: partitionIndex }), {
+        offset: Number(committedOffset),
+        reading: readingIn(metadata),
+      });
     }
   }
   return found;

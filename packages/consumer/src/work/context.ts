@@ -1,6 +1,7 @@
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { GroupMetadata, MessageContext } from '../handler.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Reading } from '../partition/reading.ts';
 
 /** The same for all messages of a partition that are tried for the first time. The group's generation changes meanwhile. */
 class PartitionContext implements MessageContext {
@@ -16,6 +17,10 @@ class PartitionContext implements MessageContext {
 
   get topicId(): string | undefined {
     return this.#partition.topicId;
+  }
+
+  get reading(): Reading | null {
+    return this.#partition.reading;
   }
 
   /** Only a transaction needs it, which then commits the offsets. */
@@ -38,6 +43,11 @@ export function contextOf(partition: Partition, attempt: number): MessageContext
 /** Which topic of its name the messages are from. A deduplicator wants to know, and no handler. */
 export function topicIdOf(context: MessageContext): string | undefined {
   return context instanceof PartitionContext ? context.topicId : undefined;
+}
+
+/** To be asked before a message is handled: afterwards its partition may have been set elsewhere. */
+export function readingOf(context: MessageContext): Reading | null {
+  return context instanceof PartitionContext ? context.reading : null;
 }
 
 /** The group is looked up when a handler asks for it, and not before: whoever asks commits the offsets in a transaction. */

@@ -1,8 +1,9 @@
-import { inOneLine, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { DelayTopic } from '../delay-topic.ts';
 import type { Failure, FailurePolicy, Verdict } from '../failure-policy.ts';
 import type { MessageContext } from '../handler.ts';
 import type { ConsumerMessage } from '../message.ts';
+import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import { placeOf } from '../observe/places.ts';
 import type { PutAside } from '../observe/put-aside.ts';
@@ -180,11 +181,4 @@ export class Settler {
     }
     return this.#partition.interruptions === interruptions;
   }
-}
-
-const reasonMax = 500;
-
-/** What an error says, as part of a sentence: a handler's may quote a whole message. */
-export function textOf(error: unknown): string {
-  return inOneLine(error instanceof Error ? error.message : String(error), reasonMax);
 }

@@ -1,10 +1,11 @@
 import type { RecordBatchError } from '@sendonce/producer-core/record-batch';
 import type { ConsumerMessage } from '../message.ts';
+import { textOf } from '../observe/error-text.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { Handling } from './handling.ts';
-import { type Settler, textOf } from './settler.ts';
+import type { Settler } from './settler.ts';
 
 interface Read {
   readonly messages: readonly ConsumerMessage[];

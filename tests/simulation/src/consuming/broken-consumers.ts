@@ -47,8 +47,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: '({ partition, handledTo }) => ({',
-        replace: '({ partition, fetchOffset: handledTo }) => ({',
+        find: '({ partition, handledTo, reading }) => ({',
+        replace: '({ partition, fetchOffset: handledTo, reading }) => ({',
       },
     ],
   },

@@ -1,0 +1,8 @@
+import { inOneLine } from '@sendonce/producer-core/transport';
+
+const reasonMax = 500;
+
+/** What an error says, as part of a sentence: a handler's may quote a whole message. */
+export function textOf(error: unknown): string {
+  return inOneLine(error instanceof Error ? error.message : String(error), reasonMax);
+}

@@ -1,0 +1,320 @@
+import { type ConsumerEvent, type ConsumerMessage, type ConsumerOptions, createConsumer } from '@sendonce/consumer';
+import { createDeduplicator } from '@sendonce/consumer-dedup';
+import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { offsetCommit } from '@sendonce/kafka-protocol';
+import { createProducer } from '@sendonce/producer-core';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import pg from 'pg';
+import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
+import { changedTransport } from '../src/changed-transport.testkit.ts';
+import { applyPayment, createApplied } from './crash-consumer.ts';
+
+type Claim = Parameters<typeof applyPayment>[1];
+type Options = Partial<ConsumerOptions<Claim, Claim>>;
+
+let service: PostgresService;
+let pool: pg.Pool;
+let ledgers = 0;
+
+beforeAll(async () => {
+  service = await startPostgres({ own: true });
+  pool = new pg.Pool({ connectionString: service.url });
+  // One test stops the server under idle connections.
+  pool.on('error', () => {});
+  await postgresStore({ pool }).ensureSchema();
+  await pool.query(createApplied);
+}, 120_000);
+
+afterAll(async () => {
+  await pool.end();
+  await service.close();
+});
+
+const until = (isSo: () => unknown) => vi.waitUntil(isSo, { timeout: 15_000, interval: 5 });
+
+/** A topic of one partition in a cluster of its own, and the group `ledger`, which skips what it can't handle. */
+class Ledger {
+  readonly topic = `payments-${++ledgers}`;
+  readonly place = { topic: this.topic, partition: 0 };
+  readonly cluster = createMemoryCluster({ brokers: 1, topics: { [this.topic]: {} } });
+  readonly dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: 'ledger', commitOffsets: true });
+  readonly #events: ConsumerEvent[] = [];
+
+  async send(...values: string[]): Promise<void> {
+    await using producer = await createProducer({ transport: this.cluster.transport() });
+    for (const value of values)
+      await producer.send({
+        topic: this.topic,
+        value,
+        headers: value === 'no key' ? {} : { 'idempotency-key': value },
+      });
+  }
+
+  async consume(options: Options = {}) {
+    const consumer = await createConsumer<Claim, Claim>({
+      transport: this.cluster.transport(),
+      groupId: 'ledger',
+      topics: [this.topic],
+      dedup: this.dedup,
+      handle: options.handleBatch === undefined ? applyPayment : undefined,
+      onFailure: () => ({ outcome: 'skipped' }),
+      commitIntervalMs: 10,
+      hooks: { onEvent: (event) => void this.#events.push(event) },
+      logger: { info: () => {}, warn: () => {} },
+      ...options,
+    });
+    onTestFinished(() => consumer.close());
+    return consumer;
+  }
+
+  /** Lets a consumer work to the log's end. Resolves with its health there. */
+  async work(options: Options = {}) {
+    await using consumer = await this.consume(options);
+    const end = String(this.cluster.partition(this.topic, 0).logEndOffset);
+    await until(() => consumer.health().partitions[0]?.offset === end);
+    return consumer.health();
+  }
+
+  /** As a process that dies: Kafka takes its first `commits`, and no others. */
+  dyingTransport(commits: number) {
+    const own = this.cluster.transport();
+    let left = commits;
+    return changedTransport(own, {
+      request: (brokerId, api, body, options) => {
+        const isLost = api.key === offsetCommit.key && left-- <= 0;
+        return own.request(brokerId, api, isLost ? { ...body, memberId: 'dead' } : body, options);
+      },
+    });
+  }
+
+  /** As `kafka-consumer-groups --reset-offsets` does. */
+  async reset(committedOffset: bigint): Promise<void> {
+    const transport = this.cluster.transport();
+    await transport.connect();
+    const topics = [{ name: this.topic, partitions: [{ partitionIndex: 0, committedOffset }] }];
+    const { leader } = this.cluster.partition(this.topic, 0);
+    await transport.request(
+      leader,
+      offsetCommit,
+      { groupId: 'ledger', topics },
+      { timeoutMs: 5_000, connection: 'reset', versions: { min: 2, max: 9 } },
+    );
+    await transport.close();
+  }
+
+  /** Resolves with what puts the database back to how it is now. */
+  async backUp(): Promise<() => Promise<unknown>> {
+    const { rows } = await pool.query("SELECT tablename AS name FROM pg_tables WHERE schemaname = 'public'");
+    const backup = `"${this.topic}"`;
+    const forEach = (sql: (name: string) => string) => pool.query(rows.map(({ name }) => sql(name)).join(';'));
+    await pool.query(`CREATE SCHEMA ${backup}`);
+    await forEach((name) => `CREATE TABLE ${backup}.${name} AS TABLE ${name}`);
+    return () => forEach((name) => `DELETE FROM ${name}; INSERT INTO ${name} TABLE ${backup}.${name}`);
+  }
+
+  get committed(): number | null {
+    return this.cluster.committedOffset('ledger', this.topic, 0);
+  }
+
+  async stored(): Promise<bigint | undefined> {
+    return (await this.dedup.offsets([this.topic]))[0]?.nextOffset;
+  }
+
+  async applied(): Promise<string[]> {
+    const { rows } = await pool.query('SELECT payment FROM applied WHERE topic = $1 ORDER BY 1', [this.topic]);
+    return rows.map(({ payment }) => payment);
+  }
+
+  eventsOf(type: ConsumerEvent['type']): ConsumerEvent[] {
+    return this.#events.filter((event) => event.type === type);
+  }
+}
+
+async function handleBatch(messages: readonly ConsumerMessage[], claim: Claim): Promise<void> {
+  for (const message of messages) await applyPayment(message, claim);
+}
+
+const ways: [string, Options][] = [
+  ['handle', {}],
+  ['handleBatch', { handleBatch }],
+];
+
+test.each(ways)(
+  'D3, %s: after a crash a partition goes on at the offset that was stored with the effects',
+  async (_, way) => {
+    const ledger = new Ledger();
+    await ledger.send('a');
+    await ledger.work(way);
+    await ledger.send('b', 'c');
+    await ledger.work({ ...way, transport: ledger.dyingTransport(1) });
+    expect([ledger.committed, await ledger.stored()]).toEqual([1, 3n]);
+    await ledger.send('d');
+    await ledger.work(way);
+    expect(ledger.eventsOf('message-duplicate')).toEqual([]);
+    expect(await ledger.applied()).toEqual(['a', 'b', 'c', 'd']);
+  },
+);
+
+test.each(ways)('H1, %s: what a restored database lacks is handled again, and that is told', async (_, way) => {
+  const ledger = new Ledger();
+  await ledger.send('a');
+  await ledger.work(way);
+  const restore = await ledger.backUp();
+  await ledger.send('no key', 'b', 'c');
+  await ledger.work(way);
+  // One that has nothing to do passes on how far the database was.
+  await ledger.work(way);
+  await restore();
+  const { incidents } = await ledger.work(way);
+  expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+  expect(ledger.eventsOf('store-behind')).toMatchObject([{ had: 4n, has: 1n }]);
+  expect(ledger.eventsOf('message-duplicate')).toEqual([]);
+  expect(incidents).toMatchObject([{ reason: expect.stringContaining('is read again') }]);
+});
+
+test.each(ways)('H1, %s: a new namespace is told, and does no effect a second time', async (_, way) => {
+  const ledger = new Ledger();
+  await ledger.send('a');
+  await ledger.work(way);
+  const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: 'renamed', commitOffsets: true });
+  await ledger.work({ ...way, dedup });
+  expect(await ledger.applied()).toEqual(['a']);
+  expect(ledger.eventsOf('store-behind')).toMatchObject([{ had: 1n, has: null }]);
+});
+
+test('D3: a group of which Kafka has no offset goes on at the stored one, and not at `from`', async () => {
+  const ledger = new Ledger();
+  await ledger.send('a');
+  await ledger.work({ transport: ledger.dyingTransport(0) });
+  expect(ledger.committed).toBeNull();
+  await ledger.send('b');
+  await ledger.work({ from: 'latest' });
+  expect(await ledger.applied()).toEqual(['a', 'b']);
+});
+
+test('H3: a last message that was put aside is not put aside again by the next owner', async () => {
+  const ledger = new Ledger();
+  await ledger.send('a', 'no key');
+  await ledger.work();
+  await ledger.work();
+  expect(ledger.eventsOf('message-skipped')).toHaveLength(1);
+  expect(ledger.eventsOf('store-behind')).toEqual([]);
+});
+
+test('H2: a message that blocks its partition is not passed over, though those behind it in its batch are done', async () => {
+  const ledger = new Ledger();
+  await ledger.send('a', 'no key', 'b');
+  const blocked = await ledger.consume({ handleBatch, onFailure: undefined });
+  await until(() => ledger.eventsOf('message-failed').length > 0);
+  await blocked.close();
+  expect([await ledger.applied(), await ledger.stored()]).toEqual([['a', 'b'], 1n]);
+  await ledger.work({ handleBatch });
+  expect(ledger.eventsOf('message-skipped')).toMatchObject([{ offset: 1n }]);
+  expect(await ledger.stored()).toBe(3n);
+});
+
+test('a reset of the group holds, forth and back', async () => {
+  const ledger = new Ledger();
+  await ledger.send('a');
+  await ledger.work();
+  await ledger.send('b', 'c');
+  await ledger.reset(2n);
+  await ledger.work();
+  expect(await ledger.applied()).toEqual(['a', 'c']);
+  await ledger.reset(0n);
+  await ledger.work();
+  expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+});
+
+test.each(['seek', 'reset'])(
+  'H5: a handler that outlives its member does not undo a %s by the offset that it stores',
+  async (how) => {
+    const ledger = new Ledger();
+    await ledger.send('a', 'b');
+    await ledger.reset(1n);
+    const begun = Promise.withResolvers<void>();
+    const thawed = Promise.withResolvers<void>();
+    const zombie = await ledger.consume({
+      handle: async (message, claim) => {
+        begun.resolve();
+        await thawed.promise;
+        await applyPayment(message, claim);
+      },
+    });
+    await begun.promise;
+    if (how === 'seek') await zombie.seek({ ...ledger.place, to: 0n });
+    await zombie.close({ timeoutMs: 0 });
+    if (how === 'reset') await ledger.reset(0n);
+    thawed.resolve();
+    await until(async () => (await ledger.stored()) === 2n);
+    await ledger.work();
+    expect(await ledger.applied()).toEqual(['a', 'b']);
+  },
+);
+
+test.each(['an', 'no'])('H1: a group with %s offset of its own does not go on at another group’s', async (own) => {
+  const ledger = new Ledger();
+  if (own === 'an') await ledger.work();
+  await ledger.send('a');
+  await ledger.work({ groupId: 'other ledger', from: 'latest' });
+  await ledger.send('b');
+  await ledger.work({ groupId: 'other ledger' });
+  await ledger.work();
+  expect(await ledger.applied()).toEqual(['a', 'b']);
+});
+
+test.each(['with', 'without'])(
+  'H1: %s ids, the offset of a deleted topic does not count for the next of its name',
+  async (ids) => {
+    const ledger = new Ledger();
+    const work = () => {
+      const own = ledger.cluster.transport();
+      const withoutIds = changedTransport(own, {
+        metadata: async (...args) => {
+          const { topics, ...rest } = await own.metadata(...args);
+          return { ...rest, topics: topics.map(({ topicId: _, ...topic }) => topic) };
+        },
+      });
+      return ledger.work(ids === 'with' ? { transport: own } : { transport: withoutIds, groupProtocol: 'classic' });
+    };
+    await ledger.send('a');
+    await work();
+    ledger.cluster.deleteTopic(ledger.topic);
+    ledger.cluster.createTopic(ledger.topic, {});
+    await ledger.send('b', 'c');
+    await work();
+    expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+  },
+);
+
+test('H1: a stored offset beyond the end of the log, as after that was cut, passes over nothing', async () => {
+  const ledger = new Ledger();
+  await ledger.send('a');
+  await ledger.work();
+  await pool.query('UPDATE sendonce_dedup_offsets SET next_offset = 9 WHERE topic = $1', [ledger.topic]);
+  await ledger.send('b');
+  await ledger.work();
+  expect([await ledger.applied(), await ledger.stored()]).toEqual([['a', 'b'], 2n]);
+});
+
+test('H2: stored offsets are refused beside concurrency', async () => {
+  await expect(new Ledger().consume({ concurrency: 2 })).rejects.toThrow('Options dedup and concurrency conflict');
+});
+
+test('H1: while the database is away a partition does not begin, and says why', async () => {
+  const ledger = new Ledger();
+  await ledger.send('a');
+  await service.stop();
+  const consumer = await ledger.consume();
+  await until(() => ledger.eventsOf('trouble').length > 0);
+  expect(consumer.health()).toMatchObject({
+    canHandle: false,
+    reason: expect.stringContaining("The offsets in the database of dedup can't be read"),
+    partitions: [{ state: 'blocked', offset: null }],
+  });
+  await service.start();
+  await until(() => ledger.committed === 1);
+  expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [] });
+  expect(await ledger.applied()).toEqual(['a']);
+});
