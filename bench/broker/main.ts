@@ -16,9 +16,9 @@ import { parseArgs, promisify } from 'node:util';
 import { createProducer } from '@sendonce/producer-core';
 import { cacheFolder, provideGo, providePythonClient } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
-import type { Figures } from '../kafka/load.ts';
 import type { SubjectSetup } from '../kafka/subjects.ts';
 import { startKafkaTarget } from '../kafka/target.ts';
+import { overall, ratioText, type Speed, takeTurns } from '../side-by-side/turns.ts';
 import { withFigures, withTable } from './pages.ts';
 
 const { values: options } = parseArgs({
@@ -102,13 +102,11 @@ async function firstRecordMs(start: () => Promise<RunningBroker>): Promise<{ ms:
   return { ms, broker };
 }
 
-async function recordsPerSecond(client: string, { bootstrap }: RunningBroker): Promise<number> {
+function commandOf(client: string, { bootstrap }: RunningBroker): string[] {
   const setup: SubjectSetup = { bootstrap, topic, valueBytes, partitions: 1 };
   const runner = join(import.meta.dirname, '../kafka/run-subject.ts');
-  const args = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning', runner, client];
-  const load = [JSON.stringify(setup), String(callers), options.seconds];
-  const { stdout } = await promisify(execFile)(process.execPath, [...args, ...load]);
-  return (JSON.parse(stdout) as Figures).recordsPerSecond;
+  const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning'];
+  return [process.execPath, ...flags, runner, client, JSON.stringify(setup), String(callers), options.seconds];
 }
 
 /** What the process holds after a million records, in MiB. */
@@ -169,13 +167,16 @@ tell('| --- | ---: | ---: |');
 tell(`| start to first acknowledged record, ms | ${count(program.ms)} | ${count(real.ms)} |`);
 tell(`| memory then, MiB | ${count(program.mib)} | ${count(real.mib)} |`);
 for (const client of clients) {
-  const rates = { memory: 0, kafka: 0 };
-  for (let round = 0; round < Number(options.rounds); round++) {
-    rates.memory = Math.max(rates.memory, await recordsPerSecond(client, memory));
-    rates.kafka = Math.max(rates.kafka, await recordsPerSecond(client, kafka));
-  }
+  const commands = [memory, kafka].map((broker) => commandOf(client, broker));
+  const speeds: Speed[][] = [];
+  while (speeds.length < Number(options.rounds)) speeds.push(await takeTurns(commands, Number(options.seconds)));
+  const rateOf = (index: number) => overall(speeds.map((round) => round[index]!)).recordsPerSecond;
+  const rates = { memory: rateOf(0), kafka: rateOf(1) };
   tell(`| ${client}, ${count(callers)} callers, records/s | ${count(rates.memory)} | ${count(rates.kafka)} |`);
-  goals.push([`${client}: at least as fast as with a real broker`, rates.memory >= rates.kafka]);
+  goals.push([
+    `${client}: at least as fast as with a real broker: ${ratioText(speeds, 1)}`,
+    rates.memory >= rates.kafka,
+  ]);
 }
 
 const retentionMiB = 16;
@@ -206,7 +207,7 @@ if (options.write) {
     writeFileSync(join(root, path), change(readFileSync(join(root, path), 'utf8')));
   const how = [
     `Measured on ${new Date().toISOString().slice(0, 10)} with Node ${process.versions.node}, on ${availableParallelism()} cores that had a load of ${loadBefore} before.`,
-    `Records a second are the best of ${options.rounds} rounds of ${options.seconds} s.`,
+    `Records a second are those of ${options.rounds} rounds of ${options.seconds} s, in short turns.`,
   ].join('\n');
   const measured = [how, rows.join('\n').trimEnd(), `\`\`\`\n${verdicts}\n\`\`\``].join('\n\n');
   rewrite('bench/README.md', (page) => withTable(page, 'broker', measured));

@@ -3,12 +3,22 @@
  *
  *   npm run bench -- [WORD …] [--before FOLDER] [--rounds 1]
  *
- * `--before` names another clone of this repository, after its `npm ci`. The two take turns, and the best round of each counts.
+ * `--before` names another clone of this repository, after its `npm ci`. Its packages and ours take short turns under the same
+ * load, in new processes each round, and all turns count. Without it the best round counts.
  */
 import { execFileSync, spawnSync } from 'node:child_process';
 import { cpus } from 'node:os';
 import { resolve } from 'node:path';
 import { argumentsOr } from '../../tests/arguments.ts';
+import {
+  nowAndBefore,
+  nowAndBeforeHeads,
+  type Speed,
+  tableHead,
+  tableRow,
+  takeTurns,
+  withPackagesOf,
+} from '../side-by-side/turns.ts';
 import { bars, benchCases, type Figures } from './cases.ts';
 
 const oneCore = spawnSync('taskset', ['--version']).status === 0 ? ['taskset', '--cpu-list', '0'] : [];
@@ -16,7 +26,8 @@ const { values, positionals: wanted } = argumentsOr('usage: npm run bench -- [WO
   allowPositionals: true,
   options: { before: { type: 'string' }, rounds: { type: 'string', default: '1' } },
 });
-const clones = [resolve(import.meta.dirname, '../..'), ...(values.before === undefined ? [] : [values.before])];
+const rounds = Number(values.rounds);
+const secondsOfTurns = 3;
 const chosen = benchCases.filter(({ name }) => wanted.length === 0 || wanted.some((word) => name.includes(word)));
 if (chosen.length === 0) {
   console.error(
@@ -25,27 +36,28 @@ if (chosen.length === 0) {
   process.exit(2);
 }
 
-function run(clone: string, name: string): Figures {
-  const command = [
-    ...oneCore,
-    process.execPath,
-    '--conditions=@sendonce/source',
-    resolve(clone, 'bench/core/run-case.ts'),
-    name,
-  ];
-  return JSON.parse(execFileSync(command[0]!, command.slice(1), { encoding: 'utf8' })) as Figures;
+function commandOf(name: string, flags: readonly string[] = []): string[] {
+  const program = resolve(import.meta.dirname, 'run-case.ts');
+  return [...oneCore, process.execPath, '--conditions=@sendonce/source', ...flags, program, name];
 }
 
-/** The best round of each clone. */
-function byTurns(name: string): Figures[] {
-  const best = clones.map((clone) => run(clone, name));
-  for (let round = 1; round < Number(values.rounds); round++) {
-    for (const [index, clone] of clones.entries()) {
-      const figures = run(clone, name);
-      if (figures.recordsPerSecond > best[index]!.recordsPerSecond) best[index] = figures;
-    }
+function bestRound(name: string): Figures {
+  const [program, ...args] = commandOf(name);
+  const run = () => JSON.parse(execFileSync(program!, args, { encoding: 'utf8' })) as Figures;
+  return Array.from({ length: rounds }, run).reduce((best, next) =>
+    next.recordsPerSecond > best.recordsPerSecond ? next : best,
+  );
+}
+
+async function compareWith(clone: string): Promise<void> {
+  console.log(tableHead(['case', ...nowAndBeforeHeads]));
+  const clones = [resolve(import.meta.dirname, '../..'), clone];
+  for (const { name } of chosen) {
+    const commands = clones.map((each) => commandOf(name, withPackagesOf(each)));
+    const speeds: Speed[][] = [];
+    while (speeds.length < rounds) speeds.push(await takeTurns(commands, secondsOfTurns));
+    console.log(tableRow([name, ...nowAndBefore(speeds)]));
   }
-  return best;
 }
 
 const count = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
@@ -54,8 +66,6 @@ const ms = (value: number | null): string => (value === null ? '' : value.toFixe
 console.log(
   `Node ${process.version}, ${cpus()[0]!.model.trim()}, ${oneCore.length > 0 ? 'held on one core' : `${cpus().length} cores`}\n`,
 );
-console.log('| case | records/s | CPU ns/record | p50 ms | p99 ms | heap MiB | buffers MiB |');
-console.log('| --- | ---: | ---: | ---: | ---: | ---: | ---: |');
 
 function print(name: string, figures: Figures): void {
   const { recordsPerSecond, cpuNsPerRecord, p50Ms, p99Ms, heapMiB, buffersMiB } = figures;
@@ -64,14 +74,18 @@ function print(name: string, figures: Figures): void {
   );
 }
 
-const all = new Map<string, Figures>();
-for (const { name } of chosen) {
-  const [now, before] = byTurns(name) as [Figures, Figures?];
-  all.set(name, now);
-  print(name, now);
-  if (before !== undefined) print(`${name}, before`, before);
-}
-if (chosen.length === benchCases.length) {
+function measureAlone(): void {
+  console.log(tableHead(['case', 'records/s', 'CPU ns/record', 'p50 ms', 'p99 ms', 'heap MiB', 'buffers MiB']));
+  const all = new Map<string, Figures>();
+  for (const { name } of chosen) {
+    const figures = bestRound(name);
+    all.set(name, figures);
+    print(name, figures);
+  }
+  if (chosen.length < benchCases.length) return;
   console.log();
   for (const { what, holds } of bars) console.log(`${holds(all) ? 'holds ' : 'MISSED'}  ${what}`);
 }
+
+if (values.before === undefined) measureAlone();
+else await compareWith(values.before);

@@ -2,6 +2,7 @@
 import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { createProducer, type Producer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
+import { serveTurns } from '../side-by-side/turns.ts';
 import { answeringTransport } from './answering-transport.ts';
 import { type BenchCase, benchCases, type Figures } from './cases.ts';
 
@@ -27,15 +28,23 @@ async function start({ broker, partitions, options }: BenchCase): Promise<Produc
   return await createProducer({ transport: cluster.transport(), ...options });
 }
 
-/** Runs `work` for a while without and then with measurement. `work` returns when the time it is given has passed. */
-async function measure(work: (untilMs: number, latencies: number[] | null) => Promise<number>): Promise<Figures> {
+/** Returns how many records it sent, when the time it is given has passed. */
+type Work = (untilMs: number, latencies: number[] | null) => Promise<number>;
+
+/** Runs `work` for a while without and then with measurement. */
+async function measure(work: Work): Promise<Figures> {
   await work(performance.now() + warmUpMs, null);
+  await serveTurns((ms) => measureFor(ms, work));
+  return await measureFor(measuredMs, work);
+}
+
+async function measureFor(ms: number, work: Work): Promise<Figures> {
   const latencies: number[] = [];
   const delay = monitorEventLoopDelay({ resolution: 1 });
   delay.enable();
   const cpuBefore = process.cpuUsage();
   const startedAtMs = performance.now();
-  const records = await work(startedAtMs + measuredMs, latencies);
+  const records = await work(startedAtMs + ms, latencies);
   const elapsedMs = performance.now() - startedAtMs;
   const cpu = process.cpuUsage(cpuBefore);
   delay.disable();

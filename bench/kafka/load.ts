@@ -33,12 +33,13 @@ export async function measure(subject: Subject, callers: number | 'enqueue', sec
   if (callers === 'enqueue') {
     if (!subject.enqueue || !subject.flush || !subject.acknowledged)
       throw new Error('This client can only send and wait.');
+    const acknowledgedBefore = subject.acknowledged();
     while (performance.now() < endMs) {
       for (let i = 0; i < recordsPerTurn; i++) await subject.enqueue();
       await turn();
     }
     await subject.flush();
-    acknowledged = subject.acknowledged();
+    acknowledged = subject.acknowledged() - acknowledgedBefore;
   } else {
     await Promise.all(
       Array.from({ length: callers }, async () => {
@@ -77,9 +78,7 @@ const windowSeconds = 1;
 export async function measureBest(subject: Subject, callers: number | 'enqueue', seconds: number): Promise<Figures> {
   let best: Figures | undefined;
   for (let passed = 0; passed < seconds; passed += windowSeconds) {
-    const before = subject.acknowledged?.() ?? 0;
-    const counted = { ...subject, acknowledged: () => (subject.acknowledged?.() ?? 0) - before };
-    const figures = await measure(counted, callers, windowSeconds);
+    const figures = await measure(subject, callers, windowSeconds);
     if (figures.recordsPerSecond >= (best?.recordsPerSecond ?? 0)) best = figures;
   }
   return best!;

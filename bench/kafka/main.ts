@@ -7,16 +7,28 @@
  * The clients take turns, as many times as there are rounds, and the best second of each counts: what else the machine does then
  * disturbs all of them alike (kafkajs, platformatic and java: once; java's figure is its own, over its whole run). With three brokers
  * topics have three replicas. `--discard` takes a program in Kafka's place that answers and throws the records away, so that only the
- * client limits; sendonce and the probe alone. `--before` names another clone of this repository, after its `npm ci`: its sendonce
- * takes part, too. Says at the end which bars hold.
+ * client limits; sendonce and the probe alone. Says at the end which bars hold.
+ *
+ * `--before` names another clone of this repository, after its `npm ci`. Then its sendonce, ours and the probe take short turns instead, and
+ * all turns count.
  */
 import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
+import {
+  nowAndBefore,
+  nowAndBeforeHeads,
+  ratioText,
+  type Speed,
+  tableHead,
+  tableRow,
+  takeTurns,
+  withPackagesOf,
+} from '../side-by-side/turns.ts';
 import { bars, type Load, type Row } from './bars.ts';
 import { cpuSeconds } from './broker-cpu.ts';
-import { Runners } from './runners.ts';
+import { figuresOf, Runners } from './runners.ts';
 import { subjects } from './subjects.ts';
 import { startDiscardTarget, startKafkaTarget } from './target.ts';
 
@@ -70,22 +82,22 @@ function onFreshTopic(topic: string, measure: (topic: string) => Promise<Row>): 
   });
 }
 
-/** The probe is for one partition and knows no codec; only some clients compress with what is asked for. */
+/** The probe is for one partition and knows no codec. */
+const hasProbe = partitions === 1 && compression === undefined;
+
+/** Only some clients compress with what is asked for. */
 function entriesOf(load: Load): [name: string, measure: (topic: string) => Promise<Row>][] {
   const entries: [string, (topic: string) => Promise<Row>][] = [];
-  if (partitions === 1 && compression === undefined) entries.push(['probe', (topic) => runners.probe(topic, load)]);
+  if (hasProbe) entries.push(['probe', (topic) => figuresOf(runners.probeCommand(topic, load))]);
   for (const name of Object.keys(subjects)) {
     const canDo = name === 'sendonce' || (load !== 'enqueue' && compression === undefined);
-    if (canDo) entries.push([name, (topic) => runners.subject(name, topic, load)]);
+    if (canDo) entries.push([name, (topic) => figuresOf(runners.subjectCommand(name, topic, load))]);
   }
   if (load === 'enqueue' && !tls) {
     if (runners.hasGo) entries.push(['franz-go', (topic) => runners.franzGo(topic)]);
     entries.push(['java', (topic) => runners.java(topic)]);
   }
-  const chosen = entries.filter(([name]) => isWanted(name));
-  if (values.before !== undefined)
-    chosen.push(['before', (topic) => runners.subject('sendonce', topic, load, values.before)]);
-  return chosen;
+  return entries.filter(([name]) => isWanted(name));
 }
 
 const count = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
@@ -97,19 +109,17 @@ const what = [
   ...(tls ? ['TLS'] : []),
   ...(compression === undefined ? [] : [compression]),
 ];
+const counted = values.before === undefined ? 'the best second' : 'all turns';
 console.log(
-  `Node ${process.version}, ${what.join(', ')}, the best second of ${rounds} times ${seconds} s, acks all, idempotence on\n`,
-);
-console.log(
-  '| load | client | records/s | of the probe | refused | median latency µs | client CPU ns/record | client RSS MiB | broker CPU cores |\n| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |',
+  `Node ${process.version}, ${what.join(', ')}, ${counted} of ${rounds} times ${seconds} s, acks all, idempotence on\n`,
 );
 /** So far behind that another round would change nothing. */
 const measuredOnce = new Set(['kafkajs', 'platformatic', 'java']);
-const rows = new Map<Load, Map<string, Row>>();
+const nameOf = (load: Load) => (load === 'enqueue' ? 'no wait' : `${load} caller${load === '1' ? '' : 's'}`);
 
 function print(load: Load, name: string, row: Row, limit: Row | undefined): void {
   const cells = [
-    load === 'enqueue' ? 'no wait' : `${load} caller${load === '1' ? '' : 's'}`,
+    nameOf(load),
     name,
     shown(row.recordsPerSecond),
     limit === undefined ? '' : `${Math.round((100 * row.recordsPerSecond) / limit.recordsPerSecond)} %`,
@@ -119,10 +129,29 @@ function print(load: Load, name: string, row: Row, limit: Row | undefined): void
     shown(row.rssMiB),
     row.brokerCores?.toFixed(2) ?? '',
   ];
-  console.log(`| ${cells.join(' | ')} |`);
+  console.log(tableRow(cells));
 }
 
-try {
+async function compareWith(clone: string): Promise<void> {
+  console.log(tableHead(['load', ...nowAndBeforeHeads, 'now / probe']));
+  const clones = [join(import.meta.dirname, '../..'), clone];
+  for (const load of loads) {
+    const speeds: Speed[][] = [];
+    while (speeds.length < rounds) {
+      const topic = `bench-${load}-${speeds.length}`;
+      const commands = clones.map((each) => runners.subjectCommand('sendonce', topic, load, withPackagesOf(each)));
+      if (hasProbe) commands.push(runners.probeCommand(topic, load));
+      speeds.push(await target.withTopic(topic, () => takeTurns(commands, Number(seconds))));
+    }
+    console.log(tableRow([nameOf(load), ...nowAndBefore(speeds), hasProbe ? ratioText(speeds, 2) : '']));
+  }
+}
+
+async function compareClients(): Promise<void> {
+  console.log(
+    '| load | client | records/s | of the probe | refused | median latency µs | client CPU ns/record | client RSS MiB | broker CPU cores |\n| --- | --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: |',
+  );
+  const rows = new Map<Load, Map<string, Row>>();
   for (const load of loads) {
     const best = new Map<string, Row>();
     rows.set(load, best);
@@ -135,7 +164,11 @@ try {
     }
     for (const [name, row] of best) print(load, name, row, best.get('probe'));
   }
+  console.log(`\n${bars(rows).join('\n')}`);
+}
+
+try {
+  await (values.before === undefined ? compareClients() : compareWith(values.before));
 } finally {
   rmSync(folder, { recursive: true, force: true });
 }
-console.log(`\n${bars(rows).join('\n')}`);

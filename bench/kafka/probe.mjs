@@ -10,6 +10,8 @@ import { readFileSync } from 'node:fs';
 import net from 'node:net';
 import tls from 'node:tls';
 import { crc32c } from '@node-rs/crc32';
+import { serveTurns } from '../side-by-side/turns.ts';
+import { plainValue } from './records.ts';
 
 const [, , address, topicName, mode, callersArg = '2000', secondsArg = '6', valueBytes = '100', caFile] = process.argv;
 if (!address || !topicName || !['send', 'enqueue'].includes(mode)) {
@@ -181,7 +183,7 @@ function drainAtEndOfTurn() {
 }
 
 // ---- the load
-const value = 'x'.repeat(+valueBytes);
+const value = plainValue(+valueBytes);
 const turn = () => new Promise((resolve) => setImmediate(resolve));
 const latenciesMs = [];
 const watchesLatency = mode === 'send' && +callersArg === 1;
@@ -235,6 +237,7 @@ async function measure(seconds) {
   };
 }
 await load(performance.now() + 2000); // to warm up
+await serveTurns((ms) => measure(ms / 1000));
 let best;
 for (let passed = 0; passed < +secondsArg; passed++) {
   const figures = await measure(1);

@@ -13,6 +13,12 @@ export interface BenchRecord {
 
 const variety = 1_000;
 
+/**
+ * In one piece. `repeat` makes a text of pieces, which Node writes half as fast until the collector happens to join them: it did for the
+ * probe, and not for the clients.
+ */
+export const plainValue = (bytes: number): string => Buffer.alloc(bytes, 'x').toString();
+
 /** JSON of about that size, as services send it: field names that repeat, values that do not. */
 function jsonValue(bytes: number): string {
   const parts: string[] = [];
@@ -25,12 +31,12 @@ function jsonValue(bytes: number): string {
 /** Returns what hands out records: always the same one, or by turns where it matters to codecs and partitions. */
 export function recordsOf({ topic, valueBytes, partitions, compression }: RecordShape): () => BenchRecord {
   if (compression === undefined && partitions === 1) {
-    const record = { topic, value: 'x'.repeat(valueBytes) };
+    const record = { topic, value: plainValue(valueBytes) };
     return () => record;
   }
   const records = Array.from({ length: variety }, (_, i) => ({
     topic,
-    value: compression === undefined ? 'x'.repeat(valueBytes) : jsonValue(valueBytes),
+    value: compression === undefined ? plainValue(valueBytes) : jsonValue(valueBytes),
     ...(partitions === 1 ? {} : { key: `account-${i}` }),
   }));
   let at = 0;

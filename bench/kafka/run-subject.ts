@@ -1,4 +1,5 @@
 /** One client, one load, one process: `run-subject.ts CLIENT SETUP_AS_JSON CALLERS|enqueue SECONDS`. Prints JSON. */
+import { serveTurns } from '../side-by-side/turns.ts';
 import { measure, measureBest } from './load.ts';
 import { type SubjectSetup, subjects } from './subjects.ts';
 
@@ -10,6 +11,7 @@ await subject.send(); // metadata, producer id, connections
 const warmUpSeconds = 2;
 const load = callers === 'enqueue' ? callers : Number(callers);
 await measure(subject, load, warmUpSeconds);
+await serveTurns((ms) => measure(subject, load, ms / 1_000));
 console.log(JSON.stringify(await measureBest(subject, load, Number(seconds))));
 await subject.close();
 process.exit(0);

@@ -27,6 +27,12 @@ export interface RunnersOptions {
   readonly caFile: string | undefined;
 }
 
+/** What a command prints in its last line. */
+export async function figuresOf([program, ...args]: readonly string[]): Promise<Figures> {
+  const { stdout } = await run(program!, args, { timeout: clientTimeoutMs });
+  return JSON.parse(stdout.trim().split('\n').at(-1)!) as Figures;
+}
+
 /** Each client in a process of its own, for one load on one topic. */
 export class Runners {
   readonly #options: RunnersOptions;
@@ -36,24 +42,28 @@ export class Runners {
     this.#options = options;
   }
 
-  async probe(topic: string, load: Load): Promise<Row> {
+  probeCommand(topic: string, load: Load): string[] {
     const { target, seconds, valueBytes, caFile } = this.#options;
     const mode = load === 'enqueue' ? ['enqueue', '1'] : ['send', load];
     const tls = caFile === undefined ? [] : [caFile];
-    const args = [join(source, 'probe.mjs'), target.bootstrap[0]!, topic, ...mode, seconds, `${valueBytes}`, ...tls];
-    const { stdout } = await run(process.execPath, args, { timeout: clientTimeoutMs });
-    return JSON.parse(stdout) as Figures;
+    return [
+      process.execPath,
+      join(source, 'probe.mjs'),
+      target.bootstrap[0]!,
+      topic,
+      ...mode,
+      seconds,
+      `${valueBytes}`,
+      ...tls,
+    ];
   }
 
-  /** `clone`: of this repository, whose code runs. */
-  async subject(name: string, topic: string, load: Load, clone = join(source, '../..')): Promise<Row> {
+  subjectCommand(name: string, topic: string, load: Load, moreFlags: readonly string[] = []): string[] {
     const { target, seconds, valueBytes, partitions, compression } = this.#options;
     const { bootstrap, ca } = target;
     const setup: SubjectSetup = { bootstrap, topic, valueBytes, partitions, compression, ca };
-    const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning'];
-    const args = [...flags, join(clone, 'bench/kafka/run-subject.ts'), name, JSON.stringify(setup), load, seconds];
-    const { stdout } = await run(process.execPath, args, { timeout: clientTimeoutMs });
-    return JSON.parse(stdout.trim().split('\n').at(-1)!) as Figures;
+    const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning', ...moreFlags];
+    return [process.execPath, ...flags, join(source, 'run-subject.ts'), name, JSON.stringify(setup), load, seconds];
   }
 
   /** Its values are random bytes, and have no keys. */
@@ -90,7 +100,6 @@ export class Runners {
     }
     const keyCount = partitions === 1 ? 0 : keys;
     const args = [target.bootstrap.join(','), topic, seconds, `${valueBytes}`, `${keyCount}`, compression];
-    const { stdout } = await run(binary, args, { timeout: clientTimeoutMs });
-    return JSON.parse(stdout) as Figures;
+    return await figuresOf([binary, ...args]);
   }
 }

@@ -1,0 +1,91 @@
+/**
+ * Programs that are nearly as fast as one another can't be compared one after the other: a shared machine's speed changes by a factor of two
+ * within seconds. So all of them stay warm, and take short turns. Whatever slows one down slows the others, too.
+ */
+import { type ChildProcess, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { resolve } from 'node:path';
+
+export interface Speed {
+  readonly recordsPerSecond: number;
+  readonly cpuNsPerRecord: number;
+}
+
+const turnMs = 200;
+
+/** Node's options with which a program of this clone takes the packages of another: the same load for both. */
+export function withPackagesOf(clone: string): string[] {
+  const hook = new URL('./packages-of.ts', import.meta.url);
+  hook.searchParams.set('clone', resolve(clone));
+  return ['--import', hook.href];
+}
+
+/** For a program that is warm. Where {@link takeTurns} started it, it measures whenever asked and ends with its parent; else this returns. */
+export async function serveTurns(measure: (ms: number) => Promise<Speed>): Promise<void> {
+  if (process.send === undefined) return;
+  process.on('message', async (ms: number) => process.send!(await measure(ms)));
+  process.send('warm');
+  await once(process, 'disconnect');
+  process.exit(0);
+}
+
+function answerOf(child: ChildProcess): Promise<Speed> {
+  return new Promise((answer, fail) => {
+    const onExit = (): void => fail(new Error(`It ended before its turns did: ${child.spawnargs.join(' ')}`));
+    child.once('exit', onExit).once('message', (speed: Speed) => {
+      child.off('exit', onExit);
+      answer(speed);
+    });
+  });
+}
+
+/** Each command's speed over all of its turns, which add up to `seconds`. */
+export async function takeTurns(commands: readonly (readonly string[])[], seconds: number): Promise<Speed[]> {
+  const programs: { readonly child: ChildProcess; readonly turns: Speed[] }[] = [];
+  try {
+    for (const [program, ...args] of commands) {
+      const child = spawn(program!, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
+      programs.push({ child, turns: [] });
+      await answerOf(child);
+    }
+    for (let turn = 0; turn * turnMs < seconds * 1_000; turn++) {
+      // Back and forth, so that none always follows the same one.
+      for (const { child, turns } of turn % 2 === 0 ? programs : programs.toReversed()) {
+        child.send(turnMs);
+        turns.push(await answerOf(child));
+      }
+    }
+    return programs.map(({ turns }) => overall(turns));
+  } finally {
+    for (const { child } of programs) child.kill();
+  }
+}
+
+/** Of stretches that are equally long. */
+export function overall(speeds: readonly Speed[]): Speed {
+  const records = speeds.reduce((sum, speed) => sum + speed.recordsPerSecond, 0);
+  const cpuNs = speeds.reduce((sum, speed) => sum + speed.recordsPerSecond * speed.cpuNsPerRecord, 0);
+  return { recordsPerSecond: records / speeds.length, cpuNsPerRecord: cpuNs / records };
+}
+
+/** How many times as fast the first program is as the one at `other`; in brackets in the worst round and in the best. */
+export function ratioText(rounds: readonly (readonly Speed[])[], other: number): string {
+  const rateOf = (index: number, among = rounds) => overall(among.map((round) => round[index]!)).recordsPerSecond;
+  const ratios = rounds.map((round) => rateOf(0, [round]) / rateOf(other, [round]));
+  const range = `${Math.min(...ratios).toFixed(2)} to ${Math.max(...ratios).toFixed(2)}`;
+  return `${(rateOf(0) / rateOf(other)).toFixed(2)} (${range})`;
+}
+
+export const nowAndBeforeHeads = ['records/s', 'before', 'CPU ns/record', 'before', 'now / before'];
+
+/** Under {@link nowAndBeforeHeads}, of rounds whose first program is this clone's and whose second is the other's. */
+export function nowAndBefore(rounds: readonly (readonly Speed[])[]): string[] {
+  const both = [0, 1].map((index) => overall(rounds.map((round) => round[index]!)));
+  const figures = [...both.map((speed) => speed.recordsPerSecond), ...both.map((speed) => speed.cpuNsPerRecord)];
+  return [...figures.map((figure) => Math.round(figure).toLocaleString('en')), ratioText(rounds, 1)];
+}
+
+export const tableRow = (cells: readonly string[]): string => `| ${cells.join(' | ')} |`;
+
+export const tableHead = (heads: readonly string[]): string =>
+  `${tableRow(heads)}\n${tableRow(heads.map((_, index) => (index === 0 ? '---' : '---:')))}`;
