@@ -253,6 +253,33 @@ test.each(['seek', 'reset'])(
   },
 );
 
+test('H1: the late answer to a commit does not undo a seek to the same offset', async () => {
+  const ledger = new Ledger();
+  const own = ledger.cluster.transport();
+  const [committed, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const transport = changedTransport(own, {
+    request: async (brokerId, api, body, options) => {
+      const answer = await own.request(brokerId, api, body, options);
+      if (api.key !== offsetCommit.key || !ledger.cluster.committedOffset('ledger', ledger.topic, 0)) return answer;
+      committed.resolve();
+      await answered.promise;
+      return answer;
+    },
+  });
+  const consumer = await ledger.consume({ transport });
+  await ledger.send('a');
+  await committed.promise;
+  await ledger.send('no key', 'b');
+  await until(() => consumer.health().partitions[0]?.offset === '3');
+  consumer.pause([ledger.place]);
+  await consumer.seek({ ...ledger.place, to: 1n });
+  answered.resolve();
+  await consumer.close();
+  const onFailure = vi.fn(() => ({ outcome: 'skipped' }) as const);
+  await ledger.work({ onFailure });
+  expect(onFailure).toHaveBeenCalledOnce();
+});
+
 test.each(['an', 'no'])('H1: a group with %s offset of its own does not go on at another group’s', async (own) => {
   const ledger = new Ledger();
   if (own === 'an') await ledger.work();

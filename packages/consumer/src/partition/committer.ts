@@ -103,7 +103,12 @@ export class Committer {
     const { memberId, generation, groupInstanceId } = this.#identity;
     // Outside the group it would count as anybody's, as soon as no member is left.
     if (generation < 0) return 'lost';
-    const offsets = new Map(partitions.map((partition) => [partition.name, { partition, to: partition.handledTo }]));
+    const offsets = new Map(
+      partitions.map((partition) => [
+        partition.name,
+        { partition, to: partition.handledTo, reading: partition.reading },
+      ]),
+    );
     let worst: GroupAction = 'fine';
     try {
       const { body } = await this.#coordinator.ask(
@@ -133,7 +138,8 @@ export class Committer {
           offsets.delete(partitionName);
           const action = groupActionFor(errorCode);
           if (action === 'fine') {
-            committed.partition.committedTo = committed.to;
+            // After a seek meanwhile the group has yet to hear of the new reading, also where the offset is the same.
+            if (committed.partition.reading === committed.reading) committed.partition.committedTo = committed.to;
             continue;
           }
           worst = action;
