@@ -50,7 +50,7 @@ export const breakIt: Scene = {
     lengthMs: 34_000,
   },
   lines: (news) => [
-    { atMs: 0, say: 'Now there are three brokers. One leads, and the others copy it.' },
+    { atMs: 0, say: 'Now there are three brokers. One leads. The others copy it: their dots are its numbers.' },
     { atMs: 500, say: 'Your turn: lose a reply. When a green tick flies back, tap it.', aim: 'reply' },
     { atMs: news.settled(1), say: 'Missed. Here comes another: tap the green tick.', aim: 'reply' },
     { atMs: news.settled(2), say: 'Too fast? Press pause while a green tick flies. Then tap it.', aim: 'reply' },
