@@ -1,4 +1,5 @@
 import type { ProducerOptions } from '@sendonce/producer-core';
+import { plainValue } from '../kafka/records.ts';
 
 export interface BenchCase {
   readonly name: string;
@@ -25,8 +26,8 @@ export interface Figures {
   readonly buffersMiB: number;
 }
 
-const small = 'x'.repeat(100);
-const large = 'x'.repeat(1_024);
+const small = plainValue(100);
+const large = plainValue(1_024);
 const usual = {
   partitions: 1,
   callers: 2_000,
