@@ -89,14 +89,14 @@ export class BatchLine {
 
   /** Drops what no longer counts for the span: the oldest batches, as far as their callers know that they are stored. */
   trim(): void {
-    let count = 0;
-    for (; count < this.#numberedCount; count++) {
-      const batch = this.#batches[count]!;
+    while (this.#numberedCount > 0) {
+      const batch = this.#batches[0]!;
       if (batch.state !== 'settled' || !batch.knownStored) break;
       this.#forget(batch);
+      // The engine moves the array's start for this. `splice` moves every batch: a quarter of all time, where thousands wait.
+      this.#batches.shift();
+      this.#numberedCount--;
     }
-    this.#batches.splice(0, count);
-    this.#numberedCount -= count;
   }
 
   remove(batch: ProducerBatch): void {
