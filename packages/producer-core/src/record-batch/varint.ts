@@ -15,13 +15,23 @@ export function varintBytes(value: number): number {
 
 /** Writes a 32-bit number and returns where the next byte goes. */
 export function writeVarint(bytes: Uint8Array, at: number, value: number): number {
-  let zigzag = ((value << 1) ^ (value >> 31)) >>> 0;
-  let next = at;
-  while (zigzag > 0x7f) {
-    bytes[next++] = (zigzag & 0x7f) | 0x80;
-    zigzag >>>= 7;
+  const zigzag = ((value << 1) ^ (value >> 31)) >>> 0;
+  // Nearly every length and offset delta takes one byte or two: those go without a loop.
+  if (zigzag >= 0x4000) return writeGroups(bytes, at, zigzag);
+  if (zigzag < 0x80) {
+    bytes[at] = zigzag;
+    return at + 1;
   }
-  bytes[next++] = zigzag;
+  bytes[at] = zigzag | 0x80;
+  bytes[at + 1] = zigzag >>> 7;
+  return at + 2;
+}
+
+function writeGroups(bytes: Uint8Array, at: number, zigzag: number): number {
+  let next = at;
+  let rest = zigzag;
+  for (; rest > 0x7f; rest >>>= 7) bytes[next++] = (rest & 0x7f) | 0x80;
+  bytes[next++] = rest;
   return next;
 }
 

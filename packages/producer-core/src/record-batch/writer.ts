@@ -10,10 +10,12 @@ import { varintBytes, writeVarint, writeVarlong } from './varint.ts';
  */
 export type AppendOutcome = 'appended' | 'grow' | 'full';
 
+/** -1, as a varint. */
+const nullLength = 1;
+
 function writeField(buffer: Buffer, at: number, bytes: RecordBytes): number {
   if (bytes === null) {
-    // Length -1.
-    buffer[at] = 1;
+    buffer[at] = nullLength;
     return at + 1;
   }
   const length = bytes.length;
@@ -53,8 +55,9 @@ export class RecordBatchWriter {
   #buffer: Buffer;
   #size = batchHeaderBytes;
   #count = 0;
-  readonly #baseTimestampMs: number;
-  #maxTimestampMs: number;
+  // Numbers from the start: a field that was ever undefined is checked and unwrapped for each record.
+  readonly #baseTimestampMs: number = Number.NaN;
+  #maxTimestampMs = Number.NaN;
 
   /** `baseTimestampMs` is the first record's timestamp, a safe integer; the buffer holds at least a batch header. */
   constructor(buffer: Buffer, baseTimestampMs: number) {
@@ -113,7 +116,8 @@ export class RecordBatchWriter {
       buffer[at++] = timestampDelta < 0 ? -timestampDelta * 2 - 1 : timestampDelta * 2;
     } else at = writeVarlong(buffer, at, timestampDelta);
     at = writeVarint(buffer, at, count);
-    at = writeField(buffer, at, key);
+    if (key === null) buffer[at++] = nullLength;
+    else at = writeField(buffer, at, key);
     at = writeField(buffer, at, value);
     if (pairs === null) buffer[at++] = 0;
     else at = writeHeaders(buffer, at, pairs);
