@@ -22,39 +22,42 @@ export class SendBatchError extends SendonceError {
 /** Gathers what became of the records of one `sendBatch`. */
 class BatchCall implements CallSettler {
   readonly watch = null;
-  readonly #results: SendBatchResult[];
+  readonly #stored: RecordMetadata[];
+  /** By the record's index. */
+  #errors: Map<number, Error> | null = null;
   readonly #resolve: (metadata: RecordMetadata[]) => void;
   readonly #reject: (error: Error) => void;
   #pending: number;
-  #failed = 0;
 
   constructor(count: number, resolve: (metadata: RecordMetadata[]) => void, reject: (error: Error) => void) {
-    this.#results = new Array(count);
+    this.#stored = new Array(count);
     this.#pending = count;
     this.#resolve = resolve;
     this.#reject = reject;
   }
 
   settle(index: number, error: Error | null, metadata: RecordMetadata | null): boolean {
-    if (error === null) this.#results[index] = { metadata: metadata!, error: null };
+    if (error === null) this.#stored[index] = metadata!;
     else {
-      this.#failed++;
-      this.#results[index] = { metadata: null, error };
+      this.#errors ??= new Map();
+      this.#errors.set(index, error);
     }
     if (--this.#pending > 0) return true;
-    if (this.#failed === 0) this.#resolve(this.#results.map((result) => result.metadata!));
-    else {
-      const first = this.#results.find((result) => result.error !== null)!.error!;
-      this.#reject(
-        new SendBatchError(
-          `${this.#failed} of ${this.#results.length} records failed; the first: ${first.message}`,
-          this.#results,
-          { cause: first },
-        ),
-      );
-    }
+    if (this.#errors === null) this.#resolve(this.#stored);
+    else this.#reject(sendBatchError(this.#stored, this.#errors));
     return true;
   }
+}
+
+function sendBatchError(stored: readonly RecordMetadata[], errors: ReadonlyMap<number, Error>): SendBatchError {
+  const results = Array.from(
+    stored,
+    (metadata, index): SendBatchResult =>
+      errors.has(index) ? { metadata: null, error: errors.get(index)! } : { metadata, error: null },
+  );
+  const first = results.find(({ error }) => error !== null)!.error!;
+  const message = `${errors.size} of ${results.length} records failed; the first: ${first.message}`;
+  return new SendBatchError(message, results, { cause: first });
 }
 
 /** One `sendBatch`: starts each record by `sendOne`, which lets `call.settle` be called once for it, and waits for all. */

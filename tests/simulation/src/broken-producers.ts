@@ -406,9 +406,9 @@ export const brokenProducers: readonly BrokenProducer[] = [
     seedsOnWireMax: 100,
     patches: [
       {
-        file: batch,
-        find: 'isPlaced ? offset + 1n : offset',
-        replace: 'baseOffset',
+        file: 'producer-core/src/partition/callers.ts',
+        find: 'step === 1 ? 1n : BigInt(step)',
+        replace: '0n',
       },
     ],
   },

@@ -276,8 +276,7 @@ export class Accumulator {
     rejectOrIndex: RejectOrIndex,
     timestamp: number,
   ): void {
-    batch.recordCount++;
-    batch.addSettler(settler, rejectOrIndex, timestamp);
+    batch.callers.add(batch.recordCount++, settler, rejectOrIndex, timestamp);
     this.#sender.recordAppended(partition);
   }
 

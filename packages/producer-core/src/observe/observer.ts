@@ -105,7 +105,7 @@ export class Observer {
 
   batchDrained(batch: ProducerBatch): void {
     if (this.watchesRecords) {
-      batch.eachWatched((watch) => {
+      batch.callers.eachWatched((watch) => {
         if (watch.onDrained !== undefined) this.#guard(() => watch.onDrained!(this.#view(batch)));
       });
     }

@@ -1,11 +1,10 @@
-import type { DeliveryError, Fate } from '../errors.ts';
-import type { AttemptInfo, BatchInfo, RecordWatch } from '../hooks/hooks.ts';
-import { type BatchAcknowledgement, RecordMetadata } from '../record.ts';
+import type { Fate } from '../errors.ts';
+import type { AttemptInfo, BatchInfo } from '../hooks/hooks.ts';
 import type { RecordBatchWriter } from '../record-batch/index.ts';
 import { Deadline } from '../time/deadline.ts';
 import type { BufferPool } from './buffer-pool.ts';
+import { Callers } from './callers.ts';
 import type { FlushGroup } from './flush-tracker.ts';
-import { type CallSettler, type RejectOrIndex, type Settler, tellFailure, tellSuccess } from './settler.ts';
 import type { Topic } from './topic.ts';
 
 /**
@@ -110,11 +109,7 @@ export class ProducerBatch extends Deadline {
   /** What hooks see of it: made by the observer when one looks. */
   view: BatchInfo | null = null;
 
-  #settlers: Settler[] | null = null;
-  #rejectsOrIndexes: RejectOrIndex[] = [];
-  /** Whether any of those is a number, as it is of a record that is watched. */
-  #hasIndexes = false;
-  #timestamps: number[] = [];
+  readonly callers = new Callers();
 
   constructor(
     partition: BatchPlace,
@@ -156,44 +151,6 @@ export class ProducerBatch extends Deadline {
     return this.unanswered > 0 || this.attempt !== null || this.mayBeInFormerTopic ? 'unknown' : 'not-stored';
   }
 
-  /** Notes who hears of the record that was just appended. */
-  addSettler(settler: Settler, rejectOrIndex: RejectOrIndex, timestampMs: number): void {
-    if (this.#settlers === null) {
-      if (settler === undefined) return;
-      this.#settlers = new Array<Settler>(this.recordCount - 1).fill(undefined);
-      this.#rejectsOrIndexes = new Array<RejectOrIndex>(this.recordCount - 1).fill(null);
-      this.#timestamps = new Array<number>(this.recordCount - 1).fill(0);
-    }
-    if (typeof rejectOrIndex === 'number') this.#hasIndexes = true;
-    this.#settlers.push(settler);
-    this.#rejectsOrIndexes.push(rejectOrIndex);
-    this.#timestamps.push(timestampMs);
-  }
-
-  /** Takes over the settlers of `[from, to)` of a batch that is split (C11, MESSAGE_TOO_LARGE). */
-  inheritSettlers(whole: ProducerBatch, from: number, to: number): void {
-    if (whole.#settlers === null) return;
-    this.#hasIndexes = whole.#hasIndexes;
-    this.#settlers = whole.#settlers.slice(from, to);
-    this.#rejectsOrIndexes = whole.#rejectsOrIndexes.slice(from, to);
-    this.#timestamps = whole.#timestamps.slice(from, to);
-  }
-
-  /** Visits what hooks watch among its records, in their order. */
-  eachWatched(visit: (watch: RecordWatch) => void): void {
-    if (this.#settlers === null || !this.#hasIndexes) return;
-    for (let index = 0; index < this.#settlers.length; index++) {
-      // Most records have no number here, and that is quicker to see.
-      if (typeof this.#rejectsOrIndexes[index] !== 'number') continue;
-      const { watch } = this.#settlers[index] as CallSettler;
-      if (watch !== null) visit(watch);
-    }
-  }
-
-  dropSettlers(): void {
-    this.#takeSettlers();
-  }
-
   /** What every attempt sends from now on. */
   setBytes(bytes: Buffer): void {
     this.bytes = bytes;
@@ -222,50 +179,6 @@ export class ProducerBatch extends Deadline {
     this.chargedBytes = 0;
     if (buffer !== null) memory.release(buffer);
     if (chargedBytes > 0) memory.discharge(chargedBytes);
-  }
-
-  /** Tells every caller that the batch is stored. */
-  tellStored(acknowledgement: BatchAcknowledgement, onCallbackError: (error: unknown) => void): void {
-    const { settlers, rejectsOrIndexes, timestamps } = this.#takeSettlers();
-    if (settlers === null) return;
-    const { topic, partition, baseOffset, logAppendTimeMs } = acknowledgement;
-    const isPlaced = baseOffset >= 0n;
-    // Added up: BigInt(index) would cost half as much again as all the rest of a record's metadata.
-    let offset = baseOffset;
-    for (let index = 0; index < settlers.length; index++, offset = isPlaced ? offset + 1n : offset) {
-      const settler = settlers[index];
-      if (settler === undefined) continue;
-      const timestamp = logAppendTimeMs < 0 ? timestamps[index]! : logAppendTimeMs;
-      tellSuccess(
-        settler,
-        rejectsOrIndexes[index]!,
-        new RecordMetadata(topic, partition, offset, timestamp),
-        onCallbackError,
-      );
-    }
-  }
-
-  /** Tells every caller that the batch failed. Returns how many records nobody listens for. */
-  tellFailed(error: DeliveryError, onCallbackError: (error: unknown) => void): number {
-    const { settlers, rejectsOrIndexes } = this.#takeSettlers();
-    if (settlers === null) return this.recordCount;
-    let unheard = this.recordCount - settlers.length;
-    for (let index = 0; index < settlers.length; index++) {
-      if (!tellFailure(settlers[index], rejectsOrIndexes[index]!, error, onCallbackError)) unheard++;
-    }
-    return unheard;
-  }
-
-  /**
-   * Each is told once. And a batch may be looked at for some time after it was settled, by an attempt or a hook: thousands of promises with their
-   * callers' contexts must not live as long.
-   */
-  #takeSettlers(): { settlers: Settler[] | null; rejectsOrIndexes: RejectOrIndex[]; timestamps: number[] } {
-    const taken = { settlers: this.#settlers, rejectsOrIndexes: this.#rejectsOrIndexes, timestamps: this.#timestamps };
-    this.#settlers = null;
-    this.#rejectsOrIndexes = [];
-    this.#timestamps = [];
-    return taken;
   }
 
   /** Fresh numbers are due: what was said about the old ones no longer counts. Only when none of it is stored (C9). */

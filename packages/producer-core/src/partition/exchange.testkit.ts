@@ -187,7 +187,10 @@ export class Exchange {
   #fail(batch: ProducerBatch): void {
     this.failed.push(batch.baseSequence);
     this.#settle(batch);
-    batch.tellFailed(new DeliveryError('late', { fate: 'unknown', attempts: 1, topic: 't', partition: 0 }), () => {});
+    batch.callers.tellFailed(
+      new DeliveryError('late', { fate: 'unknown', attempts: 1, topic: 't', partition: 0 }),
+      () => {},
+    );
   }
 
   #settle(batch: ProducerBatch): void {

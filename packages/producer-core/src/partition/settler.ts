@@ -13,7 +13,7 @@ export type OnSettled = (error: Error | null, metadata: RecordMetadata | null) =
 
 /**
  * Who hears of one record. `send` leaves its promise's resolve and reject, `enqueue` a callback and nothing, `sendBatch` its
- * settler and the record's index in the call. Two slots, because an object a record would cost more than the record.
+ * settler and the record's index in the call. Two values, so that no closure is made for a record.
  */
 export type Settler = ((metadata: RecordMetadata) => void) | OnSettled | CallSettler | undefined;
 export type RejectOrIndex = ((error: Error) => void) | number | null;

@@ -33,7 +33,7 @@ export function splitInTwo(
     batch.left = true;
     batch.lastError = whole.lastError;
     batch.mayBeInFormerTopic = whole.mayBeInFormerTopic;
-    batch.inheritSettlers(whole, from, to);
+    batch.callers.inherit(whole.callers, from, to);
     return batch;
   };
   return [half(firstBytes, 0, firstCount), half(secondBytes, firstCount, whole.recordCount)];

@@ -220,7 +220,7 @@ export class AttemptOutcomes {
       memory.charge(half.chargedBytes);
     }
     deadlines.remove(batch);
-    batch.dropSettlers();
+    batch.callers.forget();
     partition.replace(batch, halves);
     flushes.leave(batch.flushGroup);
     stats.splits++;

@@ -46,7 +46,7 @@ export class Settlement {
     tellings.add(() => {
       if (outcome !== null) observer.batchSettled(batch, outcome);
       const { partition, logAppendTimeMs } = batch;
-      batch.tellStored(
+      batch.callers.tellStored(
         { topic: partition.topic.name, partition: partition.index, baseOffset, logAppendTimeMs },
         observer.callbackFailed,
       );
@@ -62,7 +62,7 @@ export class Settlement {
     const outcome = this.#outcomeOf(batch, error.fate, -1n, error);
     tellings.add(() => {
       if (outcome !== null) observer.batchSettled(batch, outcome);
-      const unheard = batch.tellFailed(error, observer.callbackFailed);
+      const unheard = batch.recordCount - batch.callers.tellFailed(error, observer.callbackFailed);
       const { topic, index } = batch.partition;
       if (unheard > 0) observer.unheard(topic.name, index, unheard, error);
       this.#told(batch);
