@@ -8,12 +8,15 @@ const sizeBytes = 4;
  */
 export class FrameSplitter {
   readonly #frameBytesMax: number;
+  readonly #allocate: (bytes: number) => Buffer;
   #chunks: Buffer[] = [];
   #bytes = 0;
   /** Of the frame that comes next; null while its size has not arrived. */
   #frameBytes: number | null = null;
 
-  constructor(frameBytesMax: number) {
+  /** `allocate` gives the memory for a frame that came in pieces: exactly so many bytes, of any content. */
+  constructor(frameBytesMax: number, allocate = (bytes: number): Buffer => Buffer.allocUnsafe(bytes)) {
+    this.#allocate = allocate;
     this.#frameBytesMax = frameBytesMax;
   }
 
@@ -66,6 +69,10 @@ export class FrameSplitter {
       if (chunk.length > left) this.#chunks.unshift(chunk.subarray(left));
       left -= chunk.length;
     }
-    return pieces.length === 1 ? pieces[0]! : Buffer.concat(pieces, bytes);
+    if (pieces.length === 1) return pieces[0]!;
+    const whole = this.#allocate(bytes);
+    let at = 0;
+    for (const piece of pieces) at += piece.copy(whole, at);
+    return whole;
   }
 }

@@ -1,5 +1,6 @@
 #!/usr/bin/env node
 import { once } from 'node:events';
+import { setFlagsFromString } from 'node:v8';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import type { ClusterEvent } from '../events.ts';
@@ -16,7 +17,18 @@ async function run({ cluster: options, listen, control: controlPort }: Wishes): 
   await using control = controlPort === undefined ? null : await openControl(cluster, controlPort);
   if (control !== null) console.log(`Faults and events: curl ${control.url}`);
   console.log('Ctrl-C ends it');
+  collectLessOften();
   await asked;
+}
+
+/**
+ * The engine counts the logs' bytes against the limit of a heap that is small, and goes through all of that heap for every dozen
+ * megabytes that are stored: half of the broker's work, with next to nothing to free. With this it waits until there is
+ * four times as much, as it does by itself for a heap that grows fast. Only here: `listen()` is a guest in its process.
+ */
+function collectLessOften(): void {
+  // Bun has another engine.
+  if (!('bun' in process.versions)) setFlagsFromString('--heap-growing-percent=300');
 }
 
 /** Says what a client can't be told, or is unlikely to show. */

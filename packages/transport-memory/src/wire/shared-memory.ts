@@ -1,3 +1,5 @@
+import { ReadyBuffer } from './ready-buffer.ts';
+
 /** A connection, as far as its memory goes. */
 export interface MemoryHolder {
   readonly heldBytes: number;
@@ -9,6 +11,8 @@ export interface MemoryHolder {
  * holds most then has to go: half a request that never goes on can't keep the others out.
  */
 export class SharedMemory {
+  /** One for all, so that idle connections hold none. */
+  readonly ready = new ReadyBuffer();
   readonly #bytesMax: number;
   readonly #held = new Map<MemoryHolder, number>();
   #bytes = 0;

@@ -47,7 +47,7 @@ export class WireConnection implements MemoryHolder {
   readonly #broker: Broker;
   readonly #options: WireConnectionOptions;
   readonly #connection: ClientConnection;
-  readonly #frames = new FrameSplitter(requestBytesMax);
+  readonly #frames = new FrameSplitter(requestBytesMax, (bytes) => this.#options.memory.ready.take(bytes));
   readonly #idleLimit: IdleLimit;
   /** The first bytes of all. */
   #greeting: Buffer | null = null;
@@ -154,6 +154,7 @@ export class WireConnection implements MemoryHolder {
         this.refuse(`its request can't be answered: ${error.message}`);
       }
       this.#read();
+      if (this.#unanswered.length === 0) this.#options.memory.ready.expect(unanswered.bytes);
     };
     // When it rejects, the connection has ended, and the client sees it.
     this.#connection.send(request, noTimeLimit, answer, () => {});
