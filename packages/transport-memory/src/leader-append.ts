@@ -3,6 +3,7 @@ import { type BatchCheckOptions, checkBatch, isFault } from './batch-check.ts';
 import { hasProducerId, LogBatch, lastSequenceOf } from './log-batch.ts';
 import type { PartitionMember } from './partition-member.ts';
 import type { ProfileRules } from './profile.ts';
+import type { Replica } from './replica.ts';
 import { validateBatch } from './validation.ts';
 
 export interface LeaderAppendOptions extends BatchCheckOptions {
@@ -72,21 +73,21 @@ export function appendAsLeader(
     if (verdict.kind === 'refuse') return { ...verdict, kind: 'refused', header };
     verifications.forget(header.producerId);
   }
-  const batch = new LogBatch(placed(bytes, header, replica.log.logEndOffset, place, options), place.nowMs);
+  const batch = placed(bytes, header, replica, place, options);
   return { kind: 'stored', header, batch, rolled: replica.append(batch) };
 }
 
-/** The log's own bytes: the sender may use its buffer again once it has its answer. */
+/** With bytes of the log's own: the sender may use its buffer again once it has its answer. */
 function placed(
   sent: Buffer,
   header: RecordBatchHeader,
-  baseOffset: number,
+  { log, spares }: Replica,
   { leaderEpoch, nowMs, isOwned }: Place,
   { timestampType }: LeaderAppendOptions,
-): Buffer {
+): LogBatch {
   // A small part of what was read from a socket must not keep all of it in memory.
-  const bytes = isOwned && 2 * sent.length > sent.buffer.byteLength ? sent : Buffer.from(sent);
-  placeBatch(bytes, BigInt(baseOffset), leaderEpoch);
+  const bytes = isOwned && 2 * sent.length > sent.buffer.byteLength ? sent : spares.copyOf(sent);
+  placeBatch(bytes, BigInt(log.logEndOffset), leaderEpoch);
   if (timestampType === 'LogAppendTime') {
     bytes.writeInt16BE(header.attributes | logAppendTimeBit, headerAt.attributes);
     bytes.writeBigInt64BE(BigInt(nowMs), headerAt.maxTimestamp);
@@ -96,5 +97,5 @@ function placed(
     bytes.writeInt16BE(header.attributes & ~logAppendTimeBit, headerAt.attributes);
     writeBatchCrc(bytes, bytes.length);
   }
-  return bytes;
+  return new LogBatch(bytes, nowMs, bytes === sent ? null : spares);
 }

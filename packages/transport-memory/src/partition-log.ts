@@ -77,6 +77,7 @@ export class PartitionLog {
       this.#segments.push({ baseOffset: batch.baseOffset, batches: [], sizeBytes: 0 });
     }
     const active = this.#segments[this.#segments.length - 1]!;
+    batch.retain();
     active.batches.push(batch);
     active.sizeBytes += batch.sizeBytes;
     this.#sizeBytes += batch.sizeBytes;
@@ -158,6 +159,7 @@ export class PartitionLog {
     while (this.#segments.length > 1 && this.#segments[1]!.baseOffset <= this.#logStartOffset) {
       const [segment] = this.#segments.splice(0, 1);
       this.#sizeBytes -= segment!.sizeBytes;
+      for (const batch of segment!.batches) batch.release();
     }
     this.#epochs = epochsFrom(this.#epochs, this.#logStartOffset);
   }
@@ -166,11 +168,12 @@ export class PartitionLog {
   retainedFrom({ retentionBytes, retentionMs }: RetentionLimits, nowMs: number, upTo: number): number {
     let sizeBytes = this.#sizeBytes;
     let from = this.#logStartOffset;
+    const isTooOld = ({ header }: LogBatch): boolean => nowMs - header.maxTimestampMs > retentionMs;
     for (let at = 0; at + 1 < this.#segments.length; at++) {
       const segment = this.#segments[at]!;
       const nextBaseOffset = this.#segments[at + 1]!.baseOffset;
       sizeBytes -= segment.sizeBytes;
-      const goes = sizeBytes >= retentionBytes || nowMs - newestTimestampMs(segment) > retentionMs;
+      const goes = sizeBytes >= retentionBytes || segment.batches.every(isTooOld);
       if (!goes || nextBaseOffset > upTo) break;
       from = nextBaseOffset;
     }
@@ -204,12 +207,6 @@ function firstEndingAtOrAfter(batches: readonly LogBatch[], offset: number): num
     else low = middle + 1;
   }
   return low;
-}
-
-function newestTimestampMs(segment: Segment): number {
-  let newest = Number.NEGATIVE_INFINITY;
-  for (const batch of segment.batches) newest = Math.max(newest, batch.header.maxTimestampMs);
-  return newest;
 }
 
 /** Keeps the epoch that `offset` lies in, now beginning there, and later ones. */

@@ -5,6 +5,7 @@ import { PartitionLog } from './partition-log.ts';
 import { type EndedTransaction, type ProducerEntry, ProducerState } from './producer-state.ts';
 import type { ProfileRules } from './profile.ts';
 import { decodeSnapshot, encodeSnapshot } from './snapshot.ts';
+import { SpareBuffers } from './spare-buffers.ts';
 
 export interface ReplicaOptions {
   readonly topic: string;
@@ -26,6 +27,8 @@ const indexIntervalBytes = 4_096;
 export class Replica {
   readonly brokerId: number;
   readonly log: PartitionLog;
+  /** For what it appends as the leader. Retention frees a segment at a time. */
+  readonly spares: SpareBuffers;
   highWatermark: number;
   readonly #options: ReplicaOptions;
   readonly #snapshots = new Map<number, Buffer>();
@@ -38,6 +41,7 @@ export class Replica {
     this.#options = options;
     this.brokerId = options.brokerId;
     this.log = new PartitionLog(options);
+    this.spares = new SpareBuffers(2 * options.segmentBytes);
     this.highWatermark = this.log.logEndOffset;
     this.#state = new ProducerState(options);
     this.#lastCheckMs = options.runtime.monotonicMs();
