@@ -28,6 +28,7 @@ const repository = 'https://example.org/somebody/their-copy';
 const oldestNode = `node-${process.platform}-${process.arch}`;
 const tools = {
   [oldestNode]: '22.12.0',
+  '@electric-sql/pglite': '0.5.17',
   '@types/node': '24.19.4',
   bun: '1.4.5',
   deno: '2.9.6',
