@@ -74,9 +74,11 @@ it('every line that it tells to run does what it says', async () => {
 it('events can be followed', async () => {
   await using program = await running('--topic', 'payments:1');
   const { body } = await fetch(`${program.control}/events?follow`);
+  // At once: Node cancels a body that nobody reads when its response is collected.
+  const texts = body!.pipeThrough(new TextDecoderStream());
   await fetch(`${program.control}/brokers/1/pause`, { method: 'POST' });
   let heard = '';
-  for await (const chunk of body!.pipeThrough(new TextDecoderStream())) {
+  for await (const chunk of texts) {
     heard += chunk;
     if (heard.includes('broker-paused')) break;
   }
