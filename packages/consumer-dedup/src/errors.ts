@@ -1,7 +1,7 @@
 export interface DedupErrorOptions extends ErrorOptions {
   readonly code: string;
   /** Whether doing the same again later may succeed. Processing a message again is always safe as far as its store's guarantee goes. */
-  readonly retriable?: boolean;
+  readonly retriable?: boolean | undefined;
 }
 
 /** Every error of this package. Match on `code`; messages may change. A handler's own error is never wrapped (rule D7). */

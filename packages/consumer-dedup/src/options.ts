@@ -1,3 +1,4 @@
+import { checkOptions } from './call-checks.ts';
 import { DedupConfigError } from './errors.ts';
 import type { FingerprintSource } from './fingerprint.ts';
 import { type DedupHooks, hookNames } from './hooks.ts';
@@ -78,7 +79,7 @@ const maxTimerMs = 2 ** 31 - 1;
 /** A century: far above any use, and far below where milliseconds stop being exact. */
 const maxRetentionMs = 36_500 * dayMs;
 
-const known = new Set<keyof DeduplicatorOptions<DedupStore>>([
+const known: readonly (keyof DeduplicatorOptions<DedupStore>)[] = [
   'store',
   'namespace',
   'key',
@@ -96,17 +97,13 @@ const known = new Set<keyof DeduplicatorOptions<DedupStore>>([
   'commitOffsets',
   'hooks',
   'logger',
-]);
+];
 
 /** Checks every option and fills in the defaults. Throws {@link DedupConfigError}; unknown options are errors too. */
 export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
   options: DeduplicatorOptions<S, M>,
 ): Settings {
-  if (typeof options !== 'object' || options === null) fail('options', 'must be an object');
-  for (const name of Object.keys(options)) {
-    if (!known.has(name as keyof DeduplicatorOptions<DedupStore>))
-      fail(name, `is not an option; the options are ${[...known].join(', ')}`);
-  }
+  checkOptions(options, known);
   const { store, namespace, hooks = {} } = options;
   if (store?.kind !== 'lease' && store?.kind !== 'transaction') {
     fail('store', 'must be a store: memoryStore(), postgresStore(), pgliteStore(), redisStore()');

@@ -62,7 +62,7 @@ const record = `encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerp
 export function claimFunction({ keys, claims, state }: TableNames, phase: number): string {
   const { written, read } = tablesInUse(phase);
   const older = keys[read]!;
-  const [first, second] = written.map((table) => keys[table]!) as [string, string?];
+  const [mainTable, extraTable] = written.map((table) => keys[table]!) as [string, string?];
   return `CREATE OR REPLACE FUNCTION ${claims[phase]}(${claimTypes.join(', ')})
 RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = ${safeSearchPath} AS $claim$
 #variable_conflict use_column
@@ -82,9 +82,9 @@ BEGIN
     PERFORM set_config('synchronous_commit', 'on', true);
   END IF;
   own := pg_current_xact_id()::xid;
-${insertInto(first, `NOT EXISTS (SELECT FROM ${older} AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)`)}
+${insertInto(mainTable, `NOT EXISTS (SELECT FROM ${older} AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)`)}
   GET DIAGNOSTICS taken = ROW_COUNT;
-${second === undefined ? '' : takeInBoth(first, second)}  PERFORM set_config('lock_timeout', lock_timeout_before, true);
+${extraTable === undefined ? '' : takeInBoth(mainTable, extraTable)}  PERFORM set_config('lock_timeout', lock_timeout_before, true);
   IF taken < cardinality($4) THEN
     SELECT json_agg(stored) INTO refused FROM unnest($4) AS given (key) CROSS JOIN LATERAL (
       ${[...written.map((table) => keys[table]!), older].map(recordIn).join('\n      UNION ALL\n      ')}
@@ -105,16 +105,16 @@ function insertInto(table: string, condition: string): string {
 }
 
 /** Overlap of two generations: what the first table took must be taken by the second one too, or given back. */
-function takeInBoth(first: string, second: string): string {
+function takeInBoth(mainTable: string, extraTable: string): string {
   const ownIn = (table: string): string =>
     `EXISTS (SELECT FROM ${table} AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0)`;
   return `  DECLARE
     taken_by_both bigint;
   BEGIN
-${insertInto(second, ownIn(first))}
+${insertInto(extraTable, ownIn(mainTable))}
     GET DIAGNOSTICS taken_by_both = ROW_COUNT;
     IF taken_by_both < taken THEN
-      DELETE FROM ${first} AS given WHERE given.key = ANY ($4) AND given.namespace = $3 AND given.xmin = own AND NOT ${ownIn(second)};
+      DELETE FROM ${mainTable} AS given WHERE given.key = ANY ($4) AND given.namespace = $3 AND given.xmin = own AND NOT ${ownIn(extraTable)};
       taken := taken_by_both;
     END IF;
   END;

@@ -1,4 +1,5 @@
 import { setTimeout as delay } from 'node:timers/promises';
+import { checkOptions } from '../call-checks.ts';
 import { DedupConfigError, DedupError, StoreUnavailableError } from '../errors.ts';
 import type {
   DedupTransaction,
@@ -65,9 +66,8 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   #epochInUse: EpochInUse;
 
   constructor(database: Database<Client>, options: PostgresStoreOptions) {
-    const { table, isolationLevel = 'read committed', maxAttempts = 10, ...unknown } = options;
-    const [other] = Object.keys(unknown);
-    if (other !== undefined) throw new DedupConfigError(`${other}: is not an option of this store`, [other]);
+    checkOptions(options, ['table', 'isolationLevel', 'maxAttempts']);
+    const { table, isolationLevel = 'read committed', maxAttempts = 10 } = options;
     if (!isolationLevels.includes(isolationLevel)) {
       throw new DedupConfigError(
         `isolationLevel: is ${JSON.stringify(isolationLevel)}; it must be one of ${isolationLevels.join(', ')}`,

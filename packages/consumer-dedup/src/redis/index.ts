@@ -1,4 +1,5 @@
 import { isAscii } from 'node:buffer';
+import { checkOptions } from '../call-checks.ts';
 import { DedupConfigError } from '../errors.ts';
 import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer, LeaseStore } from '../store.ts';
 import { type RedisArgument, type RedisClient, runScript } from './client.ts';
@@ -46,9 +47,9 @@ class RedisStore implements LeaseStore {
   readonly #shared: SharedLeases;
   readonly #clock = new ServerClock();
 
-  constructor({ client, prefix = defaultPrefix, allowEviction = false, ...unknown }: RedisStoreOptions) {
-    const [other] = Object.keys(unknown);
-    if (other !== undefined) throw new DedupConfigError(`${other}: is not an option of this store`, [other]);
+  constructor(options: RedisStoreOptions) {
+    checkOptions(options, ['client', 'prefix', 'allowEviction']);
+    const { client, prefix = defaultPrefix, allowEviction = false } = options;
     if (typeof client?.callBuffer !== 'function') {
       throw new DedupConfigError("client: must be ioredis's Redis or Cluster", ['client']);
     }
