@@ -121,13 +121,7 @@ export class Consumer implements AsyncDisposable {
       options,
       partitions,
     );
-    const work = createWork(
-      options,
-      observer,
-      this.#troubles,
-      () => this.#committer.schedule(),
-      () => this.#fetcher.wake(),
-    );
+    const work = createWork(options, observer, this.#troubles, this.#committer, () => this.#fetcher.wake());
     this.#holdings = new Holdings(partitions, this.#committer, runtime, observer, this.#troubles, work, onChange);
     this.#group = new GroupLoop(
       this.#member,

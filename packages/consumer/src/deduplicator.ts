@@ -57,6 +57,6 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
     options: { readonly at: ReadPlace },
   ): Promise<readonly DedupOutcome[]>;
   /** Whether it stores each partition's next offset in the transaction of the effects. Then it must have `offsets`. */
-  readonly commitsOffsets?: boolean;
+  readonly commitsOffsets?: boolean | undefined;
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
 }

@@ -533,3 +533,24 @@ test.each([0, 2, 5])('X7: set to offset %i while a transaction runs, the group g
     });
   }
 });
+
+test('X7: where it began is committed before the first transaction, also when the first commits are refused', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(numbers(3));
+    const producer = await transactional(group);
+    const { COORDINATOR_LOAD_IN_PROGRESS } = protocolErrorCodes;
+    group.cluster.faults.answerWith(COORDINATOR_LOAD_IN_PROGRESS, { api: 'offsetCommit', times: 3 });
+    const committedThen: (number | null)[] = [];
+    const consumer = await group.consume({
+      from: 'latest',
+      transactions: producer,
+      handle: () => void committedThen.push(group.committed()),
+    });
+    await consumer.ready();
+    await group.send(['new']);
+    await group.until(() => group.committed() === 4);
+    expect(committedThen).toEqual([3]);
+    await producer.close();
+  });
+});

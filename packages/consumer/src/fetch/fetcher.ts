@@ -157,7 +157,8 @@ export class Fetcher {
     if (partition.topicId === undefined) partition.topicId = topicId;
     else partition.startOver(topicId);
     if (lastId === topicId) return;
-    this.#observer.event({ type: 'topic-recreated', topic: partition.topic, partition: partition.partition });
+    const { topic, partition: index } = partition;
+    this.#observer.event({ type: 'topic-recreated', topic, partition: index });
   }
 
   async #fetch(brokerId: number, partitions: readonly Partition[]): Promise<void> {

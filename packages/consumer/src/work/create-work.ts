@@ -2,6 +2,7 @@ import type { Observer } from '../observe/observer.ts';
 import { PutAside } from '../observe/put-aside.ts';
 import type { Troubles } from '../observe/troubles.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import { Turns } from '../time/turns.ts';
 import { BatchReader } from './batch-reader.ts';
@@ -14,16 +15,17 @@ import { Worker } from './worker.ts';
 
 /**
  * What is done with each partition, as the options say. It resolves when the partition is given up and no handler runs any more.
- * `onHandled`: there may be something to commit. `onRoom`: there is room for more to be fetched.
+ * `onRoom`: there is room for more to be fetched.
  */
 export function createWork(
   options: ResolvedOptions,
   observer: Observer,
   troubles: Troubles,
-  onHandled: () => void,
+  committer: Committer,
   onRoom: () => void,
 ): (partition: Partition) => Promise<void> {
   const { codecs, delays, groupId, onFailure, runtime, handle, handleBatch, concurrency, maxBatchMessages } = options;
+  const onHandled = (): void => committer.schedule();
   const reader = new BatchReader(codecs, options.maxDecompressedBytes);
   const turns = new Turns(runtime);
   const putAside = new PutAside(runtime, observer);
@@ -39,6 +41,6 @@ export function createWork(
     const delay = delays.findIndex(({ topic }) => topic === partition.topic);
     if (delay >= 0) partition.delay(delays[delay]!.afterMs, delay + 1);
     const settler = new Settler(partition, { groupId, delays, onFailure, runtime, observer, troubles, putAside });
-    return new Worker(partition, reader, handlingOf(partition, settler), settler, onRoom).run();
+    return new Worker(partition, reader, handlingOf(partition, settler), settler, committer, onRoom).run();
   };
 }

@@ -1,11 +1,15 @@
 import type { RecordBatchError } from '@sendonce/producer-core/record-batch';
 import type { ConsumerMessage } from '../message.ts';
 import { textOf } from '../observe/error-text.ts';
+import type { Committer } from '../partition/committer.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { Handling } from './handling.ts';
 import type { Settler } from './settler.ts';
+
+/** After a commit that messages wait for has failed. */
+const commitPauseMs = 1_000;
 
 interface Read {
   readonly messages: readonly ConsumerMessage[];
@@ -36,6 +40,7 @@ export class Worker {
   readonly #reader: BatchReader;
   readonly #handling: Handling;
   readonly #settler: Settler;
+  readonly #committer: Committer;
   readonly #onRoom: () => void;
   /** The partition's, when what follows was read. */
   #interruptions = -1;
@@ -43,11 +48,19 @@ export class Worker {
   /** What came behind messages that could still be read. */
   #unreadable: Unreadable | null = null;
 
-  constructor(partition: Partition, reader: BatchReader, handling: Handling, settler: Settler, onRoom: () => void) {
+  constructor(
+    partition: Partition,
+    reader: BatchReader,
+    handling: Handling,
+    settler: Settler,
+    committer: Committer,
+    onRoom: () => void,
+  ) {
     this.#partition = partition;
     this.#reader = reader;
     this.#handling = handling;
     this.#settler = settler;
+    this.#committer = committer;
     this.#onRoom = onRoom;
   }
 
@@ -68,6 +81,15 @@ export class Worker {
       }
       const { interruptions } = partition;
       const error = this.#begun === null ? await this.#prepare(batch) : null;
+      // Once a transaction works on it, where it began can't be committed: were that one to fail, a successor would begin at a later end.
+      if (
+        partition.isInTransactions &&
+        partition.committedTo < 0 &&
+        (await this.#committer.commit([partition])) !== 'fine'
+      ) {
+        if (partition.interruptions === interruptions) await partition.alarm.wait(commitPauseMs);
+        continue;
+      }
       while (partition.isHeldByCommit && partition.interruptions === interruptions) await partition.alarm.wait();
       // It may have been paused meanwhile.
       if (partition.interruptions !== interruptions || this.#next !== batch) continue;
