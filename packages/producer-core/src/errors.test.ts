@@ -17,6 +17,17 @@ describe('errors of another copy of this package', () => {
       expect(other instanceof SendonceError).toBe(false);
   });
 
+  it.each([
+    ['SendBatchError', './send-batch.ts'],
+    ['RecordBatchError', './record-batch/record-batch-error.ts'],
+  ])('%s is recognised, too', async (name, file) => {
+    const [own, other] = await Promise.all(
+      [file, `${file}?copy=other`].map(async (each) => (await import(each))[name]),
+    );
+    expect(other).not.toBe(own);
+    expect(new other() instanceof own).toBe(true);
+  });
+
   it('a caller’s own subclass recognises its own errors alone', () => {
     class PaymentError extends SendonceError {}
     expect(new PaymentError('no', { code: 'PAYMENT' }) instanceof PaymentError).toBe(true);

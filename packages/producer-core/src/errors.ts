@@ -35,8 +35,8 @@ export class ConfigError extends SendonceError {
 }
 
 export interface DeliveryErrorOptions extends ErrorOptions {
-  readonly code?: string;
-  readonly retriable?: boolean;
+  readonly code?: string | undefined;
+  readonly retriable?: boolean | undefined;
   /** `stored` never rejects, so a rejected record is one of the other two. */
   readonly fate: Exclude<Fate, 'stored'>;
   /** Produce requests that carried the record. */
@@ -66,32 +66,32 @@ export class DeliveryError extends SendonceError {
 /** `deliveryTimeoutMs` passed first (rule C8). */
 export class DeliveryTimeoutError extends DeliveryError {
   override readonly name = 'DeliveryTimeoutError';
-  constructor(message: string, options: DeliveryErrorOptions) {
-    super(message, { code: 'DELIVERY_TIMEOUT', retriable: true, ...options });
+  constructor(message: string, { code = 'DELIVERY_TIMEOUT', retriable = true, ...options }: DeliveryErrorOptions) {
+    super(message, { code, retriable, ...options });
   }
 }
 
 /** The record exceeds `maxRequestSize`, or the broker refused it as too large and it can't be split further. */
 export class RecordTooLargeError extends DeliveryError {
   override readonly name = 'RecordTooLargeError';
-  constructor(message: string, options: DeliveryErrorOptions) {
-    super(message, { code: 'RECORD_TOO_LARGE', ...options });
+  constructor(message: string, { code = 'RECORD_TOO_LARGE', ...options }: DeliveryErrorOptions) {
+    super(message, { code, ...options });
   }
 }
 
 /** Another producer took over this producer's id and epoch; this one has stopped for good. */
 export class ProducerFencedError extends DeliveryError {
   override readonly name = 'ProducerFencedError';
-  constructor(message: string, options: DeliveryErrorOptions) {
-    super(message, { code: 'PRODUCER_FENCED', ...options });
+  constructor(message: string, { code = 'PRODUCER_FENCED', ...options }: DeliveryErrorOptions) {
+    super(message, { code, ...options });
   }
 }
 
 /** The cluster does not allow this client to write: to the topic, or idempotently. */
 export class AuthorizationError extends DeliveryError {
   override readonly name = 'AuthorizationError';
-  constructor(message: string, options: DeliveryErrorOptions) {
-    super(message, { code: 'AUTHORIZATION', ...options });
+  constructor(message: string, { code = 'AUTHORIZATION', ...options }: DeliveryErrorOptions) {
+    super(message, { code, ...options });
   }
 }
 
@@ -103,7 +103,7 @@ export type TransactionOutcome = 'committed' | 'aborted' | 'unknown';
 
 export interface TransactionErrorOptions extends ErrorOptions {
   readonly code: string;
-  readonly retriable?: boolean;
+  readonly retriable?: boolean | undefined;
   readonly outcome: TransactionOutcome;
   readonly transactionalId: string;
 }
@@ -177,7 +177,7 @@ export class ProtocolError extends SendonceError {
  * that both copies put on their errors, not by the class. Otherwise the producer would take a transport's `TransportError` for something
  * unknown and not try again, and a caller's `instanceof DeliveryError` would miss what the other copy threw.
  */
-function recognise(name: string, errorClass: { readonly prototype: Error }): void {
+export function recognise(name: string, errorClass: { readonly prototype: Error }): void {
   const mark = Symbol.for(`@sendonce/producer-core/${name}`);
   Object.defineProperty(errorClass.prototype, mark, { value: true });
   Object.defineProperty(errorClass, Symbol.hasInstance, {

@@ -1,4 +1,4 @@
-import { ConfigError, SendonceError } from './errors.ts';
+import { ConfigError, recognise, SendonceError } from './errors.ts';
 import type { CallSettler } from './partition/settler.ts';
 import type { ProducerRecord, RecordMetadata } from './record.ts';
 
@@ -18,6 +18,7 @@ export class SendBatchError extends SendonceError {
     this.results = results;
   }
 }
+recognise('SendBatchError', SendBatchError);
 
 /** Gathers what became of the records of one `sendBatch`. */
 class BatchCall implements CallSettler {

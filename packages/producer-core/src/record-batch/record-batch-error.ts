@@ -1,4 +1,4 @@
-import { SendonceError } from '../errors.ts';
+import { recognise, SendonceError } from '../errors.ts';
 
 /**
  * What is wrong with a batch. Brokers answer these differently, so they are kept apart:
@@ -40,3 +40,4 @@ export class RecordBatchError extends SendonceError {
     this.at = at;
   }
 }
+recognise('RecordBatchError', RecordBatchError);
