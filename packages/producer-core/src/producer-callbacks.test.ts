@@ -106,6 +106,20 @@ describe('people’s code that throws', () => {
     expect(producer.stats()).toMatchObject({ pendingRecords: 0, bufferUsedBytes: 0 });
   });
 
+  test('a record whose partitioner aborts it while it waits is not sent, and nothing is left of it', async () => {
+    const giveUp = new AbortController();
+    const { producer, runtime } = await bench({
+      partitioner: () => {
+        giveUp.abort();
+        return 0;
+      },
+    });
+    const sent = watch(producer.send(record('a'), { signal: giveUp.signal }));
+    await runtime.settle();
+    expect(sent.error).toBe(giveUp.signal.reason);
+    expect(producer.stats()).toMatchObject({ requests: 0, pendingRecords: 0, waitingRecords: 0, bufferUsedBytes: 0 });
+  });
+
   test('a codec that throws fails its batch as not-stored, and the next batch goes', async () => {
     let calls = 0;
     const codec = {

@@ -168,12 +168,13 @@ export class Accumulator {
   topicArrived(topic: TopicState): void {
     for (const arrival of topic.arrivals) this.#arrive(topic, arrival, null);
     topic.isAdmitting = true;
-    for (let waiting = topic.waiting.shift(); waiting !== null; waiting = topic.waiting.shift()) {
-      if (waiting.isSettled) continue;
-      if (this.#memoryWaiters.length > 0 || !this.#admit(waiting)) {
+    for (let waiting = topic.waiting.peek(); waiting !== null; waiting = topic.waiting.peek()) {
+      if (!waiting.isSettled && (this.#memoryWaiters.length > 0 || !this.#admit(waiting))) {
         waiting.waitsFor = 'memory';
         this.#memoryWaiters.push(waiting);
       }
+      // It stays in line while the partitioner is asked, so that whatever fails the line then fails it, too.
+      if (topic.waiting.peek() === waiting) topic.waiting.shift();
     }
     topic.isAdmitting = false;
   }
@@ -359,6 +360,8 @@ export class Accumulator {
     try {
       const hasChoice = waiting.partition < 0 || topic.partitions[waiting.partition] === undefined;
       if (hasChoice) waiting.partition = choosePartition(topic, record, this.#options.partitioner);
+      // The application's partitioner may have aborted the record, or its transaction.
+      if (waiting.isSettled) return true;
       const partition = topic.partitions[waiting.partition];
       if (partition === undefined) {
         this.#reject(waiting, noPartitionError(topic, waiting.partition));

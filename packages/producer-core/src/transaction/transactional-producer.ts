@@ -56,6 +56,8 @@ class TransactionHandle implements Transaction {
     if (this.transactions.takes(this.open)) {
       const sent = send();
       sent.catch(this.#spoil);
+      // A partitioner, a hook or a codec runs within the send, and may have ended the transaction.
+      if (!this.transactions.takes(this.open)) this.transactions.dropLateRecords(this.#refusal());
       return sent;
     }
     const refused = Promise.reject<T>(this.#refusal());

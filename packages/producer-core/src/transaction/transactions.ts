@@ -92,6 +92,12 @@ export class Transactions implements TransactionRules {
     this.#records.drop(error);
   }
 
+  /** Records were taken after it had ceased to take any. Left where they are, they would be committed with the next one. */
+  dropLateRecords(error: Error): void {
+    if (this.#is('spoiled')) this.#records.drop(this.#open!.signal.reason);
+    else this.spoil(error);
+  }
+
   /** Whether the transaction takes records. */
   takes(open: OpenTransaction): boolean {
     return this.#open === open && this.#is('open');

@@ -402,3 +402,28 @@ test('30: the finalized feature decides, and a producer that lives through the c
   await scene.runtime.settle();
   expect(scene.seen).toEqual(['0', '1', '2', '3']);
 });
+
+describe.each([1, 2] as const)('X1, version %i: a transaction that ends in the middle of a send', (version) => {
+  test.each([
+    ['abort', 'known', ['first']],
+    ['abort', 'new', []],
+    ['commit', 'known', ['first']],
+    ['commit', 'new', ['late']],
+  ] as const)('by %s in the partitioner, of a %s topic, leaves nothing to the next one', async (end, topic, seen) => {
+    const scene = new Scene(version);
+    let ended: Promise<unknown> | undefined;
+    const partitioner = (): number => {
+      ended ??= tx[end]().catch(() => {});
+      return 0;
+    };
+    const producer = await scene.producer({ partitioner });
+    if (topic === 'known') await scene.run(producer, (first) => first.send(payment('first')));
+    const tx = await scene.runtime.runUntilSettled(producer.begin());
+    tx.send({ topic: 'payments', value: 'late' });
+    await scene.runtime.advance(1_000);
+    await ended;
+    await scene.run(producer, (next) => next.send(payment('next')));
+    await scene.runtime.advance(10_000);
+    expect(scene.seen).toEqual([...seen, 'next']);
+  });
+});
