@@ -8,6 +8,12 @@ export const channel = (() => ({ hasSubscribers: false, publish() {} })) as unkn
 /** A browser has no async context, so nothing is inherited from callers. */
 export const outsideCallers: typeof node.outsideCallers = (work) => work();
 
+export const createCallerContext: typeof node.createCallerContext = () => ({
+  run: (_, work) => work(),
+  getStore: () => undefined,
+  disable() {},
+});
+
 export const cancelTimeout: typeof node.cancelTimeout = (timer) => clearTimeout(timer);
 
 const waiting: (() => void)[] = [];

@@ -1,4 +1,4 @@
-import { AsyncResource } from 'node:async_hooks';
+import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 
 export { channel } from 'node:diagnostics_channel';
@@ -15,6 +15,16 @@ const programStart = new AsyncResource('sendonce');
  * The context is the one in which this module was loaded: the program's start.
  */
 export const outsideCallers: OutsideCallers = (work) => programStart.runInAsyncScope(work);
+
+/** A value that goes with some work through all that it awaits. */
+export interface CallerContext<Value> {
+  run<T>(value: Value, work: () => T): T;
+  getStore(): Value | undefined;
+  /** Before Node 24 every promise of the process pays for a context, until this. */
+  disable(): void;
+}
+
+export const createCallerContext = <Value>(): CallerContext<Value> => new AsyncLocalStorage<Value>();
 
 /**
  * A producer with few callers sets and clears a timer of the same length for each request. Node keeps its list for that length when the

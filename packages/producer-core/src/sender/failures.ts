@@ -12,6 +12,7 @@ import {
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
+import { protocolErrorCodes } from '../transport/protocol-errors.ts';
 import type { PartitionResult } from '../transport/transport.ts';
 import { describeAnswer, replyRow } from './reply-table.ts';
 
@@ -78,11 +79,17 @@ export function tooLargeError(batch: ProducerBatch, result: PartitionResult): Re
   );
 }
 
+const missingRights = new Map<number, string>([
+  [protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, 'WRITE on the topic'],
+  [protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, 'IDEMPOTENT_WRITE on the cluster'],
+  [protocolErrorCodes.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'WRITE and DESCRIBE on the transactional id'],
+]);
+
 export function authorizationError(batch: ProducerBatch, result: PartitionResult): AuthorizationError {
   const details = detailsOf(batch, null);
   return new AuthorizationError(
     `This client may not write to ${placeOf(batch)}: ${describeAnswer(result.errorCode, result.errorMessage)}. ` +
-      `${fateInWords(details)} Grant it WRITE on the topic.`,
+      `${fateInWords(details)} Grant it ${missingRights.get(result.errorCode)}.`,
     details,
   );
 }

@@ -195,3 +195,37 @@ describe('X6: several transactions at a time', () => {
     await expect(pool.transaction(() => {})).rejects.toMatchObject({ code: 'PRODUCER_CLOSED' });
   });
 });
+
+describe('X6: a transaction inside a transaction of the pool', () => {
+  test.each([1, 2])('is refused at once with size %i, and the outer one goes on', async (size) => {
+    const all = await bench({ size });
+    const inner = vi.fn();
+    const outer = all.pool.transaction(async (tx) => {
+      await tx.send(payment);
+      return await all.pool.transaction(inner).catch((error: unknown) => error);
+    });
+    expect(await all.runtime.runUntilSettled(outer)).toMatchObject({ code: 'TRANSACTION_OPEN', outcome: 'aborted' });
+    expect(await outcomeOf(all)).toBe('committed');
+    expect(inner).not.toHaveBeenCalled();
+  });
+
+  test('is none when the work that planned it has ended', async () => {
+    const all = await bench();
+    const later = Promise.withResolvers<void>();
+    let planned: Promise<string> | undefined;
+    await outcomeOf(all, () => {
+      planned = later.promise.then(() => all.pool.transaction(() => 'done'));
+    });
+    later.resolve();
+    expect(await all.runtime.runUntilSettled(planned!)).toBe('done');
+  });
+});
+
+test('a send without the right on the transactional id says which right is missing', async () => {
+  const { runtime, pool, transports } = await bench({ size: 1 });
+  transports.get('billing-0')!.onProduce = (request) => request.refuse('TRANSACTIONAL_ID_AUTHORIZATION_FAILED');
+  await expect(runtime.runUntilSettled(pool.transaction((tx) => tx.send(payment)))).rejects.toMatchObject({
+    outcome: 'aborted',
+    message: expect.stringContaining('on the transactional id'),
+  });
+});

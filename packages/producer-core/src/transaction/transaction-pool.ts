@@ -1,4 +1,4 @@
-import { outsideCallers } from '#platform';
+import { createCallerContext, outsideCallers } from '#platform';
 import type { CloseOptions } from '../call-options.ts';
 import { Closing } from '../closing.ts';
 import { ConfigError, ProducerClosedError, TransactionError } from '../errors.ts';
@@ -40,7 +40,8 @@ export interface TransactionPoolOptions {
 export interface TransactionPool extends AsyncDisposable {
   /**
    * As {@link TransactionalProducer.transaction}, on a producer of its own. Those that come up when all are busy wait in the order of the calls.
-   * What two transactions write that are open at the same time is in no order.
+   * What two transactions write that are open at the same time is in no order. A call from inside the work of another rejects with
+   * `TRANSACTION_OPEN`: it would be committed whatever becomes of the outer one, or wait for that one's producer.
    */
   transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T>;
   /** How each of its producers is, by transactional id. Plain JSON. */
@@ -110,6 +111,8 @@ class ProducersInTurn implements TransactionPool {
   /** In the order of the calls. */
   readonly #waiting = new Set<Waiting>();
   readonly #closing = new Closing();
+  /** The work that a caller is part of. What it has left to a timer inherits this, and may come after its end. */
+  readonly #outerWork = createCallerContext<{ isRunning: boolean }>();
 
   constructor(
     ids: readonly string[],
@@ -130,13 +133,15 @@ class ProducersInTurn implements TransactionPool {
   }
 
   async transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T> {
+    if (this.#outerWork.getStore()?.isRunning) throw this.#nestedError();
     const place = await this.#free();
     try {
       if (place.producer.state === 'fenced') {
         place.replaced = this.#replace(place);
         await place.replaced;
       }
-      return await place.producer.transaction(work);
+      // The producer says what is wrong with work that is no function.
+      return await place.producer.transaction(typeof work === 'function' ? (tx) => this.#run(work, tx) : work);
     } finally {
       this.#release(place);
     }
@@ -156,6 +161,15 @@ class ProducersInTurn implements TransactionPool {
     return this.close();
   }
 
+  async #run<T>(work: (tx: Transaction) => Promise<T> | T, tx: Transaction): Promise<T> {
+    const outer = { isRunning: true };
+    try {
+      return await this.#outerWork.run(outer, () => work(tx));
+    } finally {
+      outer.isRunning = false;
+    }
+  }
+
   async #close(timeoutMs: number | undefined): Promise<void> {
     for (const { fail } of this.#waiting) fail(this.#closedError());
     this.#waiting.clear();
@@ -165,6 +179,7 @@ class ProducersInTurn implements TransactionPool {
       within(timeoutMs ?? this.#maxBlockMs, replaced, this.#runtime, this.#deadlines),
     ]);
     this.#deadlines.close();
+    this.#outerWork.disable();
   }
 
   /**
@@ -220,6 +235,13 @@ class ProducersInTurn implements TransactionPool {
 
   #closedError(): TransactionError {
     return stoppedError(this.#prefix, new ProducerClosedError('The pool was closed.'));
+  }
+
+  #nestedError(): TransactionError {
+    return new TransactionError(
+      `A transaction of ${this.#prefix} was asked for inside another, which goes on; the inner one was not begun. Send through the outer one’s tx, or ask when that has ended.`,
+      { code: 'TRANSACTION_OPEN', outcome: 'aborted', transactionalId: this.#prefix },
+    );
   }
 
   #busyError(): TransactionError {
