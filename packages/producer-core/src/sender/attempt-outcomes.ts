@@ -188,9 +188,14 @@ export class AttemptOutcomes {
   }
 
   #refuse(partition: Partition, batch: ProducerBatch, result: PartitionResult, nowMs: number): readonly NextStep[] {
-    // Its callers know already, and only its fate is still wanted (C9): the answer did not tell.
-    if (batch.state === 'settled') return this.#retry(partition, batch, nowMs);
-    const isDenied = replyRow(result.errorCode).action === 'unauthorized';
+    const { action, effect } = replyRow(result.errorCode);
+    if (batch.state === 'settled') {
+      // Its callers know already, and only its fate is still wanted (C9): the answer did not tell. A broker that refuses it
+      // before it looks at its numbers never will.
+      if (effect === 'none' && partition.state === 'resolving') return partition.refusedWhileResolving(batch, nowMs);
+      return this.#retry(partition, batch, nowMs);
+    }
+    const isDenied = action === 'unauthorized';
     this.#settlement.end(batch, () => (isDenied ? authorizationError(batch, result) : refusedError(batch, result)));
     return partition.ended(batch, 'refused', nowMs);
   }
