@@ -136,12 +136,10 @@ describe('health()', () => {
     transport.onMetadata = async () => {
       throw new TransportError('No broker could be reached.', { sent: 'no' });
     };
-    for (let probe = 0; probe < 3; probe++) {
-      await runtime.advance(10_000);
-      producer.health();
-    }
-    expect(transport.metadataQuestions).toEqual([[], [], []]);
-    await runtime.settle();
+    await runtime.advance(10_000);
+    producer.health();
+    await runtime.advance(10_000);
+    expect(transport.metadataQuestions).toEqual([[], []]);
     expect(producer.health()).toMatchObject({ canSend: false, reason: 'the cluster: No broker could be reached.' });
     expect(producer.stats().deadlines).toBe(0);
     transport.onMetadata = null;
@@ -151,26 +149,43 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject(healthy);
   });
 
-  test('a broker that takes requests and answers none is told of before the first of them times out, and in the log when the next one does', async () => {
+  test('a broker that is frozen for twenty seconds is told of, although no request has timed out', async () => {
     const { producer, runtime, transport, log } = await working({ requestTimeoutMs: 30_000 });
-    transport.onProduce = (request) => void runtime.schedule(30_000, () => request.lose());
+    transport.onProduce = (request) => void runtime.schedule(20_000, () => request.answer());
     watch(producer.send(record('a')));
-    await runtime.advance(4_000);
+    await runtime.advance(4_900);
     expect(producer.health()).toMatchObject({ ...healthy, pendingRecords: 1 });
-    await runtime.advance(2_000);
+    await runtime.advance(200);
+    expect(log).toEqual([expect.stringContaining('to partition payments-0 for 5.0 s: Broker 1 does not answer.')]);
     expect(producer.health()).toMatchObject({
       canSend: false,
-      reason: 'partition payments-0: Broker 1 has not answered for 6.0 s.',
+      reason: 'partition payments-0: Broker 1 does not answer.',
       blocked: [{ name: 'partition payments-0' }],
     });
-    await runtime.advance(24_010);
+    await runtime.advance(15_000);
+    expect(log.slice(1)).toEqual(['Everything gets through again, after 20.0 s.']);
+    expect(producer.stats().deadlines).toBe(0);
+  });
+
+  test('a broker that always has a request, and answers each within three seconds, is no outage', async () => {
+    const { producer, runtime, transport, log } = await working();
+    transport.onProduce = (request) => void runtime.schedule(3_000, () => request.answer());
+    for (let second = 0; second < 30; second++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(1_000);
+    }
     expect(log).toEqual([]);
-    expect(producer.health()).toMatchObject({
-      canSend: false,
-      reason: 'partition payments-0: The connection was reset.',
-    });
-    await runtime.advance(31_000);
-    expect(log).toEqual([expect.stringMatching(/^Nothing gets through to partition payments-0 for 60\.\d s: /)]);
+  });
+
+  test('an outage in which every record timed out does not come back with a record a minute later', async () => {
+    const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
+    transport.onProduce = (request) => request.lose('no');
+    watch(producer.send(record('a')));
+    await runtime.advance(70_000);
+    watch(producer.send(record('b')));
+    await runtime.advance(1_000);
+    expect(producer.health()).toMatchObject(healthy);
+    expect(log.filter((text) => text.startsWith('Nothing gets through'))).toHaveLength(1);
   });
 
   test('a partition that no broker leads is told of, in the record’s error too, until it stores again', async () => {
@@ -208,9 +223,9 @@ describe('health()', () => {
     await runtime.advance(1_000);
     expect(producer.health()).toMatchObject(healthy);
     fail(new TransportError('The connection was reset.', { sent: 'maybe' }));
-    await runtime.advance(60_000);
+    await runtime.advance(7_000);
     expect(producer.health()).toMatchObject(healthy);
-    await runtime.advance(6_000);
+    await runtime.advance(3_000);
     expect(producer.health()).toMatchObject({
       canSend: false,
       reason: 'the cluster: No broker has answered for 6.0 s.',

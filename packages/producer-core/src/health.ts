@@ -1,5 +1,4 @@
 import { cluster, inSeconds, type Outages, outageAfterMs } from './observe/outages.ts';
-import type { Partition } from './partition/partition.ts';
 import type { ProducerState } from './stats.ts';
 
 /** How a producer is. Plain JSON: answer a probe with it as it is. Times are ISO 8601, in UTC. */
@@ -34,7 +33,6 @@ export interface Vitals {
   readonly notReadySinceMs: number;
   readonly pendingRecords: number;
   readonly outages: Outages;
-  readonly partitions: Iterable<Partition>;
   /** When the cluster was asked for a sign of life that it still owes; `null` when it owes none. */
   readonly askedAtMs: number | null;
   readonly nowMs: number;
@@ -47,22 +45,14 @@ interface Trouble {
   readonly reason: string;
 }
 
-/** What fails, and who says nothing: a broker that is frozen fails no request before its time is up. Oldest first. */
-function troublesOf({ outages, partitions, askedAtMs, nowMs }: Vitals): readonly Trouble[] {
-  const troubles = new Map<string, Trouble>();
-  for (const { place, sinceMs, error } of outages.lasting) {
-    troubles.set(place.name, { name: place.name, sinceMs, reason: error.message });
+/** What fails, and who says nothing. Oldest first. */
+function troublesOf({ outages: { lasting }, askedAtMs, nowMs }: Vitals): readonly Trouble[] {
+  const troubles = lasting.map(({ place: { name }, sinceMs, reason }) => ({ name, sinceMs, reason }));
+  if (askedAtMs !== null && nowMs - askedAtMs >= outageAfterMs && !lasting.some(({ place }) => place === cluster)) {
+    const reason = `No broker has answered for ${inSeconds(nowMs - askedAtMs)}.`;
+    troubles.push({ name: cluster.name, sinceMs: askedAtMs, reason });
   }
-  const addSilent = (name: string, silence: string, sinceMs: number): void => {
-    if (nowMs - sinceMs < outageAfterMs || troubles.has(name)) return;
-    troubles.set(name, { name, sinceMs, reason: `${silence} for ${inSeconds(nowMs - sinceMs)}.` });
-  };
-  if (askedAtMs !== null) addSilent(cluster.name, 'No broker has answered', askedAtMs);
-  for (const { name, oldestAttempt } of partitions) {
-    if (oldestAttempt !== null)
-      addSilent(name, `Broker ${oldestAttempt.brokerId} has not answered`, oldestAttempt.startedAtMs);
-  }
-  return [...troubles.values()].sort((one, other) => one.sinceMs - other.sinceMs);
+  return troubles.sort((one, other) => one.sinceMs - other.sinceMs);
 }
 
 export function healthOf(vitals: Vitals): ProducerHealth {

@@ -183,7 +183,7 @@ describe('C8: the last problem of a record', () => {
     await runtime.settle();
     transport.only().refuse('NOT_ENOUGH_REPLICAS');
     await runtime.advance(9_000);
-    expect(producer.health().reason).toBe('partition payments-0: Broker 1 has not answered for 8.9 s.');
+    expect(producer.health().reason).toBe('partition payments-0: Broker 1 does not answer.');
     await runtime.advance(1_001);
     expect(sent.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'unknown' });
     const { message, cause } = sent.error as Error;

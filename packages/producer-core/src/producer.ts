@@ -13,7 +13,7 @@ import { withIdempotencyKey } from './idempotency-key.ts';
 import { askForMetadata } from './metadata/ask-for-metadata.ts';
 import { MetadataRefresher } from './metadata/metadata-refresher.ts';
 import { Observer } from './observe/observer.ts';
-import { Outages } from './observe/outages.ts';
+import { Outages, outageAfterMs } from './observe/outages.ts';
 import { Tellings } from './observe/tellings.ts';
 import type { ResolvedOptions } from './options.ts';
 import { BufferPool } from './partition/buffer-pool.ts';
@@ -29,6 +29,7 @@ import { Sender } from './sender/sender.ts';
 import type { IdentitySource } from './sender/sender-ports.ts';
 import { SenderStats } from './sender/sender-stats.ts';
 import type { ProducerState, ProducerStats } from './stats.ts';
+import { CallbackDeadline } from './time/deadline.ts';
 import { DeadlineQueue } from './time/deadline-queue.ts';
 import { pause } from './time/pause.ts';
 import { within } from './time/within.ts';
@@ -63,6 +64,7 @@ export class SessionProducer extends Producer {
   readonly #options: ResolvedOptions;
   readonly #observer: Observer;
   readonly #deadlines: DeadlineQueue;
+  readonly #secondQuestion = new CallbackDeadline((nowMs) => this.#askForSignOfLife(nowMs));
   readonly #identity: IdentitySource;
   /** @internal `null` without a transactional id. */
   readonly transactions: Transactions | null;
@@ -266,7 +268,6 @@ export class SessionProducer extends Producer {
       notReadySinceMs: this.#stoppedAtMs ?? this.#createdAtMs,
       pendingRecords: this.#flushes.pendingRecords,
       outages: this.#outages,
-      partitions: this.#partitions(),
       askedAtMs: this.#askedForLifeAtMs,
       nowMs,
       wallClockMs: runtime.wallClockMs(),
@@ -287,7 +288,12 @@ export class SessionProducer extends Producer {
         [],
         undefined,
         () => answered((atMs) => this.#outages.clusterAnswered(atMs)),
-        (error) => answered((atMs) => this.#outages.clusterFailed(error, atMs, nowMs)),
+        (error) =>
+          answered((atMs) => {
+            // One failure is no outage. The second question decides, and the next probe shouldn't have to ask it.
+            if (!this.#outages.isClusterFailing) this.#deadlines.set(this.#secondQuestion, nowMs + outageAfterMs);
+            this.#outages.clusterFailed(error, atMs, nowMs);
+          }),
       ),
     );
   }

@@ -283,7 +283,7 @@ export class Accumulator {
 
   #openBatch(partition: Partition, record: ProducerRecord, timestamp: number): ProducerBatch | null {
     const { key = null, value, headers } = record;
-    const { batchSize, maxRequestSize, deliveryTimeoutMs, runtime } = this.#options;
+    const { batchSize, maxRequestSize, runtime } = this.#options;
     const recordBytes = encodedRecordSize(key, value, headers);
     const needed = batchHeaderBytes + recordBytes;
     if (needed > maxRequestSize) throw recordTooLargeError(partition.topic, partition.index, needed, maxRequestSize);
@@ -294,9 +294,8 @@ export class Accumulator {
     batch.buffer = buffer;
     batch.limitBytes = Math.max(batchSize, needed);
     batch.writer!.tryAppend(key, value, headers, timestamp, batch.limitBytes);
-    partition.add(batch);
+    this.#sender.open(partition, batch);
     partition.topic.usedAtMs = nowMs;
-    this.#ports.deadlines.set(batch, nowMs + deliveryTimeoutMs);
     return batch;
   }
 

@@ -17,7 +17,7 @@ export interface Failing {
   readonly sinceMs: number;
   /** When it failed last. What happened only once, and was not tried again, is no outage. */
   readonly lastAtMs: number;
-  readonly error: Error;
+  readonly reason: string;
 }
 
 /** A leader that moves takes less: only what lasts longer is an outage. */
@@ -58,17 +58,34 @@ export class Outages {
 
   /** `triedAtMs`: since when there was no answer, where none came. */
   failed(place: Place, error: Error, nowMs: number, triedAtMs = nowMs): void {
-    // One that nobody waits for any more ended without a word.
-    if (this.#toldSinceMs !== null && this.lasting.length === 0) this.#toldSinceMs = null;
     const known = this.#failing.get(place);
     // What was stored meanwhile, anywhere, got through to the cluster.
     const isNew = known === undefined || (place === cluster && this.storedAtMs > known.sinceMs);
     const sinceMs = isNew ? Math.max(triedAtMs, this.storedAtMs) : known.sinceMs;
-    this.#failing.set(place, { place, sinceMs, lastAtMs: nowMs, error });
-    // One reply that is lost takes long to be missed, and the next attempt mostly gets through.
-    if (isNew || this.#toldSinceMs !== null || nowMs - sinceMs < outageAfterMs) return;
+    this.#note({ place, sinceMs, lastAtMs: nowMs, reason: error.message });
+  }
+
+  /** A request is out since `triedAtMs`, and has neither an answer nor failed. */
+  silent(place: Place, reason: string, nowMs: number, triedAtMs: number): void {
+    const sinceMs = Math.min(triedAtMs, this.#failing.get(place)?.sinceMs ?? triedAtMs);
+    this.#note({ place, sinceMs, lastAtMs: nowMs, reason });
+  }
+
+  /** What failed some time ago, and was not tried since, may have been mended long since: its time begins anew. */
+  willBeWaitedFor(place: Place, nowMs: number): void {
+    const known = this.#failing.get(place);
+    if (known === undefined || nowMs - known.lastAtMs <= outageAfterMs || place.isWaitedFor) return;
+    this.#failing.set(place, { ...known, sinceMs: nowMs, lastAtMs: nowMs });
+  }
+
+  #note(failing: Failing): void {
+    const { place, sinceMs, lastAtMs: nowMs, reason } = failing;
+    // One that nobody waits for any more ended without a word.
+    if (this.#toldSinceMs !== null && !this.#isAnyLasting) this.#toldSinceMs = null;
+    this.#failing.set(place, failing);
+    if (this.#toldSinceMs !== null || !isLasting(failing)) return;
     this.#toldSinceMs = sinceMs;
-    const problem = sentenceOf(error);
+    const problem = sentenceOf(reason);
     this.#tellings.add(() => {
       this.#observer.event({ type: 'outage-began', reason: `${place.name}: ${problem}` });
       this.#observer.warn(
@@ -80,7 +97,7 @@ export class Outages {
 
   /** It works again. */
   ended(place: Place, nowMs: number): void {
-    if (!this.#failing.delete(place) || this.#toldSinceMs === null || this.lasting.length > 0) return;
+    if (!this.#failing.delete(place) || this.#toldSinceMs === null || this.#isAnyLasting) return;
     const durationMs = nowMs - this.#toldSinceMs;
     this.#toldSinceMs = null;
     this.#tellings.add(() => {
@@ -96,15 +113,22 @@ export class Outages {
 
   /** What has failed for long enough to be called an outage, and is waited for. */
   get lasting(): readonly Failing[] {
-    return [...this.#failing.values()].filter(
-      ({ place, sinceMs, lastAtMs }) => place.isWaitedFor && lastAtMs - sinceMs >= outageAfterMs,
-    );
+    return [...this.#failing.values()].filter(isLasting);
+  }
+
+  get #isAnyLasting(): boolean {
+    for (const failing of this.#failing.values()) if (isLasting(failing)) return true;
+    return false;
   }
 }
 
+function isLasting({ place, sinceMs, lastAtMs }: Failing): boolean {
+  return lastAtMs >= sinceMs + outageAfterMs && place.isWaitedFor;
+}
+
 /** What went wrong, as a sentence that others may follow. */
-function sentenceOf(error: Error): string {
-  return error.message.replace(/[^.!?]$/, '$&.');
+function sentenceOf(reason: string): string {
+  return reason.replace(/[^.!?]$/, '$&.');
 }
 
 export function inSeconds(ms: number): string {

@@ -1,4 +1,4 @@
-import { describe, expect, test } from 'vitest';
+import { expect, test } from 'vitest';
 import { Exchange } from './exchange.testkit.ts';
 import { lastEpoch } from './partition.ts';
 
@@ -32,24 +32,12 @@ test('C14: a batch that is stored gives up its bytes, although an earlier one is
   expect(attempts.map(({ batch }) => batch.bytes.length)).toEqual([100, 0]);
 });
 
-describe('what health() hears of a partition', () => {
-  test('is the attempt that is out for longest, which need not be that of the oldest batch', () => {
-    const exchange = new Exchange().open();
-    exchange.add(3);
-    const [first, second] = exchange.drain();
-    exchange.nowMs = 10;
-    exchange.retry(first!);
-    exchange.only();
-    exchange.add(1);
-    expect(exchange.partition.oldestAttempt).toBe(second);
-  });
-
-  test('is nothing of a batch whose callers were told', () => {
-    const exchange = new Exchange();
-    exchange.add(1);
-    exchange.expire(exchange.only().batch);
-    expect(exchange.partition).toMatchObject({ isWaitedFor: false, oldestAttempt: null });
-  });
+test('nobody waits for a partition once the callers of its batches were told', () => {
+  const exchange = new Exchange();
+  exchange.add(1);
+  expect(exchange.partition.isWaitedFor).toBe(true);
+  exchange.expire(exchange.only().batch);
+  expect(exchange.partition.isWaitedFor).toBe(false);
 });
 
 test('why nothing leaves is noted for batches that wait, and not for those that are out or over', () => {

@@ -159,16 +159,6 @@ export class Partition implements BatchPlace {
     return this.#line.all.some(({ state }) => state !== 'settled');
   }
 
-  /** Of the attempts that somebody waits for, the one that is out for longest. */
-  get oldestAttempt(): Attempt | null {
-    let oldest: Attempt | null = null;
-    for (const { attempt, state } of this.#line.all) {
-      if (attempt === null || state === 'settled') continue;
-      if (oldest === null || attempt.startedAtMs < oldest.startedAtMs) oldest = attempt;
-    }
-    return oldest;
-  }
-
   /** Why what waits here does not leave: for the errors of those whose time runs out meanwhile. */
   noteProblem(error: Error): void {
     for (const batch of this.#line.all)

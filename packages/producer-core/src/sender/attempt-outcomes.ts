@@ -6,6 +6,7 @@ import type { Partition } from '../partition/partition.ts';
 import { splitInTwo } from '../partition/split.ts';
 import { protocolErrorCodes, protocolErrorName } from '../transport/protocol-errors.ts';
 import type { PartitionResult } from '../transport/transport.ts';
+import type { BatchDeadlines } from './batch-deadlines.ts';
 import { answerError, authorizationError, fencedError, lostError, refusedError, tooLargeError } from './failures.ts';
 import { replyRow } from './reply-table.ts';
 import { pauseBeforeRetry, pauseForMarkers } from './retry-pause.ts';
@@ -27,10 +28,12 @@ export type NextStep =
 export class AttemptOutcomes {
   readonly #ports: SenderPorts;
   readonly #settlement: Settlement;
+  readonly #deadlines: BatchDeadlines;
 
-  constructor(ports: SenderPorts, settlement: Settlement) {
+  constructor(ports: SenderPorts, settlement: Settlement, deadlines: BatchDeadlines) {
     this.#ports = ports;
     this.#settlement = settlement;
+    this.#deadlines = deadlines;
   }
 
   /** No answer came. */
@@ -217,14 +220,14 @@ export class AttemptOutcomes {
   }
 
   #split(partition: Partition, batch: ProducerBatch): readonly NextStep[] {
-    const { codec, deadlines, flushes, memory, observer, stats, tellings } = this.#ports;
+    const { codec, flushes, memory, observer, stats, tellings } = this.#ports;
     const { recordCount } = batch;
     const halves = splitInTwo(batch, flushes, codec === null ? [] : [codec]);
     for (const half of halves) {
-      deadlines.set(half, batch.atMs);
+      this.#deadlines.add(partition, half, batch.atMs);
       memory.charge(half.chargedBytes);
     }
-    deadlines.remove(batch);
+    this.#deadlines.remove(batch);
     batch.callers.forget();
     partition.replace(batch, halves);
     flushes.leave(batch.flushGroup);

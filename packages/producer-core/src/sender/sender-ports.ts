@@ -3,6 +3,7 @@ import type { Outages } from '../observe/outages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { CompressionCodec } from '../record-batch/index.ts';
+import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import type { ProducerIdentity, ProduceTransaction } from '../transport/transport.ts';
 import type { SettlementPorts } from './settlement.ts';
 
@@ -32,6 +33,7 @@ export interface TransactionRules {
 /** What the sender works with. */
 export interface SenderPorts extends SettlementPorts {
   readonly options: ResolvedOptions;
+  readonly deadlines: DeadlineQueue;
   readonly codec: CompressionCodec | null;
   readonly metadata: MetadataRefresher;
   readonly identity: IdentitySource;

@@ -7,8 +7,10 @@ import type { ResolutionTrigger } from '../partition/resolution.ts';
 import type { Topic } from '../partition/topic.ts';
 import { markTransactional } from '../record-batch/header.ts';
 import { compressBatch, stampBatch } from '../record-batch/index.ts';
+import { CallbackDeadline } from '../time/deadline.ts';
 import type { PartitionResult } from '../transport/transport.ts';
 import { AttemptOutcomes, type NextStep } from './attempt-outcomes.ts';
+import { BatchDeadlines } from './batch-deadlines.ts';
 import type { BrokerLane } from './broker-lane.ts';
 import { BrokerLanes } from './broker-lanes.ts';
 import { reportBump, reportDataLoss, reportResolution } from './decision-reports.ts';
@@ -39,6 +41,7 @@ interface Sent {
  */
 export class Sender implements PartitionTimes {
   readonly #ports: SenderPorts;
+  readonly #deadlines: BatchDeadlines;
   readonly #settlement: Settlement;
   readonly #outcomes: AttemptOutcomes;
   readonly #lanes = new BrokerLanes();
@@ -49,8 +52,9 @@ export class Sender implements PartitionTimes {
 
   constructor(ports: SenderPorts) {
     this.#ports = ports;
-    this.#settlement = new Settlement(ports);
-    this.#outcomes = new AttemptOutcomes(ports, this.#settlement);
+    this.#deadlines = new BatchDeadlines(ports.deadlines, new CallbackDeadline((nowMs) => this.#noteSilence(nowMs)));
+    this.#settlement = new Settlement(ports, this.#deadlines);
+    this.#outcomes = new AttemptOutcomes(ports, this.#settlement, this.#deadlines);
   }
 
   /** A partition that metadata named. */
@@ -64,6 +68,14 @@ export class Sender implements PartitionTimes {
   }
 
   // ---- ready: what makes a partition worth a look
+
+  /** A new batch joins its partition's line, and its time runs. */
+  open(partition: Partition, batch: ProducerBatch): void {
+    const { options, outages } = this.#ports;
+    outages.willBeWaitedFor(partition, batch.createdAtMs);
+    partition.add(batch);
+    this.#deadlines.add(partition, batch, batch.createdAtMs + options.deliveryTimeoutMs);
+  }
 
   /** A record went into the open batch. Looked at once, at the end of the turn, however many records went in (rule C18). */
   recordAppended(partition: Partition): void {
@@ -384,6 +396,14 @@ export class Sender implements PartitionTimes {
           : new TransportError('The transport failed.', { sent: 'maybe', cause: reason });
       for (const { partition, attempt } of request) {
         this.#attemptEnded(partition, this.#outcomes.lost(partition, attempt, error));
+      }
+    });
+  }
+
+  #noteSilence(nowMs: number): void {
+    this.pass(() => {
+      for (const [partition, { brokerId, startedAtMs }] of this.#deadlines.look(nowMs)) {
+        this.#ports.outages.silent(partition, `Broker ${brokerId} does not answer.`, nowMs, startedAtMs);
       }
     });
   }

@@ -6,11 +6,10 @@ import type { ProducerBatch } from '../partition/batch.ts';
 import type { BufferPool } from '../partition/buffer-pool.ts';
 import type { FlushTracker } from '../partition/flush-tracker.ts';
 import type { Runtime } from '../runtime.ts';
-import type { DeadlineQueue } from '../time/deadline-queue.ts';
+import type { BatchDeadlines } from './batch-deadlines.ts';
 import type { SenderStats } from './sender-stats.ts';
 
 export interface SettlementPorts {
-  readonly deadlines: DeadlineQueue;
   readonly memory: BufferPool;
   readonly flushes: FlushTracker;
   readonly observer: Observer;
@@ -24,9 +23,11 @@ export interface SettlementPorts {
 /** The end of a batch for its callers: counted at once, and told, once (C13), when the sender comes to it. */
 export class Settlement {
   readonly #ports: SettlementPorts;
+  readonly #deadlines: BatchDeadlines;
 
-  constructor(ports: SettlementPorts) {
+  constructor(ports: SettlementPorts, deadlines: BatchDeadlines) {
     this.#ports = ports;
+    this.#deadlines = deadlines;
   }
 
   /** Settles a batch that failed; or that is stored, where a later one of its epoch proved that (C9). */
@@ -76,8 +77,8 @@ export class Settlement {
   }
 
   #outcomeOf(batch: ProducerBatch, fate: Fate, baseOffset: bigint, error: Error | null): BatchOutcome | null {
-    const { deadlines, observer, options } = this.#ports;
-    deadlines.remove(batch);
+    const { observer, options } = this.#ports;
+    this.#deadlines.remove(batch);
     if (!observer.watchesBatches) return null;
     const { attempts, createdAtMs } = batch;
     return { fate, attempts, createdAtMs, settledAtMs: options.runtime.monotonicMs(), baseOffset, error };

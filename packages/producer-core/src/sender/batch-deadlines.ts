@@ -1,0 +1,48 @@
+import { outageAfterMs } from '../observe/outages.ts';
+import type { Attempt, ProducerBatch } from '../partition/batch.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { Deadline } from '../time/deadline.ts';
+import type { DeadlineQueue } from '../time/deadline-queue.ts';
+
+/**
+ * The batches that somebody waits for. Each has its delivery timeout (C8). And for as long as there is one, a look is due
+ * every few seconds at whose broker says nothing: one that is frozen fails no request before its time is up.
+ */
+export class BatchDeadlines {
+  readonly #queue: DeadlineQueue;
+  readonly #nextLook: Deadline;
+  readonly #batches = new Map<ProducerBatch, Partition>();
+
+  /** When `nextLook` is due, its owner calls {@link look}. */
+  constructor(queue: DeadlineQueue, nextLook: Deadline) {
+    this.#queue = queue;
+    this.#nextLook = nextLook;
+  }
+
+  add(partition: Partition, batch: ProducerBatch, deadlineMs: number): void {
+    // The earlier one first, so that the queue sets its timer once: a single caller comes here for each record.
+    if (this.#batches.size === 0) this.#queue.set(this.#nextLook, batch.createdAtMs + outageAfterMs);
+    this.#queue.set(batch, deadlineMs);
+    this.#batches.set(batch, partition);
+  }
+
+  remove(batch: ProducerBatch): void {
+    this.#queue.remove(batch);
+    this.#batches.delete(batch);
+    if (this.#batches.size === 0) this.#queue.remove(this.#nextLook);
+  }
+
+  /** Returns the attempts that are out for as long as an outage takes, and sets the time of the next look. */
+  look(nowMs: number): readonly (readonly [Partition, Attempt])[] {
+    const unanswered: [Partition, Attempt][] = [];
+    let nextAtMs = nowMs + outageAfterMs;
+    for (const [{ attempt }, partition] of this.#batches) {
+      if (attempt === null) continue;
+      const lateAtMs = attempt.startedAtMs + outageAfterMs;
+      if (lateAtMs <= nowMs) unanswered.push([partition, attempt]);
+      else nextAtMs = Math.min(nextAtMs, lateAtMs);
+    }
+    this.#queue.set(this.#nextLook, nextAtMs);
+    return unanswered;
+  }
+}
