@@ -177,15 +177,41 @@ describe('health()', () => {
     expect(log).toEqual([]);
   });
 
-  test('an outage in which every record timed out does not come back with a record a minute later', async () => {
+  test('a broker that takes six seconds for each request, and answers all the time, is no outage again and again', async () => {
+    const { producer, runtime, transport, log } = await working();
+    transport.onProduce = (request) => void runtime.schedule(6_000, () => request.answer());
+    for (let count = 0; count < 150; count++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(400);
+      // Until its answers have spread out, it really is silent for six seconds.
+      if (count < 50) log.length = 0;
+    }
+    expect(log).toEqual([]);
+  });
+
+  test('an outage whose end was told does not come back with the next record', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
+    transport.onMetadata = () => Promise.reject(new TransportError('No broker could be reached.', { sent: 'no' }));
     transport.onProduce = (request) => request.lose('no');
     watch(producer.send(record('a')));
     await runtime.advance(70_000);
+    transport.onMetadata = null;
+    producer.health();
+    await runtime.settle();
     watch(producer.send(record('b')));
     await runtime.advance(1_000);
     expect(producer.health()).toMatchObject(healthy);
-    expect(log.filter((text) => text.startsWith('Nothing gets through'))).toHaveLength(1);
+    expect(log).toEqual([expect.stringContaining('Nothing gets'), expect.stringContaining('Everything gets')]);
+  });
+
+  test('records that come rarely and all time out within seconds are one outage', async () => {
+    const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 4_000, requestTimeoutMs: 1_000 });
+    transport.onProduce = (request) => request.lose('no');
+    for (let count = 0; count < 6; count++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(10_000);
+    }
+    expect(log).toEqual([expect.stringContaining('Nothing gets through')]);
   });
 
   test('a partition that no broker leads is told of, in the record’s error too, until it stores again', async () => {

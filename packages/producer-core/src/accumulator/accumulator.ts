@@ -117,7 +117,7 @@ export class Accumulator {
       this.#wantMetadata(topic, topic.partitions.length === 0);
     } else if (
       this.#memoryWaiters.length === 0 &&
-      this.#append(partition, record, timestamp, settler, rejectOrIndex) !== null
+      this.#append(partition, record, timestamp, settler, rejectOrIndex, null) !== null
     ) {
       this.#flushes.pendingRecords++;
     } else if (mode === 'now') {
@@ -229,13 +229,14 @@ export class Accumulator {
     throw noPartitionError(topic, record.partition!);
   }
 
-  /** Rule C1: straight into the batch, which it returns. `null` when memory is full. */
+  /** Rule C1: straight into the batch, which it returns. `null` when memory is full, or `waiting` was rejected meanwhile. */
   #append(
     partition: Partition,
     record: ProducerRecord,
     timestamp: number,
     settler: Settler,
     rejectOrIndex: RejectOrIndex,
+    waiting: WaitingRecord | null,
   ): ProducerBatch | null {
     const { open } = partition;
     const outcome = open === null ? 'full' : this.#appendTo(open, record, timestamp);
@@ -245,6 +246,8 @@ export class Accumulator {
     }
     if (open !== null) this.#sender.close(partition);
     try {
+      // The application's codec has run, and may have aborted the record or its transaction.
+      if (waiting?.isSettled) return null;
       const batch = outcome === 'full' ? this.#openBatch(partition, record, timestamp) : null;
       if (batch !== null) this.#appended(partition, batch, settler, rejectOrIndex, timestamp);
       return batch;
@@ -367,10 +370,10 @@ export class Accumulator {
         return true;
       }
       this.#memory.discharge(waiting.chargedBytes);
-      const batch = this.#append(partition, record, record.timestamp!, waiting.settler, waiting.rejectOrIndex);
+      const batch = this.#append(partition, record, record.timestamp!, waiting.settler, waiting.rejectOrIndex, waiting);
       if (batch === null) {
         this.#memory.charge(waiting.chargedBytes);
-        return false;
+        return waiting.isSettled;
       }
       this.#handOver(waiting, batch);
     } catch (error) {

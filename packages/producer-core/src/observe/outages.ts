@@ -65,17 +65,10 @@ export class Outages {
     this.#note({ place, sinceMs, lastAtMs: nowMs, reason: error.message });
   }
 
-  /** A request is out since `triedAtMs`, and has neither an answer nor failed. */
+  /** A request is out, and since `triedAtMs` nothing was answered there. */
   silent(place: Place, reason: string, nowMs: number, triedAtMs: number): void {
     const sinceMs = Math.min(triedAtMs, this.#failing.get(place)?.sinceMs ?? triedAtMs);
     this.#note({ place, sinceMs, lastAtMs: nowMs, reason });
-  }
-
-  /** What failed some time ago, and was not tried since, may have been mended long since: its time begins anew. */
-  willBeWaitedFor(place: Place, nowMs: number): void {
-    const known = this.#failing.get(place);
-    if (known === undefined || nowMs - known.lastAtMs <= outageAfterMs || place.isWaitedFor) return;
-    this.#failing.set(place, { ...known, sinceMs: nowMs, lastAtMs: nowMs });
   }
 
   #note(failing: Failing): void {
@@ -98,6 +91,8 @@ export class Outages {
   /** It works again. */
   ended(place: Place, nowMs: number): void {
     if (!this.#failing.delete(place) || this.#toldSinceMs === null || this.#isAnyLasting) return;
+    // It is over also where every record ran out of time, so that nothing could show it.
+    for (const other of this.#failing.keys()) if (!other.isWaitedFor) this.#failing.delete(other);
     const durationMs = nowMs - this.#toldSinceMs;
     this.#toldSinceMs = null;
     this.#tellings.add(() => {

@@ -81,6 +81,8 @@ export class Partition implements BatchPlace {
   openIsDue = false;
   /** Capacity that the last batch needed: the next one starts with it. */
   capacityHintBytes = 0;
+  /** When an attempt was last answered. */
+  answeredAtMs = Number.NEGATIVE_INFINITY;
   /** Attempts that are out. */
   outstanding = 0;
   /** Nothing that is still out matters any more. */

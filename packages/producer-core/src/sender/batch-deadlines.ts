@@ -1,8 +1,14 @@
 import { outageAfterMs } from '../observe/outages.ts';
-import type { Attempt, ProducerBatch } from '../partition/batch.ts';
+import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Deadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
+
+interface Silence {
+  readonly partition: Partition;
+  readonly brokerId: number;
+  readonly sinceMs: number;
+}
 
 /**
  * The batches that somebody waits for. Each has its delivery timeout (C8). And for as long as there is one, a look is due
@@ -32,17 +38,19 @@ export class BatchDeadlines {
     if (this.#batches.size === 0) this.#queue.remove(this.#nextLook);
   }
 
-  /** Returns the attempts that are out for as long as an outage takes, and sets the time of the next look. */
-  look(nowMs: number): readonly (readonly [Partition, Attempt])[] {
-    const unanswered: [Partition, Attempt][] = [];
+  /** Returns who has waited for an answer for as long as an outage takes, and sets the time of the next look. */
+  look(nowMs: number): readonly Silence[] {
+    const silences: Silence[] = [];
     let nextAtMs = nowMs + outageAfterMs;
     for (const [{ attempt }, partition] of this.#batches) {
       if (attempt === null) continue;
-      const lateAtMs = attempt.startedAtMs + outageAfterMs;
-      if (lateAtMs <= nowMs) unanswered.push([partition, attempt]);
+      // A broker that answers earlier requests meanwhile is only slow.
+      const sinceMs = Math.max(attempt.startedAtMs, partition.answeredAtMs);
+      const lateAtMs = sinceMs + outageAfterMs;
+      if (lateAtMs <= nowMs) silences.push({ partition, brokerId: attempt.brokerId, sinceMs });
       else nextAtMs = Math.min(nextAtMs, lateAtMs);
     }
     this.#queue.set(this.#nextLook, nextAtMs);
-    return unanswered;
+    return silences;
   }
 }

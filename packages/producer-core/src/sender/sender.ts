@@ -71,10 +71,8 @@ export class Sender implements PartitionTimes {
 
   /** A new batch joins its partition's line, and its time runs. */
   open(partition: Partition, batch: ProducerBatch): void {
-    const { options, outages } = this.#ports;
-    outages.willBeWaitedFor(partition, batch.createdAtMs);
     partition.add(batch);
-    this.#deadlines.add(partition, batch, batch.createdAtMs + options.deliveryTimeoutMs);
+    this.#deadlines.add(partition, batch, batch.createdAtMs + this.#ports.options.deliveryTimeoutMs);
   }
 
   /** A record went into the open batch. Looked at once, at the end of the turn, however many records went in (rule C18). */
@@ -220,7 +218,8 @@ export class Sender implements PartitionTimes {
       compressed = Promise.reject(error);
     }
     if (Buffer.isBuffer(compressed)) {
-      batch.takeCompressed(compressed, memory);
+      // The codec itself may have aborted its transaction.
+      if (batch.state !== 'settled') batch.takeCompressed(compressed, memory);
       return;
     }
     // Its time may be up before the codec is done.
@@ -370,6 +369,7 @@ export class Sender implements PartitionTimes {
       this.#requestEnded(lane);
       for (let index = 0; index < request.length; index++) {
         const { partition, attempt } = request[index]!;
+        partition.answeredAtMs = nowMs;
         const result = results[index];
         const isAnswer = result?.partition === partition.index && result.topic === partition.topic.name;
         this.#attemptEnded(
@@ -402,8 +402,8 @@ export class Sender implements PartitionTimes {
 
   #noteSilence(nowMs: number): void {
     this.pass(() => {
-      for (const [partition, { brokerId, startedAtMs }] of this.#deadlines.look(nowMs)) {
-        this.#ports.outages.silent(partition, `Broker ${brokerId} does not answer.`, nowMs, startedAtMs);
+      for (const { partition, brokerId, sinceMs } of this.#deadlines.look(nowMs)) {
+        this.#ports.outages.silent(partition, `Broker ${brokerId} does not answer.`, nowMs, sinceMs);
       }
     });
   }

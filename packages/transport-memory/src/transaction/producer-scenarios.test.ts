@@ -1,3 +1,4 @@
+import { gunzipSync, gzipSync } from 'node:zlib';
 import {
   type Api,
   consumerSubscription,
@@ -425,5 +426,27 @@ describe.each([1, 2] as const)('X1, version %i: a transaction that ends in the m
     await scene.run(producer, (next) => next.send(payment('next')));
     await scene.runtime.advance(10_000);
     expect(scene.seen).toEqual([...seen, 'next']);
+  });
+
+  test.each(['known', 'new'])('by abort in the codec, of a %s topic, leaves nothing behind', async (topic) => {
+    const scene = new Scene(version);
+    let onCompress = (): unknown => null;
+    const compress = (bytes: Uint8Array): Buffer => {
+      onCompress();
+      return gzipSync(bytes);
+    };
+    const compression = {
+      id: 1,
+      name: 'gzip',
+      compress,
+      decompress: (bytes: Uint8Array) => gunzipSync(bytes),
+    } as const;
+    const producer = await scene.producer({ compression, batchSize: 1_000 });
+    if (topic === 'known') await scene.run(producer, (tx) => tx.send(payment('first')));
+    const tx = await scene.runtime.runUntilSettled(producer.begin());
+    onCompress = () => tx.abort().catch(() => {});
+    const large = payment('x'.repeat(800));
+    await expect(scene.runtime.runUntilSettled(tx.sendBatch([large, large, large]))).rejects.toThrow('3 of 3');
+    expect(producer.stats()).toMatchObject({ pendingRecords: 0, waitingRecords: 0, bufferUsedBytes: 0 });
   });
 });
