@@ -191,7 +191,7 @@ export class TopicDirectory implements MetadataListener {
   }
 
   #shrink(topic: TopicState, partitionCount: number): void {
-    for (const partition of topic.shrink(partitionCount)) this.#sender.leaderIs(partition, -1, -1);
+    this.#sender.forget(topic.shrink(partitionCount));
   }
 
   #takeTopicId(topic: TopicState, topicId: string, partitionCount: number): void {

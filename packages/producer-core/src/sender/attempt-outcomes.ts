@@ -224,7 +224,7 @@ export class AttemptOutcomes {
     const { recordCount } = batch;
     const halves = splitInTwo(batch, flushes, codec === null ? [] : [codec]);
     for (const half of halves) {
-      this.#deadlines.add(partition, half, batch.atMs);
+      this.#deadlines.add(half, batch.atMs);
       memory.charge(half.chargedBytes);
     }
     this.#deadlines.remove(batch);

@@ -17,7 +17,7 @@ interface Silence {
 export class BatchDeadlines {
   readonly #queue: DeadlineQueue;
   readonly #nextLook: Deadline;
-  readonly #batches = new Map<ProducerBatch, Partition>();
+  #count = 0;
 
   /** When `nextLook` is due, its owner calls {@link look}. */
   constructor(queue: DeadlineQueue, nextLook: Deadline) {
@@ -25,30 +25,30 @@ export class BatchDeadlines {
     this.#nextLook = nextLook;
   }
 
-  add(partition: Partition, batch: ProducerBatch, deadlineMs: number): void {
+  add(batch: ProducerBatch, deadlineMs: number): void {
     // The earlier one first, so that the queue sets its timer once: a single caller comes here for each record.
-    if (this.#batches.size === 0) this.#queue.set(this.#nextLook, batch.createdAtMs + outageAfterMs);
+    if (this.#count++ === 0) this.#queue.set(this.#nextLook, batch.createdAtMs + outageAfterMs);
     this.#queue.set(batch, deadlineMs);
-    this.#batches.set(batch, partition);
   }
 
   remove(batch: ProducerBatch): void {
     this.#queue.remove(batch);
-    this.#batches.delete(batch);
-    if (this.#batches.size === 0) this.#queue.remove(this.#nextLook);
+    if (--this.#count === 0) this.#queue.remove(this.#nextLook);
   }
 
   /** Returns who has waited for an answer for as long as an outage takes, and sets the time of the next look. */
-  look(nowMs: number): readonly Silence[] {
+  look(partitions: Iterable<Partition>, nowMs: number): readonly Silence[] {
     const silences: Silence[] = [];
     let nextAtMs = nowMs + outageAfterMs;
-    for (const [{ attempt }, partition] of this.#batches) {
-      if (attempt === null) continue;
-      // A broker that answers earlier requests meanwhile is only slow.
-      const sinceMs = Math.max(attempt.startedAtMs, partition.answeredAtMs);
-      const lateAtMs = sinceMs + outageAfterMs;
-      if (lateAtMs <= nowMs) silences.push({ partition, brokerId: attempt.brokerId, sinceMs });
-      else nextAtMs = Math.min(nextAtMs, lateAtMs);
+    for (const partition of partitions) {
+      for (const { attempt, state } of partition.numbered) {
+        if (attempt === null || state === 'settled') continue;
+        // A broker that answers earlier requests meanwhile is only slow.
+        const sinceMs = Math.max(attempt.startedAtMs, partition.answeredAtMs);
+        const lateAtMs = sinceMs + outageAfterMs;
+        if (lateAtMs <= nowMs) silences.push({ partition, brokerId: attempt.brokerId, sinceMs });
+        else nextAtMs = Math.min(nextAtMs, lateAtMs);
+      }
     }
     this.#queue.set(this.#nextLook, nextAtMs);
     return silences;

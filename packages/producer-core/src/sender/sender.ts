@@ -45,6 +45,7 @@ export class Sender implements PartitionTimes {
   readonly #settlement: Settlement;
   readonly #outcomes: AttemptOutcomes;
   readonly #lanes = new BrokerLanes();
+  readonly #partitions = new Set<Partition>();
   #turn: Partition[] = [];
   #isPassing = false;
   #stopped = false;
@@ -60,7 +61,9 @@ export class Sender implements PartitionTimes {
   /** A partition that metadata named. */
   createPartition(topic: Topic, index: number): Partition {
     const { identity, memory, options } = this.#ports;
-    return new Partition(topic, index, identity.current, options, memory, this);
+    const partition = new Partition(topic, index, identity.current, options, memory, this);
+    this.#partitions.add(partition);
+    return partition;
   }
 
   get requestsInFlight(): number {
@@ -72,7 +75,7 @@ export class Sender implements PartitionTimes {
   /** A new batch joins its partition's line, and its time runs. */
   open(partition: Partition, batch: ProducerBatch): void {
     partition.add(batch);
-    this.#deadlines.add(partition, batch, batch.createdAtMs + this.#ports.options.deliveryTimeoutMs);
+    this.#deadlines.add(batch, batch.createdAtMs + this.#ports.options.deliveryTimeoutMs);
   }
 
   /** A record went into the open batch. Looked at once, at the end of the turn, however many records went in (rule C18). */
@@ -181,6 +184,7 @@ export class Sender implements PartitionTimes {
       return false;
     }
     for (const partition of partitions) {
+      this.#partitions.delete(partition);
       outages.forget(partition);
       this.leaderIs(partition, -1, -1);
     }
@@ -402,7 +406,7 @@ export class Sender implements PartitionTimes {
 
   #noteSilence(nowMs: number): void {
     this.pass(() => {
-      for (const { partition, brokerId, sinceMs } of this.#deadlines.look(nowMs)) {
+      for (const { partition, brokerId, sinceMs } of this.#deadlines.look(this.#partitions, nowMs)) {
         this.#ports.outages.silent(partition, `Broker ${brokerId} does not answer.`, nowMs, sinceMs);
       }
     });
