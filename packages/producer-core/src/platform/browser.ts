@@ -37,6 +37,8 @@ export const endOfTurn: typeof node.endOfTurn = (callback) => {
 
 export const afterMicrotasks: typeof node.afterMicrotasks = (callback) => endOfTurn(callback);
 
+export const writeUtf8: typeof node.writeUtf8 = (buffer, text, at) => buffer.write(text, at);
+
 export const warn: typeof node.warn = (message, code) => console.warn(`${code}: ${message}`);
 
 export const loadNativeCrc32c: typeof node.loadNativeCrc32c = () => {

@@ -44,6 +44,19 @@ export const endOfTurn = (callback: () => void): void => void setImmediate(callb
  */
 export const afterMicrotasks = (callback: () => void): void => process.nextTick(callback);
 
+interface WritesUtf8 {
+  utf8Write(text: string, at: number, bytesMax: number): number;
+}
+
+/**
+ * Returns how many bytes it wrote. `buffer.write` ends in this call, once it has sorted out its optional arguments: some 2 % of
+ * all that a record costs. The call is not documented, so a platform may lack it.
+ */
+export const writeUtf8: (buffer: Buffer, text: string, at: number) => number =
+  'utf8Write' in Buffer.prototype
+    ? (buffer, text, at) => (buffer as Buffer & WritesUtf8).utf8Write(text, at, buffer.length - at)
+    : (buffer, text, at) => buffer.write(text, at);
+
 /** Says something to whoever runs the program. */
 export const warn = (message: string, code: string): void =>
   process.emitWarning(message, { type: 'SendonceWarning', code });

@@ -1,3 +1,4 @@
+import { writeUtf8 } from '#platform';
 import type { RecordBytes, RecordHeaders } from '../record.ts';
 import { batchHeaderBytes, writeBatchHeader } from './header.ts';
 import { encodedRecordSize, type HeaderPairs, headerPairs, recordBodyBytesMin, recordBytesMax } from './record-size.ts';
@@ -24,7 +25,7 @@ function writeField(buffer: Buffer, at: number, bytes: RecordBytes): number {
     buffer.set(bytes, contentAt);
     return contentAt + length;
   }
-  const written = buffer.write(bytes, contentAt, 'utf8');
+  const written = writeUtf8(buffer, bytes, contentAt);
   return written === length ? contentAt + length : correctLength(buffer, at, contentAt, written);
 }
 
