@@ -248,7 +248,7 @@ export class Accumulator {
     try {
       // The application's codec has run, and may have aborted the record or its transaction.
       if (waiting?.isSettled) return null;
-      const batch = outcome === 'full' ? this.#openBatch(partition, record, timestamp) : null;
+      const batch = outcome === 'full' ? this.#openBatch(partition, record, timestamp, settler) : null;
       if (batch !== null) this.#appended(partition, batch, settler, rejectOrIndex, timestamp);
       return batch;
     } finally {
@@ -284,7 +284,7 @@ export class Accumulator {
     this.#sender.recordAppended(partition);
   }
 
-  #openBatch(partition: Partition, record: ProducerRecord, timestamp: number): ProducerBatch | null {
+  #openBatch(partition: Partition, record: ProducerRecord, timestamp: number, settler: Settler): ProducerBatch | null {
     const { key = null, value, headers } = record;
     const { batchSize, maxRequestSize, runtime } = this.#options;
     const recordBytes = encodedRecordSize(key, value, headers);
@@ -295,6 +295,8 @@ export class Accumulator {
     const nowMs = runtime.monotonicMs();
     const batch = new ProducerBatch(partition, new RecordBatchWriter(buffer, timestamp), nowMs, this.#flushes.enter());
     batch.buffer = buffer;
+    const expectedBytes = Math.min(partition.capacityHintBytes, buffer.length);
+    if (settler !== undefined) batch.callers.expect(Math.ceil(expectedBytes / recordBytes));
     batch.limitBytes = Math.max(batchSize, needed);
     batch.writer!.tryAppend(key, value, headers, timestamp, batch.limitBytes);
     this.#sender.open(partition, batch);

@@ -2,76 +2,86 @@ import type { RecordWatch } from '../hooks/hooks.ts';
 import { type BatchAcknowledgement, RecordMetadata } from '../record.ts';
 import { type CallSettler, type RejectOrIndex, type Settler, tellFailure, tellSuccess } from './settler.ts';
 
-class Caller {
-  /** Of its record, in the batch. */
-  readonly offsetDelta: number = 0;
-  readonly settler: Settler;
-  readonly rejectOrIndex: RejectOrIndex;
-  readonly timestampMs: number;
-  next: Caller | null = null;
-
-  constructor(offsetDelta: number, settler: Settler, rejectOrIndex: RejectOrIndex, timestampMs: number) {
-    this.offsetDelta = offsetDelta;
-    this.settler = settler;
-    this.rejectOrIndex = rejectOrIndex;
-    this.timestampMs = timestampMs;
-  }
-}
+// A caller's slots, after the first: its record's offset delta.
+const settlerSlot = 1;
+const rejectOrIndexSlot = 2;
+const timestampSlot = 3;
+const slotsPerCaller = 4;
+/** The engine gets longer lists from the system, one by one. */
+const expectedMax = 4_000;
 
 /**
  * Who hears of a batch's records, in their order. A record that nobody listens for costs nothing here.
- * A chain, since arrays are copied again and again while they grow to thousands.
+ *
+ * One flat list, made at the length that it is likely to reach. With 2,000 callers on Kafka, lists that grow and an object
+ * for each caller both measured 3 to 4 % slower.
  */
 export class Callers {
-  #first: Caller | null = null;
-  #last: Caller | null = null;
+  #slots: unknown[] = [];
+  #end = 0;
+
+  /** Before the first one is added. More may come, or fewer. */
+  expect(count: number): void {
+    this.#slots = new Array(Math.min(count, expectedMax) * slotsPerCaller);
+  }
 
   add(offsetDelta: number, settler: Settler, rejectOrIndex: RejectOrIndex, timestampMs: number): void {
     if (settler === undefined) return;
-    const caller = new Caller(offsetDelta, settler, rejectOrIndex, timestampMs);
-    if (this.#last === null) this.#first = caller;
-    else this.#last.next = caller;
-    this.#last = caller;
+    const slots = this.#slots;
+    const at = this.#end;
+    slots[at] = offsetDelta;
+    slots[at + settlerSlot] = settler;
+    slots[at + rejectOrIndexSlot] = rejectOrIndex;
+    slots[at + timestampSlot] = timestampMs;
+    this.#end = at + slotsPerCaller;
   }
 
   /** Takes over the callers of the records `[from, to)` of a batch that is split (C11, MESSAGE_TOO_LARGE). */
   inherit(whole: Callers, from: number, to: number): void {
-    for (let caller = whole.#first; caller !== null && caller.offsetDelta < to; caller = caller.next) {
-      const { offsetDelta, settler, rejectOrIndex, timestampMs } = caller;
-      if (offsetDelta >= from) this.add(offsetDelta - from, settler, rejectOrIndex, timestampMs);
+    for (const [offsetDelta, ...rest] of whole.#list()) {
+      if (offsetDelta >= from && offsetDelta < to) this.add(offsetDelta - from, ...rest);
     }
   }
 
   /** Visits what hooks watch among the records. */
   eachWatched(visit: (watch: RecordWatch) => void): void {
-    for (let caller = this.#first; caller !== null; caller = caller.next) {
-      if (typeof caller.rejectOrIndex !== 'number') continue;
-      const { watch } = caller.settler as CallSettler;
+    for (let at = 0; at < this.#end; at += slotsPerCaller) {
+      if (typeof this.#slots[at + rejectOrIndexSlot] !== 'number') continue;
+      const { watch } = this.#slots[at + settlerSlot] as CallSettler;
       if (watch !== null) visit(watch);
     }
   }
 
   tellStored(acknowledgement: BatchAcknowledgement, onCallbackError: (error: unknown) => void): void {
     const { topic, partition, baseOffset, logAppendTimeMs } = acknowledgement;
+    const slots = this.#slots;
+    const end = this.#end;
+    this.forget();
     const isPlaced = baseOffset >= 0n;
     let offset = baseOffset;
     let offsetDelta = 0;
-    for (let caller = this.#take(); caller !== null; caller = caller.next) {
-      const step = caller.offsetDelta - offsetDelta;
-      offsetDelta = caller.offsetDelta;
+    for (let at = 0; at < end; at += slotsPerCaller) {
+      const step = (slots[at] as number) - offsetDelta;
+      offsetDelta += step;
       // BigInt(1) would cost half as much again as all the rest of a record's metadata.
       if (isPlaced && step > 0) offset += step === 1 ? 1n : BigInt(step);
-      const timestamp = logAppendTimeMs < 0 ? caller.timestampMs : logAppendTimeMs;
-      const metadata = new RecordMetadata(topic, partition, offset, timestamp);
-      tellSuccess(caller.settler, caller.rejectOrIndex, metadata, onCallbackError);
+      const timestamp = logAppendTimeMs < 0 ? (slots[at + timestampSlot] as number) : logAppendTimeMs;
+      tellSuccess(
+        slots[at + settlerSlot] as Settler,
+        slots[at + rejectOrIndexSlot] as RejectOrIndex,
+        new RecordMetadata(topic, partition, offset, timestamp),
+        onCallbackError,
+      );
     }
   }
 
   /** Returns how many of them heard it. */
   tellFailed(error: Error, onCallbackError: (error: unknown) => void): number {
+    const callers = this.#list();
+    this.forget();
     let heard = 0;
-    for (let caller = this.#take(); caller !== null; caller = caller.next) {
-      if (tellFailure(caller.settler, caller.rejectOrIndex, error, onCallbackError)) heard++;
+    for (const [, settler, rejectOrIndex] of callers) {
+      if (tellFailure(settler, rejectOrIndex, error, onCallbackError)) heard++;
     }
     return heard;
   }
@@ -81,13 +91,18 @@ export class Callers {
    * thousands of promises with their callers' contexts must not live as long.
    */
   forget(): void {
-    this.#first = null;
-    this.#last = null;
+    this.#slots = [];
+    this.#end = 0;
   }
 
-  #take(): Caller | null {
-    const first = this.#first;
-    this.forget();
-    return first;
+  /** For where time doesn't matter. */
+  #list(): Caller[] {
+    const callers: Caller[] = [];
+    for (let at = 0; at < this.#end; at += slotsPerCaller) {
+      callers.push(this.#slots.slice(at, at + slotsPerCaller) as Caller);
+    }
+    return callers;
   }
 }
+
+type Caller = [offsetDelta: number, settler: Settler, rejectOrIndex: RejectOrIndex, timestampMs: number];
