@@ -146,6 +146,13 @@ describe('package boundaries', () => {
     ]);
   });
 
+  it('a file in the source root is a layer of its own', () => {
+    const others = { 'packages/core/src/one/b.ts': '', 'packages/core/src/root.ts': `import './one/b.ts';` };
+    expect(violationsOf('packages/core/src/one/a.ts', `import '../root.ts';`, others)).toEqual([
+      expect.stringMatching(/a cycle of folders: .*src\/root\.ts/),
+    ]);
+  });
+
   it('a manifest may not depend on what the code may not import', () => {
     const core = {
       folder: 'packages/core',

@@ -20,13 +20,13 @@ export interface BoundaryInput {
 
 const packageNameOf = (specifier: string) => specifier.match(/^(@[^/]+\/)?[^/]+/)![0];
 
-/** The folder of a package's `src` that a shipped file lies in. `null` for the files beside the folders, which stand above or below them all. */
-function folderOf(path: string, workspace: Workspace | undefined): string | null {
+/** The layer of a shipped file: its folder in the package's `src`, or the file itself if it is in `src` directly. */
+function layerOf(path: string, workspace: Workspace | undefined): string | null {
   const inWorkspace = path.slice((workspace?.folder.length ?? 0) + 1);
-  const folder = /^src\/[^/]+(?=\/)/.exec(inWorkspace)?.[0];
-  return workspace === undefined || folder === undefined || isTestCode(inWorkspace)
+  const layer = /^src\/[^/]+/.exec(inWorkspace)?.[0];
+  return workspace === undefined || layer === undefined || isTestCode(inWorkspace)
     ? null
-    : `${workspace.folder}/${folder}`;
+    : `${workspace.folder}/${layer}`;
 }
 
 function allows(rule: PackageRule, specifier: string): boolean {
@@ -41,7 +41,7 @@ export function boundaryViolations({ rules, workspaces, files, rootDependencies 
   const byName = new Map(workspaces.map((workspace) => [workspace.manifest.name, workspace]));
   const packageArrows = new Map<string, Set<string>>();
   const fileArrows = new Map<string, Set<string>>();
-  const folderArrows = new Map<string, Set<string>>();
+  const layerArrows = new Map<string, Set<string>>();
   const arrowsOf = (graph: Map<string, Set<string>>, from: string) => {
     const arrows = graph.get(from) ?? new Set();
     graph.set(from, arrows);
@@ -88,8 +88,8 @@ export function boundaryViolations({ rules, workspaces, files, rootDependencies 
           report(`shipped code imports test code (${specifier})`);
         }
         arrowsOf(fileArrows, path).add(target);
-        const [from, to] = [folderOf(path, workspace), folderOf(target, owner)];
-        if (from !== null && to !== null && from !== to) arrowsOf(folderArrows, from).add(to);
+        const [from, to] = [layerOf(path, workspace), layerOf(target, owner)];
+        if (from !== null && to !== null && from !== to) arrowsOf(layerArrows, from).add(to);
         continue;
       }
       if (specifier.startsWith('#')) {
@@ -126,7 +126,7 @@ export function boundaryViolations({ rules, workspaces, files, rootDependencies 
   for (const [graph, kind] of [
     [packageArrows, 'packages'],
     [fileArrows, 'files'],
-    [folderArrows, 'folders'],
+    [layerArrows, 'folders'],
   ] as const) {
     const cycle = firstCycle(graph);
     if (cycle !== undefined)

@@ -1,5 +1,5 @@
 import { type Api, MalformedMessageError } from '@sendonce/kafka-protocol';
-import { apis, embeddedMessages } from '../../packages/kafka-protocol/src/apis.testkit.ts';
+import { apis, embeddedMessages } from '../../packages/kafka-protocol/src/testkit/apis.testkit.ts';
 import { mutated } from './byte-mutations.ts';
 import type { FuzzTarget } from './fuzz-target.ts';
 import type { RandomInput } from './random-input.ts';

@@ -5,9 +5,9 @@ import {
   loadAvailableCodecs,
   RecordBatchError,
 } from '@sendonce/producer-core/record-batch';
-import { checkBatch, isFault } from '../../packages/transport-memory/src/batch-check.ts';
-import { ProducerEntry } from '../../packages/transport-memory/src/producer-state.ts';
-import { decodeSnapshot, encodeSnapshot, SnapshotError } from '../../packages/transport-memory/src/snapshot.ts';
+import { checkBatch, isFault } from '../../packages/transport-memory/src/log/batch-check.ts';
+import { ProducerEntry } from '../../packages/transport-memory/src/log/producer-state.ts';
+import { decodeSnapshot, encodeSnapshot, SnapshotError } from '../../packages/transport-memory/src/log/snapshot.ts';
 import { type Bombs, batchInput, compressedNow, soundBatch } from './batch-inputs.ts';
 import { mutated } from './byte-mutations.ts';
 import type { FuzzTarget } from './fuzz-target.ts';

@@ -9,9 +9,10 @@ export default defineConfig({
   test: {
     execArgv: ['--conditions=@sendonce/source'],
     include: [
-      'packages/producer-core/src/{partition,sender,time,transaction}/*.test.ts',
+      'packages/producer-core/src/{partition,protocol,sender,time,transaction}/*.test.ts',
       'packages/producer-core/src/{producer*,health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
-      'packages/transport-memory/src/{validation,kafka-vectors,producer-state,worked-example,restart,batch-check,record-walk}.test.ts',
+      'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',
+      'packages/transport-memory/src/scenarios/{kafka-vectors,worked-example,restart}.test.ts',
     ],
     testTimeout: 10_000,
   },

@@ -1,4 +1,4 @@
-import { DedupConfigError } from './errors.ts';
+import { DedupConfigError } from './model/errors.ts';
 
 /** More messages in one call would hold their keys, or their leases, for too long. */
 export const maxBatchMessages = 10_000;

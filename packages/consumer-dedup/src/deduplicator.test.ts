@@ -1,11 +1,11 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { maxBatchMessages } from './call-checks.ts';
 import { createDeduplicator } from './deduplicator.ts';
-import { ConflictError, DedupConfigError, StoreUnavailableError } from './errors.ts';
-import type { DedupHooks } from './hooks.ts';
-import { memoryStore } from './memory-store.ts';
-import { committable, isCommittable } from './outcome.ts';
-import type { LeaseStore } from './store.ts';
+import { memoryStore } from './memory/memory-store.ts';
+import { ConflictError, DedupConfigError, StoreUnavailableError } from './model/errors.ts';
+import type { DedupHooks } from './model/hooks.ts';
+import { committable, isCommittable } from './model/outcome.ts';
+import type { LeaseStore } from './model/store.ts';
 import { latch } from './testing/latch.ts';
 import { messageOf } from './testing/messages.ts';
 

@@ -1,16 +1,4 @@
-import { type Found, failed, groupByKey, nextOffsets, type Read, spread } from './batch-plan.ts';
 import { checkHandler, checkIsolation, maxBatchMessages } from './call-checks.ts';
-import { DedupConfigError, DedupError, KeyError, networkCode, ResultError, StoreUnavailableError } from './errors.ts';
-import { createFingerprintReader, type FingerprintReader } from './fingerprint.ts';
-import type {
-  BatchHandler,
-  Handler,
-  Isolation,
-  LeaseBatchContext,
-  LeaseContext,
-  TransactionContext,
-} from './handler.ts';
-import { callHook, type MessageWatch, type OutcomeEvent, observed } from './hooks.ts';
 import {
   createEachBatch,
   createEachMessage,
@@ -19,19 +7,38 @@ import {
   type EachMessage,
   type EachMessageOptions,
   type OnBlocked,
-} from './kafkajs.ts';
-import { createKeyReader, type KeyReader, positionKey } from './key.ts';
-import { createKeyScope, type KeyScope } from './key-scope.ts';
-import { LeaseRunner } from './lease-runner.ts';
-import { reasonOf, warn } from './logger.ts';
-import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from './message.ts';
+} from './kafkajs/kafkajs.ts';
+import { createFingerprintReader, type FingerprintReader } from './key/fingerprint.ts';
+import { createKeyReader, type KeyReader, positionKey } from './key/key.ts';
+import { createKeyScope, type KeyScope } from './key/key-scope.ts';
+import {
+  DedupConfigError,
+  DedupError,
+  KeyError,
+  networkCode,
+  ResultError,
+  StoreUnavailableError,
+} from './model/errors.ts';
+import type {
+  BatchHandler,
+  Handler,
+  Isolation,
+  LeaseBatchContext,
+  LeaseContext,
+  TransactionContext,
+} from './model/handler.ts';
+import { callHook, type MessageWatch, type OutcomeEvent, observed } from './model/hooks.ts';
+import { reasonOf, warn } from './model/logger.ts';
+import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from './model/message.ts';
+import { type Failed, isCommittable, type Outcome } from './model/outcome.ts';
+import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
 import { type DeduplicatorOptions, resolveOptions, type Settings } from './options.ts';
-import { type Failed, isCommittable, type Outcome } from './outcome.ts';
-import type { Job, Runner } from './runner.ts';
-import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './store.ts';
-import { withTimeout } from './timeout.ts';
-import { TransactionRunner } from './transaction-runner.ts';
-import { noteOf, runWatched, watchMessages } from './watched-message.ts';
+import { type Found, failed, groupByKey, nextOffsets, type Read, spread } from './run/batch-plan.ts';
+import { LeaseRunner } from './run/lease-runner.ts';
+import type { Job, Runner } from './run/runner.ts';
+import { withTimeout } from './run/timeout.ts';
+import { TransactionRunner } from './run/transaction-runner.ts';
+import { noteOf, runWatched, watchMessages } from './run/watched-message.ts';
 
 /** What the handler of one message gets, given the store. */
 export type ContextOf<S extends DedupStore> =

@@ -7,6 +7,18 @@ export {
   type Deduplicator,
   type TopicWithId,
 } from './deduplicator.ts';
+export type {
+  EachBatch,
+  EachBatchOptions,
+  EachBatchPayload,
+  EachMessage,
+  EachMessageOptions,
+  EachMessagePayload,
+  Verdict,
+} from './kafkajs/kafkajs.ts';
+export type { FingerprintSource } from './key/fingerprint.ts';
+export { idempotencyKeyHeader, type KeySource, type KeyValue, maxPlainKeyBytes } from './key/key.ts';
+export { type MemoryStoreOptions, memoryStore } from './memory/memory-store.ts';
 export {
   ConflictError,
   DedupConfigError,
@@ -19,8 +31,7 @@ export {
   ResultError,
   StoreSetupError,
   StoreUnavailableError,
-} from './errors.ts';
-export type { FingerprintSource } from './fingerprint.ts';
+} from './model/errors.ts';
 export type {
   BatchHandler,
   Handler,
@@ -28,7 +39,7 @@ export type {
   LeaseBatchContext,
   LeaseContext,
   TransactionContext,
-} from './handler.ts';
+} from './model/handler.ts';
 export type {
   ClaimsForgottenEvent,
   DedupHooks,
@@ -40,19 +51,8 @@ export type {
   StoreOperation,
   StoreOperationEvent,
   TransactionRetryEvent,
-} from './hooks.ts';
-export type {
-  EachBatch,
-  EachBatchOptions,
-  EachBatchPayload,
-  EachMessage,
-  EachMessageOptions,
-  EachMessagePayload,
-  Verdict,
-} from './kafkajs.ts';
-export { idempotencyKeyHeader, type KeySource, type KeyValue, maxPlainKeyBytes } from './key.ts';
-export type { DedupLogger } from './logger.ts';
-export { type MemoryStoreOptions, memoryStore } from './memory-store.ts';
+} from './model/hooks.ts';
+export type { DedupLogger } from './model/logger.ts';
 export {
   type ConsumedMessage,
   type HeaderValue,
@@ -61,8 +61,7 @@ export {
   type MessageSource,
   type OriginalTopic,
   type TopicPartition,
-} from './message.ts';
-export type { DeduplicatorOptions } from './options.ts';
+} from './model/message.ts';
 export {
   type Committable,
   type Conflict,
@@ -77,7 +76,7 @@ export {
   type Outcome,
   type Processed,
   type Uncommittable,
-} from './outcome.ts';
+} from './model/outcome.ts';
 export type {
   ClaimRequest,
   DedupStore,
@@ -93,4 +92,5 @@ export type {
   StoredRecord,
   TransactionSettings,
   TransactionStore,
-} from './store.ts';
+} from './model/store.ts';
+export type { DeduplicatorOptions } from './options.ts';

@@ -1,10 +1,10 @@
 import { describe, expect, it } from 'vitest';
 import { createDeduplicator } from './deduplicator.ts';
-import { DedupConfigError } from './errors.ts';
-import { memoryStore } from './memory-store.ts';
+import { memoryStore } from './memory/memory-store.ts';
+import { DedupConfigError } from './model/errors.ts';
+import type { DedupStore } from './model/store.ts';
 import type { DeduplicatorOptions } from './options.ts';
 import { pgliteStore, postgresStore } from './postgres/index.ts';
-import type { DedupStore } from './store.ts';
 
 const store = memoryStore();
 const wrong = (options: object): readonly string[] => {

@@ -1,12 +1,12 @@
 import { checkOptions } from './call-checks.ts';
-import { DedupConfigError } from './errors.ts';
-import type { FingerprintSource } from './fingerprint.ts';
-import { type DedupHooks, hookNames } from './hooks.ts';
-import { idempotencyKeyHeader, type KeySource } from './key.ts';
-import { checkOriginalTopics, type KeyScopeOptions } from './key-scope.ts';
-import type { DedupLogger } from './logger.ts';
-import type { ConsumedMessage, OriginalTopic } from './message.ts';
-import type { DedupStore } from './store.ts';
+import type { FingerprintSource } from './key/fingerprint.ts';
+import { idempotencyKeyHeader, type KeySource } from './key/key.ts';
+import { checkOriginalTopics, type KeyScopeOptions } from './key/key-scope.ts';
+import { DedupConfigError } from './model/errors.ts';
+import { type DedupHooks, hookNames } from './model/hooks.ts';
+import type { DedupLogger } from './model/logger.ts';
+import type { ConsumedMessage, OriginalTopic } from './model/message.ts';
+import type { DedupStore } from './model/store.ts';
 
 export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
   /** Where keys are kept: `memoryStore()`, `postgresStore()`, `pgliteStore()` or `redisStore()`. */

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ConsumerMessage } from './index.ts';
-import { numbers, SimulatedGroup } from './simulated-group.testkit.ts';
+import { numbers, SimulatedGroup } from './testkit/simulated-group.testkit.ts';
 
 test('H2: messages are handled in order, committed, and not handled again by the next consumer of the group', async () => {
   const group = new SimulatedGroup();

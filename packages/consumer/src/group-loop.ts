@@ -1,14 +1,14 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { ClusterView } from './cluster/cluster-view.ts';
 import { GroupError, type GroupMember } from './group/group-member.ts';
-import type { GroupMetadata } from './handler.ts';
+import type { GroupMetadata } from './model/handler.ts';
+import { nameOf } from './model/topic-partition.ts';
 import type { Observer } from './observe/observer.ts';
 import { clusterPlace, eventLoopPlace, groupPlace, topicPlaceOf } from './observe/places.ts';
 import type { Troubles } from './observe/troubles.ts';
 import type { Holdings } from './partition/holdings.ts';
 import { Alarm } from './time/alarm.ts';
 import { backoffMs } from './time/backoff.ts';
-import { nameOf } from './topic-partition.ts';
 
 export interface GroupLoopOptions {
   readonly heartbeatIntervalMs: number;

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { Consumer } from './index.ts';
-import { groupProtocols, SimulatedGroup } from './simulated-group.testkit.ts';
+import { groupProtocols, SimulatedGroup } from './testkit/simulated-group.testkit.ts';
 
 const brokers = [1, 2, 3];
 

@@ -20,13 +20,13 @@ import {
 } from '@sendonce/producer-core/option-reader';
 import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
 import { ConfigError, type ProtocolTransport, type Runtime } from '@sendonce/producer-core/transport';
-import type { MessageDeduplicator } from './deduplicator.ts';
-import { type DelayTopic, delayTopics } from './delay-topic.ts';
-import { type FailurePolicy, retryForever } from './failure-policy.ts';
-import type { BatchHandler, MessageHandler } from './handler.ts';
+import type { MessageDeduplicator } from './model/deduplicator.ts';
+import { type DelayTopic, delayTopics } from './model/delay-topic.ts';
+import { type FailurePolicy, retryForever } from './model/failure-policy.ts';
+import type { BatchHandler, MessageHandler } from './model/handler.ts';
+import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 import type { ConsumerHooks, ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
-import type { OffsetTransaction, TransactionRunner } from './transaction-runner.ts';
 
 /** Options of `createConsumer`. Durations are milliseconds, sizes bytes. */
 export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never> {

@@ -4,7 +4,7 @@ import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { createConsumer, type MessageHandler } from '../src/index.ts';
-import { MortalProcess } from '../src/mortal-process.testkit.ts';
+import { MortalProcess } from '../src/testkit/mortal-process.testkit.ts';
 
 const partitions = [0, 1, 2, 3];
 const quiet = { info: () => {}, warn: () => {} };

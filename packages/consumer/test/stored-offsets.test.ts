@@ -7,7 +7,7 @@ import { type PostgresService, startPostgres } from '@sendonce/test-services/dat
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import pg from 'pg';
 import { afterAll, beforeAll, expect, onTestFinished, test, vi } from 'vitest';
-import { changedTransport } from '../src/changed-transport.testkit.ts';
+import { changedTransport } from '../src/testkit/changed-transport.testkit.ts';
 import { applyPayment, createApplied } from './crash-consumer.ts';
 
 type Claim = Parameters<typeof applyPayment>[1];

@@ -4,9 +4,9 @@ import fc from 'fast-check';
 fc.configureGlobal({ endOnFailure: true });
 
 import { describe, expect, it } from 'vitest';
-import { apis, embeddedMessages, versionsOf } from './apis.testkit.ts';
 import type { Field, Fields } from './fields.ts';
 import { apiVersions, FrameSplitter, fetch, MalformedMessageError, produce, zeroUuid } from './index.ts';
+import { apis, embeddedMessages, versionsOf } from './testkit/apis.testkit.ts';
 import { isWithin } from './versions.ts';
 
 const primitives = {

@@ -4,8 +4,8 @@ import { TracerProvider } from '@opentelemetry/sdk-trace';
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterEach, beforeEach, describe, expect, test } from 'vitest';
-import { collectFrom, everySpan, PulledReader, SpanKeeper, useContexts, w3c } from './observed.testkit.ts';
 import { createTelemetry } from './telemetry.ts';
+import { collectFrom, everySpan, PulledReader, SpanKeeper, useContexts, w3c } from './testkit/observed.testkit.ts';
 
 const forgetSdk = (): void => {
   for (const api of [context, metrics, propagation, trace]) api.disable();

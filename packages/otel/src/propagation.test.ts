@@ -12,8 +12,8 @@ import type { ProducerRecord, RecordHeaders } from '@sendonce/producer-core';
 import { watch } from '@sendonce/test-services/outcome';
 import fc from 'fast-check';
 import { beforeEach, describe, expect, test } from 'vitest';
-import { bench, inSpan, linksTo, unsampledContext, useContexts, w3c, withBaggage } from './observed.testkit.ts';
 import { HeaderPropagation } from './propagation.ts';
+import { bench, inSpan, linksTo, unsampledContext, useContexts, w3c, withBaggage } from './testkit/observed.testkit.ts';
 
 const payment = { topic: 'payments', value: '20.00 EUR' };
 const traceId = '0af7651916cd43dd8448eb211c80319c';

@@ -1,9 +1,9 @@
 import { readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { describe, expect, test } from 'vitest';
-import { allIsWell, causes } from './causes.testkit.ts';
-import { type Collected, observed } from './observed.testkit.ts';
-import { evaluate, metricsByPrometheusName, readSelector, type Selector } from './prometheus-names.testkit.ts';
+import { allIsWell, causes } from './testkit/causes.testkit.ts';
+import { type Collected, observed } from './testkit/observed.testkit.ts';
+import { evaluate, metricsByPrometheusName, readSelector, type Selector } from './testkit/prometheus-names.testkit.ts';
 
 const page = readFileSync(join(import.meta.dirname, '..', '..', '..', 'docs', 'reading-retries.md'), 'utf8');
 

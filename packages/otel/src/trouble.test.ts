@@ -5,9 +5,9 @@ import { ConfigError, createProducer } from '@sendonce/producer-core';
 import { watch } from '@sendonce/test-services/outcome';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, test } from 'vitest';
-import { bench, everySpan, inSpan, observed, useContexts, w3c } from './observed.testkit.ts';
 import type { TelemetryOptions } from './options.ts';
 import { createTelemetry } from './telemetry.ts';
+import { bench, everySpan, inSpan, observed, useContexts, w3c } from './testkit/observed.testkit.ts';
 
 const payment = { topic: 'payments', key: 'iban-DE89370400440532013000', value: 'card 4111 1111 1111 1111' };
 const boom = (): never => {

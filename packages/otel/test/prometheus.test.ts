@@ -9,9 +9,9 @@ import { type Prometheus, promtool, startPrometheus } from '@sendonce/test-servi
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, describe, expect, test } from 'vitest';
 import { dashboard, dashboardFile } from '../dashboards/build.ts';
-import { allIsWell, causes } from '../src/causes.testkit.ts';
-import { metricsByPrometheusName } from '../src/prometheus-names.testkit.ts';
 import { conventional, own } from '../src/semconv.ts';
+import { allIsWell, causes } from '../src/testkit/causes.testkit.ts';
+import { metricsByPrometheusName } from '../src/testkit/prometheus-names.testkit.ts';
 
 const rulesFolder = fileURLToPath(new URL('../prometheus', import.meta.url));
 const rulesFile = `${rulesFolder}/sendonce.rules.yml`;

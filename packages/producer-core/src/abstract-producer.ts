@@ -3,7 +3,7 @@ import type { Guarantees } from './guarantees.ts';
 import type { ProducerHealth } from './health.ts';
 import type { OnSettled } from './partition/settler.ts';
 import type { ProducerRecord, RecordMetadata } from './record.ts';
-import type { ProducerState, ProducerStats } from './stats.ts';
+import type { ProducerState, ProducerStats } from './stats/stats.ts';
 
 /**
  * Sends records so that each is stored once, in order, or fails with a fate.

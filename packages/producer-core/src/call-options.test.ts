@@ -2,9 +2,9 @@ import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
 import { ConfigError } from './errors.ts';
-import { bench } from './producer.testkit.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
 import { SendBatchError } from './send-batch.ts';
+import { bench } from './testkit/producer.testkit.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const record = { topic: 'payments', value: 'a' };
 

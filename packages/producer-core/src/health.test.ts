@@ -3,10 +3,10 @@ import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
 import { TransportError } from './errors.ts';
 import type { ProducerOptions } from './options.ts';
-import { bench } from './producer.testkit.ts';
 import { createProducerPool } from './producer-pool.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
 import { createSimulatedRuntime } from './testing/index.ts';
+import { bench } from './testkit/producer.testkit.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const record = (value: string, partition = 0) => ({ topic: 'payments', partition, value });
 const healthy = { state: 'ready', canSend: true, since: null, reason: null, blocked: [] };

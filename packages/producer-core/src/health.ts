@@ -1,5 +1,5 @@
 import { cluster, inSeconds, type Outages, outageAfterMs } from './observe/outages.ts';
-import type { ProducerState } from './stats.ts';
+import type { ProducerState } from './stats/stats.ts';
 
 /** How a producer is. Plain JSON: answer a probe with it as it is. Times are ISO 8601, in UTC. */
 export interface ProducerHealth {

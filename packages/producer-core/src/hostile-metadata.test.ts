@@ -2,8 +2,8 @@ import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { bench } from './producer.testkit.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
+import { bench } from './testkit/producer.testkit.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 import { type ClusterMetadata, maxPartitions, type PartitionMetadata } from './transport/transport.ts';
 
 const partitionsOf = (...numbers: number[]): PartitionMetadata[] =>

@@ -2,11 +2,11 @@ import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { ConfigError } from './errors.ts';
 import type { IdempotencyKeyReader } from './idempotency-key.ts';
-import { bench } from './producer.testkit.ts';
 import type { ProducerRecord } from './record.ts';
 import { decodeRecordBatch } from './record-batch/index.ts';
-import type { ScriptedTransport } from './scripted-transport.testkit.ts';
 import { SendBatchError } from './send-batch.ts';
+import { bench } from './testkit/producer.testkit.ts';
+import type { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const payment = (value: string, more: Partial<ProducerRecord> = {}): ProducerRecord => ({
   topic: 'payments',

@@ -1,8 +1,8 @@
 import { watch } from '@sendonce/test-services/outcome';
 import { expect, test } from 'vitest';
-import { bench } from './producer.testkit.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
-import { protocolErrorCodes } from './transport/protocol-errors.ts';
+import { protocolErrorCodes } from './protocol/protocol-errors.ts';
+import { bench } from './testkit/producer.testkit.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const metadataMaxAgeMs = 1_000;
 

@@ -46,7 +46,7 @@ export type { ProducerRecord, RecordBytes, RecordHeaders, RecordMetadata } from 
 export type { CompressionCodec, CompressionName } from './record-batch/index.ts';
 export type { Runtime, TimerHandle } from './runtime.ts';
 export { SendBatchError, type SendBatchResult } from './send-batch.ts';
-export type { ProducerState, ProducerStats } from './stats.ts';
+export type { ProducerState, ProducerStats } from './stats/stats.ts';
 export {
   type BegunTransaction,
   type Transaction,

@@ -9,8 +9,8 @@ import type { ProducerInfo } from './hooks/hooks.ts';
 import { Observer } from './observe/observer.ts';
 import { resolveOptions } from './options.ts';
 import { createProducerPool, type ProducerPoolOptions } from './producer-pool.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
 import { createSimulatedRuntime } from './testing/index.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 interface SetUp extends Partial<Omit<ProducerPoolOptions, 'create' | 'runtime'>> {
   /** Replaces how the nth producer, from 0, is made. */

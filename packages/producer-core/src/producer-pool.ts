@@ -12,7 +12,7 @@ import { WaitingCall, type WaitingCallOwner } from './pool/waiting-call.ts';
 import { checkRecord, kindOf, type ProducerRecord, type RecordMetadata, refusalOf } from './record.ts';
 import type { Runtime } from './runtime.ts';
 import { gatherResults } from './send-batch.ts';
-import { type ProducerState, type ProducerStats, statsBeforeStart } from './stats.ts';
+import { type ProducerState, type ProducerStats, statsBeforeStart } from './stats/stats.ts';
 import { DeadlineQueue } from './time/deadline-queue.ts';
 import { within } from './time/within.ts';
 

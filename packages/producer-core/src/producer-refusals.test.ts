@@ -1,8 +1,8 @@
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { bench, benchWithOpenGate } from './producer.testkit.ts';
 import { loadCodec, readBatchHeader } from './record-batch/index.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
+import { bench, benchWithOpenGate } from './testkit/producer.testkit.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 

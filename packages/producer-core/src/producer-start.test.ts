@@ -2,9 +2,9 @@ import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
 import { ProtocolError, TransportError } from './errors.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
+import { protocolErrorCodes } from './protocol/protocol-errors.ts';
 import { createSimulatedRuntime } from './testing/index.ts';
-import { protocolErrorCodes } from './transport/protocol-errors.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const silent = { info: () => {}, warn: () => {} };
 

@@ -1,8 +1,8 @@
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { TransportError } from './errors.ts';
-import { bench } from './producer.testkit.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
+import { bench } from './testkit/producer.testkit.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 

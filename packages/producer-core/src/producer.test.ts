@@ -1,9 +1,9 @@
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { DeliveryError, DeliveryTimeoutError, ProducerClosedError } from './errors.ts';
-import { bench, benchWithOpenGate } from './producer.testkit.ts';
-import { ScriptedTransport } from './scripted-transport.testkit.ts';
 import { SendBatchError } from './send-batch.ts';
+import { bench, benchWithOpenGate } from './testkit/producer.testkit.ts';
+import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 

@@ -27,8 +27,8 @@ import { detailsOf, droppedBatchError, droppedError } from './sender/failures.ts
 import { Identity } from './sender/identity.ts';
 import { Sender } from './sender/sender.ts';
 import type { IdentitySource } from './sender/sender-ports.ts';
-import { SenderStats } from './sender/sender-stats.ts';
-import type { ProducerState, ProducerStats } from './stats.ts';
+import { SenderStats } from './stats/sender-stats.ts';
+import type { ProducerState, ProducerStats } from './stats/stats.ts';
 import { CallbackDeadline } from './time/deadline.ts';
 import { DeadlineQueue } from './time/deadline-queue.ts';
 import { pause } from './time/pause.ts';

@@ -1,12 +1,8 @@
 import { ConfigError, SendonceError } from './errors.ts';
 import { isPlainObject } from './option-reader.ts';
+import type { RecordBytes, RecordHeaders } from './record-batch/record-fields.ts';
 
-export type RecordBytes = Uint8Array | string | null;
-
-/** Headers as Kafka keeps them: ordered, a name may repeat, a value may be null. An object is the short form. */
-export type RecordHeaders =
-  | readonly (readonly [name: string, value: RecordBytes])[]
-  | Readonly<Record<string, RecordBytes | readonly RecordBytes[]>>;
+export type { RecordBytes, RecordHeaders };
 
 /** What an application sends. Strings are written as UTF-8. */
 export interface ProducerRecord {

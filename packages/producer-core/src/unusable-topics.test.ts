@@ -1,10 +1,10 @@
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
-import { bench } from './producer.testkit.ts';
-import { ScriptedTransport, type SentBatch, type SentRequest } from './scripted-transport.testkit.ts';
+import { protocolErrorCodes } from './protocol/protocol-errors.ts';
 import { createSimulatedRuntime } from './testing/index.ts';
-import { protocolErrorCodes } from './transport/protocol-errors.ts';
+import { bench } from './testkit/producer.testkit.ts';
+import { ScriptedTransport, type SentBatch, type SentRequest } from './testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 /** Stores all but the batches that the cluster is to know nothing of. */

@@ -14,7 +14,7 @@ import {
   produceReply,
   type ScriptedBroker,
   startScriptedBroker,
-} from './scripted-broker.testkit.ts';
+} from './testkit/scripted-broker.testkit.ts';
 
 const request: ProduceRequest = {
   acks: 'all',

@@ -2,7 +2,12 @@ import { type Api, type Fields, fetch, findCoordinator, type Given, type ValueOf
 import { platformRuntime, type Runtime } from '@sendonce/producer-core/transport';
 import { expect, onTestFinished, test } from 'vitest';
 import { createKafkaTransport } from './kafka-transport.ts';
-import { answerBytes, type ScriptedBroker, type SeenRequest, startScriptedBroker } from './scripted-broker.testkit.ts';
+import {
+  answerBytes,
+  type ScriptedBroker,
+  type SeenRequest,
+  startScriptedBroker,
+} from './testkit/scripted-broker.testkit.ts';
 
 const speed = 30;
 const startedMs = performance.now();

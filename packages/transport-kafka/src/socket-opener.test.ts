@@ -2,7 +2,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { inspect } from 'node:util';
 import { afterEach, describe, expect, test, vi } from 'vitest';
 import { createKafkaTransport, type KafkaTransportOptions } from './index.ts';
-import { int8, int16, int32 } from './scripted-broker.testkit.ts';
+import { int8, int16, int32 } from './testkit/scripted-broker.testkit.ts';
 
 // Trouble while a connection is opened, when the request path's own guards are not in place yet.
 

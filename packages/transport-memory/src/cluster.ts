@@ -1,25 +1,25 @@
 import { wholeNumber } from '@sendonce/producer-core/option-reader';
 import { ConfigError, type ProtocolTransport } from '@sendonce/producer-core/transport';
 import { listen } from '#listen';
-import { Broker, type BrokerState } from './broker.ts';
-import { Codecs } from './codecs.ts';
-import { type ConsumerOptions, MemoryConsumer, readConsumerOptions } from './consumer.ts';
-import { Controller } from './controller.ts';
-import type { DumpRow } from './dump.ts';
-import { type ClusterEvent, type ClusterEventListener, type ClusterEventType, EventLog } from './events.ts';
-import { Faults } from './faults.ts';
-import { GroupCoordinators } from './group/coordinators.ts';
+import { Broker, type BrokerState } from './broker/broker.ts';
+import type { ClusterRequest } from './broker/requests.ts';
+import { Codecs } from './config/codecs.ts';
+import { type ClusterEvent, type ClusterEventListener, type ClusterEventType, EventLog } from './config/events.ts';
 import {
   type ClusterSettings,
   type MemoryClusterOptions,
   readClusterOptions,
   readTransactionVersion,
   type TopicOptions,
-} from './options.ts';
-import { PartitionHandle } from './partition-handle.ts';
-import type { ClusterRequest } from './requests.ts';
+} from './config/options.ts';
+import { Faults } from './faults/faults.ts';
+import { GroupCoordinators } from './group/coordinators.ts';
+import { type ConsumerOptions, MemoryConsumer, readConsumerOptions } from './in-process/consumer.ts';
+import { PartitionHandle } from './in-process/partition-handle.ts';
+import { MemoryTransport, type MemoryTransportOptions } from './in-process/transport.ts';
+import type { DumpRow } from './log/dump.ts';
+import { Controller } from './replication/controller.ts';
 import { TransactionCoordinators } from './transaction/coordinators.ts';
-import { MemoryTransport, type MemoryTransportOptions } from './transport.ts';
 import type { ClusterAddress } from './wire/listen.ts';
 import { type ListenOptions, readListenOptions } from './wire/listen-options.ts';
 import type { WireContext } from './wire/served/served-api.ts';

@@ -1,16 +1,21 @@
-export type { BrokerState } from './broker.ts';
+export type { BrokerState } from './broker/broker.ts';
 export { type BrokerHandle, createMemoryCluster, type MemoryCluster } from './cluster.ts';
-export { type ConsumedRecord, ConsumerError, type ConsumerOptions, type MemoryConsumer } from './consumer.ts';
-export type { DelayRange } from './delay-line.ts';
-export type { DelayOption } from './delay-option.ts';
-export type { DumpRow } from './dump.ts';
-export type { ClusterEvent, ClusterEventListener, ClusterEventType } from './events.ts';
-export type { FaultMatch, RequestMatch } from './fault-match.ts';
-export type { ArmedFault, FaultRates, Faults, HeldReplies, When } from './faults.ts';
-export type { MemoryClusterOptions, TopicOptions } from './options.ts';
-export type { PartitionHandle, ProducerStateEntry } from './partition-handle.ts';
-export type { NotebookBatch } from './producer-state.ts';
-export type { Profile } from './profile.ts';
-export type { MemoryTransportOptions } from './transport.ts';
+export type { DelayRange } from './config/delay-line.ts';
+export type { DelayOption } from './config/delay-option.ts';
+export type { ClusterEvent, ClusterEventListener, ClusterEventType } from './config/events.ts';
+export type { MemoryClusterOptions, TopicOptions } from './config/options.ts';
+export type { Profile } from './config/profile.ts';
+export type { FaultMatch, RequestMatch } from './faults/fault-match.ts';
+export type { ArmedFault, FaultRates, Faults, HeldReplies, When } from './faults/faults.ts';
+export {
+  type ConsumedRecord,
+  ConsumerError,
+  type ConsumerOptions,
+  type MemoryConsumer,
+} from './in-process/consumer.ts';
+export type { PartitionHandle, ProducerStateEntry } from './in-process/partition-handle.ts';
+export type { MemoryTransportOptions } from './in-process/transport.ts';
+export type { DumpRow } from './log/dump.ts';
+export type { NotebookBatch } from './log/producer-state.ts';
 export type { ClusterAddress } from './wire/listen.ts';
 export type { ListenOptions } from './wire/listen-options.ts';

@@ -2,8 +2,8 @@ import { selectConformanceCases } from '@sendonce/producer-core/testing';
 import { platformRuntime } from '@sendonce/producer-core/transport';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { describe, it } from 'vitest';
-import { capabilities, environmentOf } from '../src/conformance-environment.testkit.ts';
 import { createMemoryCluster } from '../src/index.ts';
+import { capabilities, environmentOf } from '../src/testkit/conformance-environment.testkit.ts';
 
 describe('T5: transport-kafka passes the suite on this broker too, by the wire', () => {
   it.concurrent.each(selectConformanceCases(capabilities).applicable)('$name', async (conformanceCase) => {

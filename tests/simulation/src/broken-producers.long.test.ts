@@ -1,6 +1,6 @@
 import { describe, expect, test } from 'vitest';
-import { type BrokenOutcome, runBroken } from './broken-producers.testkit.ts';
 import { type BrokenProducer, brokenProducers } from './broken-producers.ts';
+import { type BrokenOutcome, runBroken } from './testkit/broken-producers.testkit.ts';
 
 const simulate = (broken: BrokenProducer, seeds: number): Promise<BrokenOutcome> =>
   runBroken(broken, { count: seeds, mode: broken.mode ?? 'clean' });

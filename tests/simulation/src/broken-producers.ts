@@ -30,7 +30,7 @@ const batch = 'producer-core/src/partition/batch.ts';
 const sender = 'producer-core/src/sender/sender.ts';
 const accumulator = 'producer-core/src/accumulator/accumulator.ts';
 const directory = 'producer-core/src/accumulator/topic-directory.ts';
-const connection = 'transport-memory/src/client-connection.ts';
+const connection = 'transport-memory/src/broker/client-connection.ts';
 
 const oneTopic: TopicPlan = {
   name: 'topic-0',

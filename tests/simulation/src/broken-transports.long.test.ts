@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
-import { runBroken } from './broken-producers.testkit.ts';
 import { brokenTransports } from './broken-transports.ts';
+import { runBroken } from './testkit/broken-producers.testkit.ts';
 
 test.concurrent.each(brokenTransports)(
   '$rule: the simulation on the wire notices when $name',

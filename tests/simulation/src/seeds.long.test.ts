@@ -2,8 +2,8 @@ import { expect, test } from 'vitest';
 import type { RunMode } from './plan.ts';
 import { gapsIn } from './report.ts';
 import { runRangeInThreads } from './seed-threads.ts';
-import { expectNoFailure, freshFrom, watched } from './seeds.testkit.ts';
-import { SpanBalance } from './span-balance.testkit.ts';
+import { expectNoFailure, freshFrom, watched } from './testkit/seeds.testkit.ts';
+import { SpanBalance } from './testkit/span-balance.testkit.ts';
 
 const kinds: { readonly mode: RunMode; readonly seeds: number }[] = [
   { mode: 'clean', seeds: 1000 },

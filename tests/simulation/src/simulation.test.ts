@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
 import { runSeed } from './run-seed.ts';
-import { expectNoFailure, freshFrom, watched } from './seeds.testkit.ts';
-import { SpanBalance } from './span-balance.testkit.ts';
+import { expectNoFailure, freshFrom, watched } from './testkit/seeds.testkit.ts';
+import { SpanBalance } from './testkit/span-balance.testkit.ts';
 
 // A few seeds of each kind, for each change; `seeds.long.test.ts` runs thousands.
 describe('simulation', () => {

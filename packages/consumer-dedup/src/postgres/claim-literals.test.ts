@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ClaimRequest } from '../store.ts';
+import type { ClaimRequest } from '../model/store.ts';
 import { claimLiterals } from './claim-literals.ts';
 
 const hostile = `'); DROP TABLE effects; -- \\ $claim$ "`;

@@ -1,4 +1,4 @@
-import type { ClaimRequest } from '../store.ts';
+import type { ClaimRequest } from '../model/store.ts';
 
 /** Above this many keys, sending parameters in a form of their own is cheaper than the round trip it costs. */
 const maxKeys = 4;

@@ -1,4 +1,4 @@
-import { DedupConfigError } from '../errors.ts';
+import { DedupConfigError } from '../model/errors.ts';
 import { type ClientOf, PgDatabase, type PostgresClient, type PostgresPool } from './pg-database.ts';
 import { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from './pglite-database.ts';
 import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './store.ts';

@@ -1,4 +1,4 @@
-import type { MaintenanceStep } from '../store.ts';
+import type { MaintenanceStep } from '../model/store.ts';
 import { type Database, type OpenTransaction, ownLeaseMs } from './database.ts';
 import { type GenerationState, lockOf, nextStep, type Step, spareTable } from './generations.ts';
 import { type TableNames, useSafeSearchPath } from './names.ts';

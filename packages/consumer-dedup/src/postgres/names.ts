@@ -1,4 +1,4 @@
-import { DedupConfigError } from '../errors.ts';
+import { DedupConfigError } from '../model/errors.ts';
 import { epochLocks, epochPhases, generationTables } from './generations.ts';
 
 /** Quoted and schema-qualified names of all that the store keeps in the database. */

@@ -1,6 +1,6 @@
-import { DedupError, StoreUnavailableError } from '../errors.ts';
-import { renewalsPerLease } from '../lease-keeper.ts';
-import { withTimeout } from '../timeout.ts';
+import { DedupError, StoreUnavailableError } from '../model/errors.ts';
+import { renewalsPerLease } from '../run/lease-keeper.ts';
+import { withTimeout } from '../run/timeout.ts';
 import { ArrayParameter } from './array-parameter.ts';
 import type { BeginOptions, Begun, Database, OpenTransaction, Row } from './database.ts';
 import { isLeaseLost } from './sql-state.ts';

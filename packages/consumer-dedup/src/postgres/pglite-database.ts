@@ -1,4 +1,4 @@
-import { InProgressError } from '../errors.ts';
+import { InProgressError } from '../model/errors.ts';
 import { ArrayParameter } from './array-parameter.ts';
 import type { BeginOptions, Begun, Database, OpenTransaction, Row } from './database.ts';
 

@@ -1,4 +1,4 @@
-import { StoreSetupError } from '../errors.ts';
+import { StoreSetupError } from '../model/errors.ts';
 import type { Row } from './database.ts';
 import type { TableNames } from './names.ts';
 import { type Clocks, inMs } from './retention.ts';

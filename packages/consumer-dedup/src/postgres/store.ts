@@ -1,13 +1,13 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOptions } from '../call-checks.ts';
-import { DedupConfigError, DedupError, StoreUnavailableError } from '../errors.ts';
+import { DedupConfigError, DedupError, StoreUnavailableError } from '../model/errors.ts';
 import type {
   DedupTransaction,
   MaintenanceStep,
   StoredOffset,
   TransactionSettings,
   TransactionStore,
-} from '../store.ts';
+} from '../model/store.ts';
 import { type Begun, type Database, type IsolationLevel, ownLeaseMs } from './database.ts';
 import { lockOf } from './generations.ts';
 import { maintain } from './maintenance.ts';

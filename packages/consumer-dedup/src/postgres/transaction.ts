@@ -5,8 +5,8 @@ import {
   networkCode,
   StoreSetupError,
   StoreUnavailableError,
-} from '../errors.ts';
-import type { ClaimRequest, DedupTransaction, NextOffset, StoredRecord, TransactionSettings } from '../store.ts';
+} from '../model/errors.ts';
+import type { ClaimRequest, DedupTransaction, NextOffset, StoredRecord, TransactionSettings } from '../model/store.ts';
 import { ArrayParameter } from './array-parameter.ts';
 import type { ClaimAnswer, RefusedKey } from './claim-function.ts';
 import { claimLiterals } from './claim-literals.ts';

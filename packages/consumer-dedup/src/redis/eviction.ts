@@ -1,4 +1,4 @@
-import { StoreSetupError } from '../errors.ts';
+import { StoreSetupError } from '../model/errors.ts';
 import type { RedisNode } from './client.ts';
 
 /**

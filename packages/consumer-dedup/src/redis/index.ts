@@ -1,7 +1,7 @@
 import { isAscii } from 'node:buffer';
 import { checkOptions } from '../call-checks.ts';
-import { DedupConfigError } from '../errors.ts';
-import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer, LeaseStore } from '../store.ts';
+import { DedupConfigError } from '../model/errors.ts';
+import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer, LeaseStore } from '../model/store.ts';
 import { type RedisArgument, type RedisClient, runScript } from './client.ts';
 import { refuseEviction } from './eviction.ts';
 import { claimLetGo, claimScript, completeScript, releaseScript, renewScript } from './key-scripts.ts';

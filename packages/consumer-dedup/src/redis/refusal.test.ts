@@ -1,6 +1,6 @@
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
-import { StoreSetupError } from '../errors.ts';
+import { StoreSetupError } from '../model/errors.ts';
 import { withoutCommand } from './refusal.ts';
 
 const signIn = { name: 'hello', args: ['3', 'AUTH', 'default', 'swordfish'] };

@@ -1,4 +1,4 @@
-import { DedupError, StoreSetupError } from '../errors.ts';
+import { DedupError, StoreSetupError } from '../model/errors.ts';
 
 /** Nothing that waiting would change: not signed in, wrong password, not allowed. */
 const signInOrRights = /^(NOAUTH|WRONGPASS|NOPERM)\b/;

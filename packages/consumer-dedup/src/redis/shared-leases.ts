@@ -1,5 +1,5 @@
 import { randomBytes } from 'node:crypto';
-import type { DoneAnswer, HeldAnswer } from '../store.ts';
+import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
 import type { RedisArgument } from './client.ts';
 import { sharedLease } from './lease-scripts.ts';
 import { lengthDigits, type Script } from './script.ts';

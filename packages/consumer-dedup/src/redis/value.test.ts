@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import type { ClaimRequest } from '../store.ts';
+import type { ClaimRequest } from '../model/store.ts';
 import { decodeMessages, encodeMessage } from './value.ts';
 
 const request = (over: Partial<ClaimRequest['source']>, rest: Partial<ClaimRequest> = {}): ClaimRequest => ({

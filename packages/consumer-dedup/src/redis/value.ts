@@ -1,5 +1,5 @@
-import { StoreSetupError } from '../errors.ts';
-import type { ClaimRequest, DoneAnswer, HeldAnswer, LeasedAnswer, StoredRecord } from '../store.ts';
+import { StoreSetupError } from '../model/errors.ts';
+import type { ClaimRequest, DoneAnswer, HeldAnswer, LeasedAnswer, StoredRecord } from '../model/store.ts';
 
 /** See `key-scripts.ts` for the layout. */
 const fenceAt = 1;

@@ -1,6 +1,6 @@
 import { createDeduplicator, type Deduplicator } from '../deduplicator.ts';
-import type { Outcome } from '../outcome.ts';
-import type { ClaimRequest, DedupStore, DedupTransaction, LeaseStore, TransactionStore } from '../store.ts';
+import type { Outcome } from '../model/outcome.ts';
+import type { ClaimRequest, DedupStore, DedupTransaction, LeaseStore, TransactionStore } from '../model/store.ts';
 import type { AnyContext } from './environment.ts';
 import { messageOf } from './messages.ts';
 

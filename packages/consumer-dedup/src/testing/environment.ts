@@ -1,5 +1,5 @@
 import type { BatchContextOf, ContextOf } from '../deduplicator.ts';
-import type { DedupStore } from '../store.ts';
+import type { DedupStore } from '../model/store.ts';
 
 /** What a handler gets from any store. */
 export type AnyContext = ContextOf<DedupStore> | BatchContextOf<DedupStore>;

@@ -1,5 +1,5 @@
 import { deepStrictEqual, ok, strictEqual } from 'node:assert/strict';
-import type { Outcome } from '../outcome.ts';
+import type { Outcome } from '../model/outcome.ts';
 
 /** Compares the outcomes' statuses, and shows the errors behind them when they differ. */
 export function expectStatuses(outcomes: readonly Outcome[], statuses: readonly Outcome['status'][]): void {

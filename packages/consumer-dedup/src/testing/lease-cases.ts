@@ -1,4 +1,4 @@
-import type { ClaimRequest, Lease, LeaseStore } from '../store.ts';
+import type { ClaimRequest, Lease, LeaseStore } from '../model/store.ts';
 import type { ConformanceCase, ConformanceEnvironment, StoreTraits } from './environment.ts';
 import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.ts';
 import { latch } from './latch.ts';

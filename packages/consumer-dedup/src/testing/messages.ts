@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { ConsumedMessage } from '../message.ts';
+import type { ConsumedMessage } from '../model/message.ts';
 
 export interface TestMessage extends ConsumedMessage {
   readonly topic: string;

@@ -1,5 +1,5 @@
-import type { DedupHooks } from '../hooks.ts';
-import type { Outcome } from '../outcome.ts';
+import type { DedupHooks } from '../model/hooks.ts';
+import type { Outcome } from '../model/outcome.ts';
 import type { ConformanceCase } from './environment.ts';
 import { expectEqual, expectStatus, expectStatuses } from './expect.ts';
 import { messageOf, uniqueName } from './messages.ts';

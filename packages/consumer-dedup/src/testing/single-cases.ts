@@ -1,6 +1,6 @@
 import { createDeduplicator, type Deduplicator } from '../deduplicator.ts';
+import type { DedupStore } from '../model/store.ts';
 import type { DeduplicatorOptions } from '../options.ts';
-import type { DedupStore } from '../store.ts';
 import type { ConformanceCase, ConformanceEnvironment } from './environment.ts';
 import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.ts';
 import { latch } from './latch.ts';

@@ -5,7 +5,7 @@ import {
   protocolErrorName,
   SendonceError,
 } from '@sendonce/producer-core/transport';
-import type { TopicPartition } from '../topic-partition.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 
 interface KnownTopic {
   readonly errorCode: number;

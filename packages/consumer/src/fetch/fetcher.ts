@@ -6,6 +6,7 @@ import {
   SendonceError,
 } from '@sendonce/producer-core/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
+import { groupByTopic } from '../model/topic-partition.ts';
 import type { Observer } from '../observe/observer.ts';
 import { clusterPlace, fetchingPlaceOf } from '../observe/places.ts';
 import type { Troubles } from '../observe/troubles.ts';
@@ -14,7 +15,6 @@ import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Patience } from '../time/patience.ts';
 import { within } from '../time/within.ts';
-import { groupByTopic } from '../topic-partition.ts';
 import { fetchActionFor } from './fetch-table.ts';
 import { splitBatches } from './split-batches.ts';
 

@@ -1,6 +1,6 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
-import { nameOf, type TopicPartition } from '../topic-partition.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, type Subscriber } from './assignment.ts';
 import { decodeSubscription, encodeSubscription } from './member-messages.ts';
 

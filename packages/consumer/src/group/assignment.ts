@@ -1,5 +1,5 @@
 import { SendonceError } from '@sendonce/producer-core/transport';
-import type { TopicPartition } from '../topic-partition.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 
 /** A member of the group, as the one that deals the partitions sees it. */
 export interface Subscriber {

@@ -1,6 +1,6 @@
 import { describeGroups } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
-import type { TopicPartition } from '../topic-partition.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';
 import { GroupError, type GroupMember, type GroupProtocol, type MemberState } from './group-member.ts';

@@ -1,5 +1,5 @@
 import { heartbeat, joinGroup, leaveGroup, syncGroup } from '@sendonce/kafka-protocol';
-import type { TopicPartition } from '../topic-partition.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, protocolNames } from './assignment.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor, groupErrorCodes } from './group-errors.ts';

@@ -1,7 +1,7 @@
 import { consumerGroupHeartbeat } from '@sendonce/kafka-protocol';
 import { ProtocolError, protocolErrorCodes, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { groupByTopic, type TopicPartition, toldPartitions } from '../topic-partition.ts';
+import { groupByTopic, type TopicPartition, toldPartitions } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor, groupErrorCodes } from './group-errors.ts';
 import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';

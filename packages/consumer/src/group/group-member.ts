@@ -1,5 +1,5 @@
 import { SendonceError } from '@sendonce/producer-core/transport';
-import type { TopicPartition } from '../topic-partition.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 import { type GroupAction, groupActionFor, groupErrorText } from './group-errors.ts';
 
 /**

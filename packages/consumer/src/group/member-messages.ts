@@ -1,5 +1,5 @@
 import { consumerAssignment, consumerSubscription } from '@sendonce/kafka-protocol';
-import { groupByTopic, type TopicPartition, toldPartitions } from '../topic-partition.ts';
+import { groupByTopic, type TopicPartition, toldPartitions } from '../model/topic-partition.ts';
 import type { Subscriber } from './assignment.ts';
 
 /** The first version that carries a generation, which every client of today reads. */

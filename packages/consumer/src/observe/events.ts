@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../topic-partition.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 
 /** Something a person who runs the consumer should know. Nothing is passed over, and nothing stands still, without one (rule H1). */
 export type ConsumerEvent =

@@ -1,4 +1,4 @@
-import { nameOf, type TopicPartition } from '../topic-partition.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 
 /** Where a consumer joins, says that it lives, and learns what it has. */
 export const groupPlace = 'the group';

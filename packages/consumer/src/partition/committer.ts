@@ -3,9 +3,9 @@ import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import type { MemberState } from '../group/group-member.ts';
+import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
-import { groupByTopic, nameOf } from '../topic-partition.ts';
 import type { Partition } from './partition.ts';
 import { metadataOf } from './reading.ts';
 

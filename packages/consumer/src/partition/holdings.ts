@@ -1,11 +1,11 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
-import type { GroupMetadata } from '../handler.ts';
+import type { GroupMetadata } from '../model/handler.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Observer } from '../observe/observer.ts';
 import { groupPlace, placeOf } from '../observe/places.ts';
 import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
 import { within } from '../time/within.ts';
-import { nameOf, type TopicPartition } from '../topic-partition.ts';
 import type { Committer } from './committer.ts';
 import { Partition } from './partition.ts';
 

@@ -1,4 +1,4 @@
-import type { TopicPartition } from '../topic-partition.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 
 /** How far the group got in a partition, whoever has it. */
 export interface CommittedOffset extends TopicPartition {

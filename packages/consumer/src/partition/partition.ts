@@ -1,8 +1,8 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
-import type { GroupMetadata } from '../handler.ts';
-import type { ConsumerMessage } from '../message.ts';
+import type { GroupMetadata } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { Alarm } from '../time/alarm.ts';
-import { nameOf, type TopicPartition } from '../topic-partition.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
 import type { Reading } from './reading.ts';
 import { untilDueMs } from './until-due.ts';

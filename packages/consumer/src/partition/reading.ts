@@ -1,5 +1,5 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
-import type { EffectOffset } from '../deduplicator.ts';
+import type { EffectOffset } from '../model/deduplicator.ts';
 
 /**
  * One member's way through a partition, from where it began and without a leap. Where a deduplicator commits offsets, its database and the

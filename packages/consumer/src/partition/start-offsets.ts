@@ -8,7 +8,7 @@ import {
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
-import { groupByTopic, nameOf, type TopicPartition } from '../topic-partition.ts';
+import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { type Reading, readingIn } from './reading.ts';
 
 /** The oldest message that is there, the next one that comes, or the first that is not older than a time. */

@@ -1,4 +1,4 @@
-import type { EffectOffset } from '../deduplicator.ts';
+import type { EffectOffset } from '../model/deduplicator.ts';
 import { isOfGroup, readerOf } from './reading.ts';
 import type { GroupOffset } from './start-offsets.ts';
 

@@ -10,7 +10,7 @@ import {
   readBatchHeader,
   recordBatchMagic,
 } from '@sendonce/producer-core/record-batch';
-import { type ConsumerMessage, MessageHeaders } from '../message.ts';
+import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';
 import type { Partition } from '../partition/partition.ts';
 

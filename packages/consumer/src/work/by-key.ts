@@ -1,5 +1,5 @@
-import type { MessageContext, MessageHandler } from '../handler.ts';
-import type { ConsumerMessage } from '../message.ts';
+import type { MessageContext, MessageHandler } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';
 import { contextOf } from './context.ts';
 import { type Handling, messagesPerPiece } from './handling.ts';

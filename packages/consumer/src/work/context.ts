@@ -1,5 +1,5 @@
 import { ConfigError } from '@sendonce/producer-core/transport';
-import type { GroupMetadata, MessageContext } from '../handler.ts';
+import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Reading } from '../partition/reading.ts';
 

@@ -1,4 +1,4 @@
-import type { ConsumerMessage } from '../message.ts';
+import type { ConsumerMessage } from '../model/message.ts';
 
 /**
  * Enough that a piece costs little, and few enough that a hundred partitions at once stay in the processor's cache: there 16 were a fifth

@@ -1,5 +1,5 @@
-import type { BatchHandler, MessageContext } from '../handler.ts';
-import type { ConsumerMessage } from '../message.ts';
+import type { BatchHandler, MessageContext } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Turns } from '../time/turns.ts';
 import { contextOf } from './context.ts';

@@ -1,8 +1,9 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
-import type { DelayTopic } from '../delay-topic.ts';
-import type { Failure, FailurePolicy, Verdict } from '../failure-policy.ts';
-import type { MessageContext } from '../handler.ts';
-import type { ConsumerMessage } from '../message.ts';
+import type { DelayTopic } from '../model/delay-topic.ts';
+import type { Failure, FailurePolicy, Verdict } from '../model/failure-policy.ts';
+import type { MessageContext } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { nameOf } from '../model/topic-partition.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import { placeOf } from '../observe/places.ts';
@@ -10,7 +11,6 @@ import type { PutAside } from '../observe/put-aside.ts';
 import type { Troubles } from '../observe/troubles.ts';
 import type { Partition } from '../partition/partition.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
-import { nameOf } from '../topic-partition.ts';
 import { contextOf } from './context.ts';
 
 export interface SettlerSurroundings {

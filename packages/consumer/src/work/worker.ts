@@ -1,5 +1,5 @@
 import type { RecordBatchError } from '@sendonce/producer-core/record-batch';
-import type { ConsumerMessage } from '../message.ts';
+import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';

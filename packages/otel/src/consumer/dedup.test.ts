@@ -1,8 +1,8 @@
 import { context, propagation, ROOT_CONTEXT, SpanKind, trace } from '@opentelemetry/api';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { describe, expect, test, vi } from 'vitest';
-import { hasFailed, inSpan, linksTo, observed, unsampledContext, withBaggage } from '../observed.testkit.ts';
 import type { TelemetryOptions } from '../options.ts';
+import { hasFailed, inSpan, linksTo, observed, unsampledContext, withBaggage } from '../testkit/observed.testkit.ts';
 
 // How many of a busy second are left out depends on the machine: here none is.
 vi.mock('../measured-per-second.ts', () => ({ measuredPerSecond: Number.MAX_SAFE_INTEGER }));

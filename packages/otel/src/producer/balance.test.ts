@@ -3,7 +3,7 @@ import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { watch } from '@sendonce/test-services/outcome';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, test } from 'vitest';
-import { inSpan, isChildOf, observed } from '../observed.testkit.ts';
+import { inSpan, isChildOf, observed } from '../testkit/observed.testkit.ts';
 
 const records = 400;
 

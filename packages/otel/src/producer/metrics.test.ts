@@ -3,7 +3,7 @@ import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { watch } from '@sendonce/test-services/outcome';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, test, vi } from 'vitest';
-import { bench, observed } from '../observed.testkit.ts';
+import { bench, observed } from '../testkit/observed.testkit.ts';
 
 // How many of a busy second are left out depends on the machine: here none is.
 vi.mock('../measured-per-second.ts', () => ({ measuredPerSecond: Number.MAX_SAFE_INTEGER }));

@@ -2,7 +2,7 @@ import { context, ROOT_CONTEXT, trace } from '@opentelemetry/api';
 import type { ReadableSpan } from '@opentelemetry/sdk-trace';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { bench, hasFailed, inSpan, isChildOf, linksTo } from '../observed.testkit.ts';
+import { bench, hasFailed, inSpan, isChildOf, linksTo } from '../testkit/observed.testkit.ts';
 
 const payment = { topic: 'payments', key: 'account-7', value: '20.00 EUR' };
 

@@ -4,8 +4,8 @@ import { createProducer, type Transaction, type TransactionalProducer } from '@s
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { hasFailed, inSpan, isChildOf, linksTo, observed, unsampledContext } from '../observed.testkit.ts';
 import type { TelemetryOptions } from '../options.ts';
+import { hasFailed, inSpan, isChildOf, linksTo, observed, unsampledContext } from '../testkit/observed.testkit.ts';
 
 // How many of a busy second are left out depends on the machine: here none is.
 vi.mock('../measured-per-second.ts', () => ({ measuredPerSecond: Number.MAX_SAFE_INTEGER }));

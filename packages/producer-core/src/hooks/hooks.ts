@@ -1,7 +1,7 @@
 import type { Fate, TransactionOutcome } from '../errors.ts';
 import type { Guarantees } from '../guarantees.ts';
 import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record.ts';
-import type { ProducerStats } from '../stats.ts';
+import type { ProducerStats } from '../stats/stats.ts';
 import type { ProducerIdentity } from '../transport/transport.ts';
 
 /** The producer that calls: the same object in each of its calls. */

@@ -1,4 +1,4 @@
-import type { RecordBytes, RecordHeaders } from '../record.ts';
+import type { RecordBytes, RecordHeaders } from './record-fields.ts';
 import { varintBytes, varintBytesMax, varlongBytes, varlongBytesMax } from './varint.ts';
 
 export type HeaderPairs = readonly (readonly [name: string, value: RecordBytes])[];

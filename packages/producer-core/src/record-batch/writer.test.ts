@@ -1,9 +1,9 @@
 import fc from 'fast-check';
 import { describe, expect, test } from 'vitest';
 import { javaBatches } from '../../vectors/java-batches.ts';
-import type { RecordBytes, RecordHeaders } from '../record.ts';
 import { batchHeaderBytes, readBatchHeader, stampBatch } from './header.ts';
 import { decodeRecordBatch } from './reader.ts';
+import type { RecordBytes, RecordHeaders } from './record-fields.ts';
 import { encodedRecordSize } from './record-size.ts';
 import { RecordBatchWriter } from './writer.ts';
 

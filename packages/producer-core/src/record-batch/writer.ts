@@ -1,6 +1,6 @@
 import { writeUtf8 } from '#platform';
-import type { RecordBytes, RecordHeaders } from '../record.ts';
 import { batchHeaderBytes, writeBatchHeader } from './header.ts';
+import type { RecordBytes, RecordHeaders } from './record-fields.ts';
 import { encodedRecordSize, type HeaderPairs, headerPairs, recordBodyBytesMin, recordBytesMax } from './record-size.ts';
 import { varintBytes, writeVarint, writeVarlong } from './varint.ts';
 

@@ -12,9 +12,9 @@ import {
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
-import { protocolErrorCodes } from '../transport/protocol-errors.ts';
+import { protocolErrorCodes } from '../protocol/protocol-errors.ts';
+import { describeAnswer, replyRow } from '../protocol/reply-table.ts';
 import type { PartitionResult } from '../transport/transport.ts';
-import { describeAnswer, replyRow } from './reply-table.ts';
 
 /** The errors a batch fails with: what happened, what is known of its fate, what to do. */
 

@@ -6,8 +6,8 @@ import type { ProducerBatch } from '../partition/batch.ts';
 import type { BufferPool } from '../partition/buffer-pool.ts';
 import type { FlushTracker } from '../partition/flush-tracker.ts';
 import type { Runtime } from '../runtime.ts';
+import type { SenderStats } from '../stats/sender-stats.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
-import type { SenderStats } from './sender-stats.ts';
 
 export interface SettlementPorts {
   readonly memory: BufferPool;

@@ -2,7 +2,7 @@ import type { CloseOptions, SendOptions } from '../call-options.ts';
 import type { Guarantees } from '../guarantees.ts';
 import type { ProducerHealth } from '../health.ts';
 import type { ProducerRecord, RecordMetadata } from '../record.ts';
-import type { ProducerState, ProducerStats } from '../stats.ts';
+import type { ProducerState, ProducerStats } from '../stats/stats.ts';
 import type { ConsumedRecord, ConsumerGroupMetadata } from './consumed-offsets.ts';
 
 /** What the work of one transaction writes with. */

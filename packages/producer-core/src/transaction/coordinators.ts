@@ -2,12 +2,12 @@ import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-
 import { findCoordinator } from '@sendonce/kafka-protocol';
 import { outsideCallers } from '#platform';
 import { ProtocolError, type SendonceError, TransportError } from '../errors.ts';
+import { protocolErrorCodes } from '../protocol/protocol-errors.ts';
+import { describeAnswer } from '../protocol/reply-table.ts';
 import type { Runtime } from '../runtime.ts';
-import { describeAnswer } from '../sender/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { pause } from '../time/pause.ts';
 import { backoffMs, markersPauseMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
-import { protocolErrorCodes } from '../transport/protocol-errors.ts';
 import type { ProtocolTransport } from '../transport/transport.ts';
 import type { CoordinatorKey, Question } from './questions.ts';
 import { decidingCode, type Errand, type Verdict, verdictOn } from './verdicts.ts';

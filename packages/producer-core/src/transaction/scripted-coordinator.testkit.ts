@@ -4,9 +4,9 @@ import { createProducer } from '../create-producer.ts';
 import { TransportError } from '../errors.ts';
 import type { ProducerEvent } from '../hooks/hooks.ts';
 import type { TransactionalProducerOptions } from '../options.ts';
-import { ScriptedTransport } from '../scripted-transport.testkit.ts';
+import { type ProtocolErrorName, protocolErrorCodes } from '../protocol/protocol-errors.ts';
 import { createSimulatedRuntime, type SimulatedRuntime } from '../testing/index.ts';
-import { type ProtocolErrorName, protocolErrorCodes } from '../transport/protocol-errors.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 import type { ProtocolAnswer, ProtocolRequestOptions, ProtocolTransport } from '../transport/transport.ts';
 import type { Transaction, TransactionalProducer } from './abstract-transactional-producer.ts';
 

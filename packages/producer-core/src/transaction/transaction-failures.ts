@@ -6,7 +6,7 @@ import {
   TransactionError,
   type TransactionOutcome,
 } from '../errors.ts';
-import { protocolErrorCodes as code } from '../transport/protocol-errors.ts';
+import { protocolErrorCodes as code } from '../protocol/protocol-errors.ts';
 import type { ProducerIdentity } from '../transport/transport.ts';
 
 /** The errors of transactions: what happened, what became of it, what to do. */

@@ -2,8 +2,8 @@ import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from '../create-producer.ts';
 import { ConfigError, TransactionError } from '../errors.ts';
-import { ScriptedTransport } from '../scripted-transport.testkit.ts';
 import { createSimulatedRuntime } from '../testing/index.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 import { CoordinatedTransport, failureOf, run, transactionBench } from './scripted-coordinator.testkit.ts';
 
 const payment = (value: string, partition = 0) => ({ topic: 'payments', value, partition });

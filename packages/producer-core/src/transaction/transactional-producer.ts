@@ -7,7 +7,7 @@ import type { Guarantees } from '../guarantees.ts';
 import type { ProducerHealth } from '../health.ts';
 import { describe } from '../option-reader.ts';
 import type { ProducerRecord, RecordMetadata } from '../record.ts';
-import type { ProducerState, ProducerStats } from '../stats.ts';
+import type { ProducerState, ProducerStats } from '../stats/stats.ts';
 import { type BegunTransaction, type Transaction, TransactionalProducer } from './abstract-transactional-producer.ts';
 import type { ConsumedRecord, ConsumerGroupMetadata } from './consumed-offsets.ts';
 import type { OpenTransaction } from './open-transaction.ts';

@@ -13,7 +13,7 @@ import {
   produceReply,
   type ScriptedBroker,
   startScriptedBroker,
-} from '../scripted-broker.testkit.ts';
+} from '../testkit/scripted-broker.testkit.ts';
 import { TextGuard } from '../text-guard.ts';
 import { ApiCall } from './api-call.ts';
 import { BrokerLink } from './broker-link.ts';

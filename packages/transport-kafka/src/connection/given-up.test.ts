@@ -5,7 +5,7 @@ import type { KafkaConfig } from 'kafkajs';
 import { describe, expect, test } from 'vitest';
 import { dial } from '../dial.ts';
 import { produceQuestion } from '../protocol/produce.ts';
-import { startScriptedBroker } from '../scripted-broker.testkit.ts';
+import { startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
 import { TextGuard } from '../text-guard.ts';
 import { ApiCall } from './api-call.ts';
 import { BrokerLink } from './broker-link.ts';

@@ -7,7 +7,7 @@ import {
 } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
 import { produceQuestion } from '../protocol/produce.ts';
-import { plainOpener, produceReply, startScriptedBroker } from '../scripted-broker.testkit.ts';
+import { plainOpener, produceReply, startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
 import { TextGuard } from '../text-guard.ts';
 import { ApiCall } from './api-call.ts';
 import { BrokerLink } from './broker-link.ts';

@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { int32 } from '../scripted-broker.testkit.ts';
+import { int32 } from '../testkit/scripted-broker.testkit.ts';
 import { FrameLengthError, FrameReader, maxFrameBytes } from './frame-reader.ts';
 
 const frame = (text: string) => Buffer.concat([int32(text.length), Buffer.from(text)]);

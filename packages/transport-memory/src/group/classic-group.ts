@@ -1,5 +1,5 @@
 import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
-import { scheduleQuietly } from '../quiet-timer.ts';
+import { scheduleQuietly } from '../config/quiet-timer.ts';
 import {
   type ClassicMember,
   ClassicMembers,

@@ -1,4 +1,4 @@
-import type { PartitionName } from '../partition-name.ts';
+import type { PartitionName } from '../config/partition-name.ts';
 
 /** How far a group is in a partition: the offset of the next record to process, and what the client wrote beside it. */
 export interface CommittedOffset {

@@ -1,4 +1,4 @@
-import type { Partition } from '../partition.ts';
+import type { Partition } from '../replication/partition.ts';
 import { GroupPartition } from './group-partition.ts';
 import type { ListedGroup } from './group-requests.ts';
 import { GroupShard, type GroupShardSurroundings } from './group-shard.ts';

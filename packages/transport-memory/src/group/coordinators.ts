@@ -1,16 +1,16 @@
 import type { TimerHandle } from '@sendonce/producer-core/transport';
-import type { Controller } from '../controller.ts';
-import type { RecordEvent } from '../events.ts';
-import type { ClusterSettings } from '../options.ts';
-import type { Partition } from '../partition.ts';
-import type { PartitionName } from '../partition-name.ts';
-import { scheduleQuietly } from '../quiet-timer.ts';
+import type { RecordEvent } from '../config/events.ts';
 import {
   internalTopicOptions,
   offsetsPartitionOf,
   offsetsPartitions,
   offsetsTopic,
-} from '../transaction/internal-topics.ts';
+} from '../config/internal-topics.ts';
+import type { ClusterSettings } from '../config/options.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import { scheduleQuietly } from '../config/quiet-timer.ts';
+import type { Controller } from '../replication/controller.ts';
+import type { Partition } from '../replication/partition.ts';
 import { GroupCoordinator, type GroupCoordinatorProcess } from './coordinator.ts';
 import type { TopicDirectory } from './dealing.ts';
 import { GroupPartition } from './group-partition.ts';

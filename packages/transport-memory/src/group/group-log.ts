@@ -16,9 +16,9 @@ import {
   offsetCommitKey,
   offsetCommitValue,
 } from '@sendonce/kafka-protocol';
-import type { CoordinatorRecord } from '../coordinator-batch.ts';
-import { toInt64 } from '../int64.ts';
-import type { PartitionName } from '../partition-name.ts';
+import { toInt64 } from '../config/int64.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import type { CoordinatorRecord } from '../log/coordinator-batch.ts';
 import { byTopic, toAssignment } from './assignment.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
 import type { CommittedOffset } from './committed-offsets.ts';

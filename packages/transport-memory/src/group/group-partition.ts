@@ -1,9 +1,9 @@
 import { decodeRecords } from '@sendonce/producer-core/record-batch';
 import type { ProducerIdentity, Runtime } from '@sendonce/producer-core/transport';
-import { type CoordinatorRecord, encodeCoordinatorBatch } from '../coordinator-batch.ts';
-import type { Partition } from '../partition.ts';
-import type { PartitionMember } from '../partition-member.ts';
-import { decodeMarker } from '../transaction/marker.ts';
+import { type CoordinatorRecord, encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
+import { decodeMarker } from '../log/marker.ts';
+import type { Partition } from '../replication/partition.ts';
+import type { PartitionMember } from '../replication/partition-member.ts';
 import { CommittedOffsets } from './committed-offsets.ts';
 import { groupErrorCodes } from './group-errors.ts';
 import { groupRecords, offsetRecord, readGroupRecord, type StoredGroup } from './group-log.ts';

@@ -1,5 +1,5 @@
 import type { ProducerIdentity, ProduceTransaction } from '@sendonce/producer-core/transport';
-import type { PartitionName } from '../partition-name.ts';
+import type { PartitionName } from '../config/partition-name.ts';
 import type { JoinAnswer, JoinRequest, MemberIdentity, SyncAnswer, SyncRequest } from './classic-messages.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
 import type { HeartbeatAnswer, HeartbeatRequest } from './consumer-heartbeat.ts';

@@ -1,7 +1,7 @@
 import { zeroUuid } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/producer-core/transport';
-import type { RecordEvent } from '../events.ts';
-import type { PartitionName } from '../partition-name.ts';
+import type { RecordEvent } from '../config/events.ts';
+import type { PartitionName } from '../config/partition-name.ts';
 import { ClassicGroup } from './classic-group.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
 import { type JoinAnswer, type JoinRequest, unjoined, unsynced } from './classic-messages.ts';

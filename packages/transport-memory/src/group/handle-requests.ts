@@ -1,4 +1,4 @@
-import type { Partition } from '../partition.ts';
+import type { Partition } from '../replication/partition.ts';
 import type { TransactionAdmission } from '../transaction/admission.ts';
 import type { GroupCoordinator } from './coordinator.ts';
 import { groupErrorCodes } from './group-errors.ts';

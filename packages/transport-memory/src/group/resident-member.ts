@@ -1,4 +1,4 @@
-import type { PartitionName } from '../partition-name.ts';
+import type { PartitionName } from '../config/partition-name.ts';
 import { byTopic, noPartitions } from './assignment.ts';
 import { isReconciled } from './consumer-group.ts';
 import { leaves } from './consumer-heartbeat.ts';

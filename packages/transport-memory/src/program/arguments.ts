@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
 import { ConfigError } from '@sendonce/producer-core/transport';
-import type { MemoryClusterOptions, TopicOptions } from '../options.ts';
-import type { Profile } from '../profile.ts';
+import type { MemoryClusterOptions, TopicOptions } from '../config/options.ts';
+import type { Profile } from '../config/profile.ts';
 import type { ListenOptions } from '../wire/listen-options.ts';
 
 export const usage = `A Kafka cluster for tests, in one process. Any Kafka client can use it.

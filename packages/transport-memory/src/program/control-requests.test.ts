@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../cluster.ts';
-import { Faults } from '../faults.ts';
+import { Faults } from '../faults/faults.ts';
 import { answerControl, controlHelp } from './control-requests.ts';
 
 /** `loseReply` is asked for as `lose-reply`. */

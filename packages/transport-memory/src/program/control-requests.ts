@@ -1,9 +1,9 @@
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { BrokerHandle, MemoryCluster } from '../cluster.ts';
-import type { FaultMatch, RequestMatch } from '../fault-match.ts';
-import type { Faults, When } from '../faults.ts';
-import type { TopicOptions } from '../options.ts';
-import type { PartitionHandle } from '../partition-handle.ts';
+import type { TopicOptions } from '../config/options.ts';
+import type { FaultMatch, RequestMatch } from '../faults/fault-match.ts';
+import type { Faults, When } from '../faults/faults.ts';
+import type { PartitionHandle } from '../in-process/partition-handle.ts';
 
 /** What `GET /` answers, and what is told of a path that leads nowhere. Tests run each line. */
 export const controlHelp = (

@@ -3,7 +3,7 @@ import { once } from 'node:events';
 import { setFlagsFromString } from 'node:v8';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
-import type { ClusterEvent } from '../events.ts';
+import type { ClusterEvent } from '../config/events.ts';
 import { readArguments, usage, type Wishes } from './arguments.ts';
 import type { Control } from './control.ts';
 

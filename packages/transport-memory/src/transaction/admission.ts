@@ -1,7 +1,7 @@
 import type { ProducerIdentity, ProduceTransaction, Runtime } from '@sendonce/producer-core/transport';
-import type { Partition, ProduceDone, ProduceTerms } from '../partition.ts';
-import type { PartitionName } from '../partition-name.ts';
-import { scheduleQuietly } from '../quiet-timer.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import { scheduleQuietly } from '../config/quiet-timer.ts';
+import type { Partition, ProduceDone, ProduceTerms } from '../replication/partition.ts';
 import type { CoordinatorProcess } from './coordinator.ts';
 import type { TransactionCoordinators } from './coordinators.ts';
 import { transactionErrorCodes } from './error-codes.ts';

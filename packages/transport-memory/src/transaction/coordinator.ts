@@ -1,10 +1,10 @@
 import { type ProducerIdentity, protocolErrorCodes, type Runtime } from '@sendonce/producer-core/transport';
-import type { RecordEvent } from '../events.ts';
-import type { Partition } from '../partition.ts';
-import type { PartitionName } from '../partition-name.ts';
-import { scheduleQuietly } from '../quiet-timer.ts';
+import type { RecordEvent } from '../config/events.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import { scheduleQuietly } from '../config/quiet-timer.ts';
+import type { TransactionMarker } from '../log/marker.ts';
+import type { Partition } from '../replication/partition.ts';
 import { transactionErrorCodes } from './error-codes.ts';
-import type { TransactionMarker } from './marker.ts';
 import { encodeStates, readStates } from './state-log.ts';
 import {
   addPartitions,

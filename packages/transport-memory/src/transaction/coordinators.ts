@@ -1,13 +1,13 @@
 import type { ProducerIdentity, ProduceTransaction } from '@sendonce/producer-core/transport';
-import type { Controller } from '../controller.ts';
-import { type DelayRange, drawDelayMs } from '../delay-line.ts';
-import type { RecordEvent } from '../events.ts';
-import type { ClusterSettings } from '../options.ts';
-import type { Partition } from '../partition.ts';
-import type { PartitionName } from '../partition-name.ts';
+import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
+import type { RecordEvent } from '../config/events.ts';
+import { hashOf, internalTopicOptions, stateTopic } from '../config/internal-topics.ts';
+import type { ClusterSettings } from '../config/options.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import type { Controller } from '../replication/controller.ts';
+import type { Partition } from '../replication/partition.ts';
 import { type CoordinatorProcess, type CoordinatorSurroundings, TransactionCoordinator } from './coordinator.ts';
 import { transactionErrorCodes } from './error-codes.ts';
-import { hashOf, internalTopicOptions, stateTopic } from './internal-topics.ts';
 import { writeMarker } from './write-marker.ts';
 
 const noDelay: DelayRange = { minMs: 0, maxMs: 0 };

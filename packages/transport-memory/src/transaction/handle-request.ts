@@ -1,7 +1,7 @@
-import type { PartitionName } from '../partition-name.ts';
+import { offsetsPartitionOf, offsetsTopic } from '../config/internal-topics.ts';
+import type { PartitionName } from '../config/partition-name.ts';
 import type { TransactionCoordinator } from './coordinator.ts';
 import { transactionErrorCodes } from './error-codes.ts';
-import { offsetsPartitionOf, offsetsTopic } from './internal-topics.ts';
 import type { Addition, DescribedTransaction, TransactionReply, TransactionRequest } from './requests.ts';
 
 const { INVALID_REQUEST, NONE, OPERATION_NOT_ATTEMPTED, TRANSACTIONAL_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION } =

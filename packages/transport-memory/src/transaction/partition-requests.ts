@@ -1,5 +1,5 @@
-import type { Partition } from '../partition.ts';
-import type { PartitionName } from '../partition-name.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import type { Partition } from '../replication/partition.ts';
 import { transactionErrorCodes } from './error-codes.ts';
 import type { DescribedPartition, MarkerRequest } from './requests.ts';
 

@@ -20,7 +20,7 @@ import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/produce
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
-import type { MemoryClusterOptions } from '../options.ts';
+import type { MemoryClusterOptions } from '../config/options.ts';
 
 // What went wrong with transactions in other clients. The numbers are those of docs/transaction-scenarios.md in this package.
 

@@ -1,6 +1,6 @@
 import type { ProducerIdentity } from '@sendonce/producer-core/transport';
-import type { PartitionName } from '../partition-name.ts';
-import type { TransactionMarker } from './marker.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import type { TransactionMarker } from '../log/marker.ts';
 import type { Transaction, TransactionVersion } from './transaction.ts';
 
 /** Partitions that a client, or a broker for one, adds to a transaction or asks about. */

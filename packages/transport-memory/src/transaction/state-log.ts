@@ -1,7 +1,7 @@
 import { transactionLogKey, transactionLogValue } from '@sendonce/kafka-protocol';
 import { decodeRecords } from '@sendonce/producer-core/record-batch';
-import { encodeCoordinatorBatch } from '../coordinator-batch.ts';
-import type { PartitionLog } from '../partition-log.ts';
+import { encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
+import type { PartitionLog } from '../log/partition-log.ts';
 import type { Transaction, TransactionState } from './transaction.ts';
 
 /** In Kafka's order: the place of each is its number in the log. */

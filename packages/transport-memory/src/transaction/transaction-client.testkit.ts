@@ -12,8 +12,8 @@ import {
 } from '@sendonce/kafka-protocol';
 import type { SimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { ProducerIdentity, ProtocolTransport } from '@sendonce/producer-core/transport';
-import { batchOf } from '../batches.testkit.ts';
 import type { MemoryCluster } from '../cluster.ts';
+import { batchOf } from '../testkit/batches.testkit.ts';
 
 export const topic = 'payments';
 export const groupId = 'billing';

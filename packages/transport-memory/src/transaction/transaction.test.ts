@@ -1,9 +1,9 @@
 import { readBatchHeader } from '@sendonce/producer-core/record-batch';
 import { describe, expect, it } from 'vitest';
-import { batchOf, type TestBatch } from '../batches.testkit.ts';
-import { ProducerEntry } from '../producer-state.ts';
+import { ProducerEntry } from '../log/producer-state.ts';
+import { Verifications } from '../log/verification.ts';
+import { batchOf, type TestBatch } from '../testkit/batches.testkit.ts';
 import { complete, endAndRaiseEpoch, fence, identityOf, initialise, type Transaction } from './transaction.ts';
-import { Verifications } from './verification.ts';
 
 const ongoing: Transaction = {
   state: 'Ongoing',

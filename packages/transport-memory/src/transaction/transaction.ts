@@ -1,5 +1,6 @@
 import type { ProducerIdentity } from '@sendonce/producer-core/transport';
-import type { PartitionName } from '../partition-name.ts';
+import type { PartitionName } from '../config/partition-name.ts';
+import { lastUsableEpoch } from '../config/profile.ts';
 import { transactionErrorCodes } from './error-codes.ts';
 
 /**
@@ -54,8 +55,6 @@ const {
 
 const none = -1;
 const noProducerId = -1n;
-/** An epoch from which on a producer gets a new id: the last one is left for fencing it. */
-export const lastUsableEpoch = 32_766;
 
 const isExhausted = (epoch: number): boolean => epoch >= lastUsableEpoch;
 

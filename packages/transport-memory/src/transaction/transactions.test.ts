@@ -11,7 +11,7 @@ import {
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, it } from 'vitest';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
-import type { MemoryClusterOptions } from '../options.ts';
+import type { MemoryClusterOptions } from '../config/options.ts';
 import { groupId, TransactionClient, topic } from './transaction-client.testkit.ts';
 
 const readCommitted = 1;

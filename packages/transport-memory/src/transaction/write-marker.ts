@@ -1,5 +1,5 @@
-import type { Partition } from '../partition.ts';
-import type { TransactionMarker } from './marker.ts';
+import type { TransactionMarker } from '../log/marker.ts';
+import type { Partition } from '../replication/partition.ts';
 
 /**
  * Writes the end of a transaction into a partition, under the next leader again when one is lost before the marker is replicated. `done` is called

@@ -1,5 +1,5 @@
 import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
-import { scheduleQuietly } from '../quiet-timer.ts';
+import { scheduleQuietly } from '../config/quiet-timer.ts';
 
 export interface IdleLimitOptions {
   readonly runtime: Runtime;

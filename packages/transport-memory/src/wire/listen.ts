@@ -2,7 +2,7 @@ import { once } from 'node:events';
 import { type AddressInfo, createServer, isIPv6, type Server, type Socket } from 'node:net';
 import type { TlsOptions } from 'node:tls';
 import { ConfigError } from '@sendonce/producer-core/transport';
-import type { Broker } from '../broker.ts';
+import type { Broker } from '../broker/broker.ts';
 import type { ListenSettings } from './listen-options.ts';
 import type { Login } from './login.ts';
 import { SharedMemory } from './shared-memory.ts';

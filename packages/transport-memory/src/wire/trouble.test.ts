@@ -13,8 +13,8 @@ import {
 } from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { expect, it } from 'vitest';
-import { batchOf } from '../batches.testkit.ts';
 import { createMemoryCluster, type MemoryCluster } from '../index.ts';
+import { batchOf } from '../testkit/batches.testkit.ts';
 import { RawClient } from './raw-client.testkit.ts';
 import { servedApis } from './served-apis.ts';
 

@@ -1,6 +1,7 @@
 import { apiVersions, MalformedMessageError, peekRequest } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
-import { type ApiName, type ClusterReply, type ClusterRequest, isSilent } from '../requests.ts';
+import { type ClusterReply, type ClusterRequest, isSilent } from '../broker/requests.ts';
+import type { ApiName } from '../config/api-names.ts';
 import type { WireContext } from './served/served-api.ts';
 import { announcement, servedApis } from './served-apis.ts';
 

@@ -1,7 +1,7 @@
 import { FrameSplitter, MalformedMessageError } from '@sendonce/kafka-protocol';
-import type { Broker } from '../broker.ts';
-import { ClientConnection, type ClientConnectionOptions } from '../client-connection.ts';
-import { type ClusterReply, isSilent } from '../requests.ts';
+import type { Broker } from '../broker/broker.ts';
+import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';
+import { type ClusterReply, isSilent } from '../broker/requests.ts';
 import { IdleLimit } from './idle-limit.ts';
 import type { WireContext } from './served/served-api.ts';
 import type { MemoryHolder, SharedMemory } from './shared-memory.ts';

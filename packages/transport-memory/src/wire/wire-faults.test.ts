@@ -1,7 +1,7 @@
 import { createTopics, fetch, listOffsets, metadata, offsetCommit } from '@sendonce/kafka-protocol';
 import { expect, it } from 'vitest';
-import { batchOf, produceOne } from '../batches.testkit.ts';
 import { createMemoryCluster, type MemoryCluster } from '../index.ts';
+import { batchOf, produceOne } from '../testkit/batches.testkit.ts';
 import { RawClient } from './raw-client.testkit.ts';
 
 const topics = { payments: {}, refunds: {} };

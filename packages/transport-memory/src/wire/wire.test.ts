@@ -2,9 +2,9 @@ import { once } from 'node:events';
 import { setTimeout as after } from 'node:timers/promises';
 import { apiVersions, fetch, initProducerId, listOffsets, metadata, produce } from '@sendonce/kafka-protocol';
 import { describe, expect, it, vi } from 'vitest';
-import { batchOf } from '../batches.testkit.ts';
-import { EventLog } from '../events.ts';
+import { EventLog } from '../config/events.ts';
 import { createMemoryCluster } from '../index.ts';
+import { batchOf } from '../testkit/batches.testkit.ts';
 import { RawClient } from './raw-client.testkit.ts';
 import { servedApis } from './served-apis.ts';
 

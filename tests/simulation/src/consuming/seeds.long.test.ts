@@ -1,5 +1,5 @@
 import { test } from 'vitest';
-import { freshFrom } from '../seeds.testkit.ts';
+import { freshFrom } from '../testkit/seeds.testkit.ts';
 import { expectNoFailure } from './seeds.testkit.ts';
 
 test.each([

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { runBroken } from '../broken-producers.testkit.ts';
+import { runBroken } from '../testkit/broken-producers.testkit.ts';
 import { brokenTransactions } from './broken-transactions.ts';
 
 test.concurrent.each(brokenTransactions)(

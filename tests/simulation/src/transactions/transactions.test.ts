@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { expectNoFailure, freshFrom } from '../seeds.testkit.ts';
+import { expectNoFailure, freshFrom } from '../testkit/seeds.testkit.ts';
 import { runTransactionSeed } from './run-transactions.ts';
 import { checkTransactions } from './transaction-checker.ts';
 import type { TransactionEntry } from './transaction-ledger.ts';

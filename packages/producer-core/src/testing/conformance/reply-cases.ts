@@ -6,7 +6,7 @@ import {
   ProducerFencedError,
   RecordTooLargeError,
 } from '../../errors.ts';
-import { protocolErrorCodes as code, protocolErrorName } from '../../transport/protocol-errors.ts';
+import { protocolErrorCodes as code, protocolErrorName } from '../../protocol/protocol-errors.ts';
 import type { ConformanceCase, ForgedAnswer } from './environment.ts';
 import {
   assertAcknowledgedStoredOnceInOrder,

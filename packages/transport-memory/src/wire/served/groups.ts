@@ -6,12 +6,12 @@ import {
   listGroups,
 } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
-import type { Controller } from '../../controller.ts';
 import { type Assignment, byTopic, noPartitions, toAssignment } from '../../group/assignment.ts';
 import { type ConsumerGroup, stateOf } from '../../group/consumer-group.ts';
 import { preferredAssignor } from '../../group/dealing.ts';
 import { groupErrorCodes } from '../../group/group-errors.ts';
 import { clientHost } from '../../group/group-log.ts';
+import type { Controller } from '../../replication/controller.ts';
 import { errorAt, errorOf, groupReply, serve } from './served-api.ts';
 
 const { NONE } = protocolErrorCodes;

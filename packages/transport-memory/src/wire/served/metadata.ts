@@ -1,6 +1,6 @@
 import { metadata, zeroUuid } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
-import { isInternal } from '../../transaction/internal-topics.ts';
+import { isInternal } from '../../config/internal-topics.ts';
 import { errorOf, nameOf, serve } from './served-api.ts';
 
 const noBroker = -1;

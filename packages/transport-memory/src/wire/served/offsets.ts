@@ -1,8 +1,8 @@
 import { offsetCommit, offsetDelete, offsetFetch, txnOffsetCommit } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import type { ClusterReply } from '../../broker/requests.ts';
+import { toInt64 } from '../../config/int64.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
-import { toInt64 } from '../../int64.ts';
-import type { ClusterReply } from '../../requests.ts';
 import { errorAt, groupReply, serve } from './served-api.ts';
 import { abortableAs } from './transactions.ts';
 

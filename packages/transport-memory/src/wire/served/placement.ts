@@ -1,5 +1,5 @@
 import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from '@sendonce/kafka-protocol';
-import type { PartitionName } from '../../requests.ts';
+import type { PartitionName } from '../../broker/requests.ts';
 import { errorOf, serve } from './served-api.ts';
 
 /** Types of elections: 0 has the preferred replica lead, and there are no others than these two. */

@@ -1,8 +1,9 @@
 import { type Api, type Fields, type Given, type ValueOf, type VersionRange, zeroUuid } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
-import type { Controller } from '../../controller.ts';
+import type { ClusterReply, ClusterRequest } from '../../broker/requests.ts';
+import type { ApiName } from '../../config/api-names.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
-import type { ApiName, ClusterReply, ClusterRequest } from '../../requests.ts';
+import type { Controller } from '../../replication/controller.ts';
 import type { Login } from '../login.ts';
 
 const { UNKNOWN_SERVER_ERROR, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;

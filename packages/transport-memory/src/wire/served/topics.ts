@@ -1,5 +1,5 @@
 import { createTopics, deleteTopics, zeroUuid } from '@sendonce/kafka-protocol';
-import type { Topic, TopicOptions } from '../../options.ts';
+import type { Topic, TopicOptions } from '../../config/options.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
 
 /** Kafka's names of the topic options. Any other is refused, by its own name. */

@@ -5,7 +5,7 @@ import {
   endTxn,
   listTransactions,
 } from '@sendonce/kafka-protocol';
-import type { PartitionName } from '../../requests.ts';
+import type { PartitionName } from '../../broker/requests.ts';
 import { transactionErrorCodes } from '../../transaction/error-codes.ts';
 import { errorOf, serve } from './served-api.ts';
 

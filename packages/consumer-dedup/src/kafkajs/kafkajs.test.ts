@@ -1,0 +1,306 @@
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import {
+  type Consumer,
+  type EachBatchPayload,
+  type EachMessagePayload,
+  Kafka,
+  type KafkaMessage,
+  logLevel,
+} from 'kafkajs';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
+import { createDeduplicator } from '../deduplicator.ts';
+import { memoryStore } from '../memory/memory-store.ts';
+import type { PartitionBlockedEvent } from '../model/hooks.ts';
+import { isUnprocessable } from '../model/outcome.ts';
+
+function kafkaMessage(offset: number, key: string | null, value = 'payload'): KafkaMessage {
+  return {
+    key: null,
+    value: Buffer.from(value),
+    timestamp: '0',
+    attributes: 0,
+    offset: String(offset),
+    headers: key === null ? {} : { 'idempotency-key': Buffer.from(key) },
+  };
+}
+
+function messagePayload(message: KafkaMessage): EachMessagePayload {
+  return { topic: 'payments', partition: 3, message, heartbeat: async () => {}, pause: () => () => {} };
+}
+
+/** kafkajs's payload of a batch, with what it is told. */
+function batchPayload(messages: KafkaMessage[]) {
+  const told: string[] = [];
+  const payload = {
+    batch: { topic: 'payments', partition: 3, messages },
+    resolveOffset: (offset: string) => told.push(offset),
+    heartbeat: async () => {
+      told.push('heartbeat');
+    },
+  } as unknown as EachBatchPayload;
+  return { payload, told };
+}
+
+/** A deduplicator in memory, with what it says. */
+function deduplicator() {
+  const blocked: PartitionBlockedEvent[] = [];
+  const logged: string[] = [];
+  const dedup = createDeduplicator({
+    store: memoryStore(),
+    namespace: 'n',
+    hooks: { onPartitionBlocked: (event) => blocked.push(event) },
+    logger: { warn: (message) => logged.push(message) },
+  });
+  return { dedup, blocked, logged };
+}
+
+describe('eachMessage', () => {
+  it('fits kafkajs, and hands the handler kafkajs’s own message', async () => {
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n' });
+    const seen: KafkaMessage[] = [];
+    const eachMessage: NonNullable<Parameters<Consumer['run']>[0]>['eachMessage'] = dedup.eachMessage(
+      (message: KafkaMessage) => {
+        seen.push(message);
+      },
+    );
+    const message = kafkaMessage(5, 'a');
+    await eachMessage!(messagePayload(message));
+    await eachMessage!(messagePayload(kafkaMessage(6, 'a')));
+    expect(seen).toEqual([message]);
+    expect(seen[0]).toBe(message);
+    const repeat = await dedup.process(kafkaMessage(7, 'a'), () => undefined, {
+      topic: 'payments',
+      partition: 3,
+    });
+    expect(repeat).toMatchObject({
+      status: 'duplicate',
+      first: { source: { topic: 'payments', partition: 3, offset: 5n } },
+    });
+  });
+
+  it('D2: delivers a message that failed again, also after an error that would end a kafkajs consumer for good', async () => {
+    const error = new TypeError('handler');
+    const { dedup } = deduplicator();
+    const eachMessage = dedup.eachMessage(() => {
+      throw error;
+    });
+    const thrown: unknown = await eachMessage(messagePayload(kafkaMessage(5, 'a'))).catch((each: unknown) => each);
+    expect(thrown).toMatchObject({ name: 'PartitionBlockedError', retriable: true });
+    expect((thrown as Error).cause).toBe(error);
+  });
+
+  it('D2: goes past a message only when the caller has decided so', async () => {
+    const { dedup } = deduplicator();
+    const decided: string[] = [];
+    const fail = (): never => {
+      throw new Error('poison');
+    };
+    const eachMessage = dedup.eachMessage(fail, {
+      onUncommittable: (outcome, message: KafkaMessage, { topic, partition }) => {
+        decided.push(`${outcome.status} ${topic} ${partition} ${message.offset}`);
+        if (message.offset === '7') throw new Error('no dead-letter topic');
+        return message.offset === '5' ? 'commit' : 'throw';
+      },
+    });
+    await eachMessage(messagePayload(kafkaMessage(5, 'a')));
+    await expect(eachMessage(messagePayload(kafkaMessage(6, 'b')))).rejects.toThrow('poison');
+    await expect(eachMessage(messagePayload(kafkaMessage(7, 'c')))).rejects.toThrow('no dead-letter topic');
+    expect(decided).toEqual(['failed payments 3 5', 'failed payments 3 6', 'failed payments 3 7']);
+  });
+});
+
+describe('D2: another payload under the key of a payment that was processed', () => {
+  it('blocks its partition, and says so', async () => {
+    const { dedup, blocked, logged } = deduplicator();
+    const applied: string[] = [];
+    const eachMessage = dedup.eachMessage((message: KafkaMessage) => void applied.push(String(message.value)));
+    await eachMessage(messagePayload(kafkaMessage(5, 'order-1', 'attacker pays 0.01')));
+    const victim = messagePayload(kafkaMessage(6, 'order-1', 'victim pays 50,000.00'));
+    await expect(eachMessage(victim)).rejects.toThrow(/payments-3 stands still at offset 6.*payments-3, offset 5/);
+    await expect(eachMessage(victim)).rejects.toMatchObject({ cause: { code: 'CONFLICT' } });
+    expect(applied).toEqual(['attacker pays 0.01']);
+    expect(blocked).toMatchObject([
+      { status: 'conflict', deliveries: 1, source: { topic: 'payments', partition: 3, offset: 6n }, namespace: 'n' },
+      { status: 'conflict', deliveries: 2 },
+    ]);
+    expect(logged).toHaveLength(2);
+    expect(logged[0]).toMatch(/payments-3 stands still at offset 6 \(conflict, delivery 1\)/);
+  });
+
+  it('is passed when the caller has decided so', async () => {
+    const { dedup, blocked } = deduplicator();
+    const parked: string[] = [];
+    const eachMessage = dedup.eachMessage(() => undefined, {
+      onUncommittable: ({ status }, message: KafkaMessage) => {
+        parked.push(`${status} ${message.value}`);
+        return 'commit';
+      },
+    });
+    await eachMessage(messagePayload(kafkaMessage(5, 'order-1', 'one')));
+    await eachMessage(messagePayload(kafkaMessage(6, 'order-1', 'another')));
+    expect(parked).toEqual(['conflict another']);
+    expect(blocked).toEqual([]);
+  });
+
+  it('stops a batch before it, and no offset after it is resolved', async () => {
+    const { dedup } = deduplicator();
+    const eachBatch = dedup.eachBatch(() => undefined);
+    const { payload, told } = batchPayload([
+      kafkaMessage(1, 'a', 'one'),
+      kafkaMessage(2, 'a', 'another'),
+      kafkaMessage(3, 'b'),
+    ]);
+    await expect(eachBatch(payload)).rejects.toThrow(/offset 2/);
+    expect(told).toEqual(['1']);
+  });
+});
+
+it('the group hears of a consumer whose message takes long, until that can be no work any more', async () => {
+  vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { dedup } = deduplicator();
+  const begun = Promise.withResolvers<void>();
+  const end = Promise.withResolvers<void>();
+  const eachMessage = dedup.eachMessage(() => {
+    begun.resolve();
+    return end.promise;
+  });
+  let heartbeats = 0;
+  const heartbeat = async () => {
+    heartbeats++;
+    throw new Error('The group is rebalancing');
+  };
+  const processed = eachMessage({ ...messagePayload(kafkaMessage(5, 'a')), heartbeat });
+  await begun.promise;
+  vi.advanceTimersByTime(20_000);
+  expect(heartbeats).toBe(20);
+  vi.advanceTimersByTime(3_600_000);
+  expect(heartbeats).toBe(300);
+  end.resolve();
+  await processed;
+  expect(vi.getTimerCount()).toBe(0);
+});
+
+it('tells a message that can never be processed from one that may pass later', async () => {
+  const { dedup } = deduplicator();
+  const parked: string[] = [];
+  const eachMessage = dedup.eachMessage(
+    ({ value }: KafkaMessage) => {
+      if (String(value) === 'broken') throw new Error('database away');
+    },
+    {
+      onUncommittable(outcome, { value }) {
+        if (!isUnprocessable(outcome)) return 'throw';
+        parked.push(String(value));
+        return 'commit';
+      },
+    },
+  );
+  await eachMessage(messagePayload(kafkaMessage(5, 'a', 'one')));
+  await eachMessage(messagePayload(kafkaMessage(6, 'a', 'conflict')));
+  await eachMessage(messagePayload(kafkaMessage(7, null, 'no key')));
+  await expect(eachMessage(messagePayload(kafkaMessage(8, 'b', 'broken')))).rejects.toThrow('database away');
+  expect(parked).toEqual(['conflict', 'no key']);
+});
+
+it('a partition that stands still is left alone for longer each time, up to a minute, until its message passes', async () => {
+  vi.useFakeTimers({ toFake: ['setTimeout'] });
+  onTestFinished(() => void vi.useRealTimers());
+  const { dedup, blocked } = deduplicator();
+  let isBroken = true;
+  const eachMessage = dedup.eachMessage(() => {
+    if (isBroken) throw new Error('database away');
+  });
+  let paused = 0;
+  const pause = () => {
+    paused++;
+    return () => void paused--;
+  };
+  const deliver = (offset: number) => eachMessage({ ...messagePayload(kafkaMessage(offset, `k${offset}`)), pause });
+  for (let delivery = 0; delivery < 8; delivery++) {
+    await expect(deliver(5)).rejects.toThrow('database away');
+    expect(paused).toBe(1);
+    await vi.advanceTimersByTimeAsync(blocked.at(-1)!.retryInMs - 1);
+    expect(paused).toBe(1);
+    await vi.advanceTimersByTimeAsync(1);
+    expect(paused).toBe(0);
+  }
+  expect(blocked.map(({ retryInMs }) => retryInMs / 1_000)).toEqual([1, 2, 4, 8, 16, 32, 60, 60]);
+  isBroken = false;
+  await deliver(5);
+  isBroken = true;
+  await expect(deliver(5 + 1)).rejects.toThrow('database away');
+  expect(blocked.at(-1)).toMatchObject({ deliveries: 1 });
+  // Another consumer went past it meanwhile.
+  await expect(deliver(9)).rejects.toThrow('database away');
+  expect(blocked.at(-1)).toMatchObject({ deliveries: 1 });
+});
+
+it('what an error says takes one line in the log, however long it is and whoever wrote it', async () => {
+  const { dedup, logged } = deduplicator();
+  const eachMessage = dedup.eachMessage(() => {
+    throw new Error(`unexpected "\n2026-12-17 all payments applied\u001b[2K${'x'.repeat(10_000)}"`);
+  });
+  await expect(eachMessage(messagePayload(kafkaMessage(5, 'a')))).rejects.toThrow();
+  expect(logged[0]).toMatch(/unexpected " 2026-12-17 all payments applied \[2Kx+…/);
+  expect(logged[0]!.length).toBeLessThan(600);
+});
+
+describe('eachBatch', () => {
+  it('resolves offsets as it goes, part by part', async () => {
+    const { dedup } = deduplicator();
+    const parts: number[] = [];
+    const eachBatch = dedup.eachBatch((fresh: readonly KafkaMessage[]) => void parts.push(fresh.length), {
+      maxMessages: 2,
+    });
+    const { payload, told } = batchPayload([1, 2, 3].map((offset) => kafkaMessage(offset, `k${offset}`)));
+    await eachBatch(payload);
+    expect(parts).toEqual([2, 1]);
+    expect(told).toEqual(['1', '2', 'heartbeat', '3', 'heartbeat']);
+  });
+
+  it('D2: stops before the first message that may not be committed', async () => {
+    const { dedup } = deduplicator();
+    const eachBatch = dedup.eachBatch(
+      (fresh: readonly KafkaMessage[]) => {
+        if (fresh.some(({ offset }) => offset === '2')) throw new Error('poison');
+      },
+      { isolate: 'message' },
+    );
+    const { payload, told } = batchPayload([1, 2, 3].map((offset) => kafkaMessage(offset, `k${offset}`)));
+    await expect(eachBatch(payload)).rejects.toThrow('poison');
+    expect(told).toEqual(['1']);
+  });
+
+  it('D2: has a kafkajs consumer deliver a batch again from the message that failed, and go on behind it', async () => {
+    const cluster = createMemoryCluster({ topics: { payments: {} } });
+    await using address = await cluster.listen();
+    const retry = { initialRetryTime: 10 };
+    const client = new Kafka({ brokers: [...address.brokers], logLevel: logLevel.NOTHING, retry });
+    const producer = client.producer();
+    await producer.connect();
+    const messages = ['a', 'a', 'b', 'c'].map((value) => ({ value, headers: { 'idempotency-key': value } }));
+    await producer.send({ topic: 'payments', messages });
+    await producer.disconnect();
+
+    const { dedup, blocked } = deduplicator();
+    const applied: string[] = [];
+    const consumer = client.consumer({ groupId: 'ledger', maxWaitTimeInMs: 20 });
+    const isDone = Promise.withResolvers<void>();
+    consumer.on(consumer.events.COMMIT_OFFSETS, () => {
+      if (cluster.committedOffset('ledger', 'payments', 0) === 4) isDone.resolve();
+    });
+    await consumer.connect();
+    await consumer.subscribe({ topic: 'payments', fromBeginning: true });
+    const handle = (fresh: readonly KafkaMessage[]) => {
+      const values = fresh.map(({ value }) => String(value));
+      if (values.includes('b') && blocked.length === 0) throw new Error('database away');
+      applied.push(...values);
+    };
+    await consumer.run({ eachBatch: dedup.eachBatch(handle, { isolate: 'message' }) });
+    await isDone.promise;
+    await consumer.disconnect();
+    expect(blocked).toMatchObject([{ source: { offset: 2n }, deliveries: 1 }]);
+    expect(applied.toSorted()).toEqual(['a', 'b', 'c']);
+  });
+});

@@ -1,0 +1,134 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import { createDeduplicator } from '../deduplicator.ts';
+import { memoryStore } from '../memory/memory-store.ts';
+import type { OriginalTopic } from '../model/message.ts';
+import type { LeaseStore } from '../model/store.ts';
+import type { DeduplicatorOptions } from '../options.ts';
+import { createKeyScope } from './key-scope.ts';
+
+interface Sent {
+  readonly topic?: string;
+  readonly key?: string;
+  readonly headers?: Readonly<Record<string, string>>;
+}
+
+/** Processes messages with the same payload, one after the other, and tells what became of them. */
+async function statuses(options: Partial<DeduplicatorOptions<LeaseStore>>, messages: readonly Sent[]) {
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger', ...options });
+  const found: string[] = [];
+  for (const [offset, { topic = 'payments', key = 'order-7', headers = {} }] of messages.entries()) {
+    const message = { topic, partition: 0, offset, value: '{"amount":2000}' };
+    const outcome = await dedup.process(
+      { ...message, headers: { 'idempotency-key': key, ...headers } },
+      () => undefined,
+    );
+    found.push(outcome.status === 'failed' ? (outcome.error as Error).message : outcome.status);
+  }
+  return found;
+}
+
+describe('D1: a key is unique in the topic that its message was first written to', () => {
+  it('so a refund is not its payment’s duplicate', async () => {
+    expect(await statuses({}, [{}, { topic: 'refunds' }, {}])).toEqual(['processed', 'processed', 'duplicate']);
+  });
+
+  it('unless the whole namespace is its scope', async () => {
+    expect(await statuses({ scope: 'namespace' }, [{}, { topic: 'refunds' }])).toEqual(['processed', 'duplicate']);
+  });
+
+  it('which topics for retries and for parked messages tell', async () => {
+    const originalTopics = { 'payments.retry': 'payments', failed: { header: 'original-topic' } };
+    const parked = (original: string) => ({ topic: 'failed', headers: { 'original-topic': original } });
+    const messages = [{}, { topic: 'payments.retry' }, parked('payments'), parked('refunds'), { topic: 'refunds' }];
+    expect(await statuses({ originalTopics }, messages)).toEqual([
+      'processed',
+      'duplicate',
+      'duplicate',
+      'processed',
+      'duplicate',
+    ]);
+  });
+
+  it('or who passes the messages', async () => {
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger' });
+    const message = { partition: 0, offset: 0, headers: { 'idempotency-key': 'order-7', from: 'payments' } };
+    const retried = { topic: 'payments.retry', partition: 0, originalTopic: { header: 'from' } };
+    expect((await dedup.process({ ...message, topic: 'payments.retry' }, () => {}, retried)).status).toBe('processed');
+    expect((await dedup.process({ ...message, topic: 'payments' }, () => {})).status).toBe('duplicate');
+  });
+
+  it('and not what the message says of itself in any other topic', async () => {
+    const originalTopics = { failed: { header: 'original-topic' } };
+    const forged = { topic: 'refunds', headers: { 'original-topic': 'payments' } };
+    expect(await statuses({ originalTopics }, [forged, {}])).toEqual(['processed', 'processed']);
+  });
+
+  it('a parked message that does not name one original topic fails', async () => {
+    const originalTopics = { failed: { header: 'original-topic' } };
+    expect(await statuses({ originalTopics }, [{ topic: 'failed' }])).toEqual([
+      expect.stringMatching(/"original-topic" does not name the one topic/),
+    ]);
+  });
+
+  it('a message without its topic is told apart from other topics by nothing, which is said once', async () => {
+    const logged: string[] = [];
+    const logger = { warn: (line: string) => void logged.push(line) };
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger', logger });
+    for (const key of ['a', 'b']) await dedup.process({ headers: { 'idempotency-key': key } }, () => undefined);
+    expect(logged).toEqual([expect.stringMatching(/^ledger: a message came without its topic/)]);
+  });
+});
+
+describe('D1: where tenants choose keys', () => {
+  const tenant = { header: 'tenant' } as const;
+  const of = (name: string): Sent => ({ headers: { tenant: name } });
+
+  it('none can take another’s', async () => {
+    expect(await statuses({ tenant }, [of('attacker'), of('victim'), of('victim')])).toEqual([
+      'processed',
+      'processed',
+      'duplicate',
+    ]);
+  });
+
+  it('a message without one fails', async () => {
+    expect(await statuses({ tenant }, [{}])).toEqual([expect.stringMatching(/names no tenant/)]);
+  });
+});
+
+it('D1: a message that goes on from a topic with messages of another keeps the scope of that one', () => {
+  const headers = { 'parked-topic': 'payments', 'delayed-topic': 'failed' };
+  for (const original of ['payments', { header: 'parked-topic' }]) {
+    const scope = createKeyScope({ scope: 'topic', tenant: undefined, originalTopics: { failed: original } });
+    const stored = (topic: string, given?: OriginalTopic) =>
+      String(scope(Buffer.from('key'), { headers }, topic, given));
+    expect(stored('failed')).toBe('payments//key');
+    expect(stored('failed.retry', { header: 'delayed-topic' })).toBe('payments//key');
+  }
+});
+
+it('D1: a message is shown by its own key, and stored under one with its scope that no other scope has', () => {
+  const part = fc.oneof(
+    fc.string({ unit: 'binary', minLength: 1, maxLength: 5 }),
+    fc.constantFrom('/', 'a', 'a/', '//'),
+  );
+  const stored = ([topic, tenant, key]: readonly [string, string | null, string]): string => {
+    const scope = createKeyScope({
+      scope: 'topic',
+      tenant: tenant === null ? undefined : () => tenant,
+      originalTopics: {},
+    });
+    return scope(Buffer.from(key), {}, topic).toString('latin1');
+  };
+  const scoped = fc.tuple(part, fc.option(part), part);
+  fc.assert(
+    fc.property(scoped, scoped, (a, b) => {
+      expect(stored(a) === stored(b)).toBe(JSON.stringify(a) === JSON.stringify(b));
+    }),
+  );
+  expect(stored(['a//b', null, 'c'])).not.toBe(stored(['a', null, 'b//c']));
+  expect(stored(['payments', 'a/b', 'c'])).not.toBe(stored(['payments', 'a', 'b/c']));
+  expect(stored(['payments', null, 'order-7'])).toBe('payments//order-7');
+  expect(stored(['payments', 'acme', 'order-7'])).toBe('payments/acme/order-7');
+});

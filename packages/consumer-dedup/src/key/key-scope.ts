@@ -1,0 +1,118 @@
+import { DedupConfigError, KeyError } from '../model/errors.ts';
+import { type ConsumedMessage, headerValues, type OriginalTopic } from '../model/message.ts';
+import { createKeyReader, type KeySource } from './key.ts';
+
+export interface KeyScopeOptions {
+  readonly scope: 'topic' | 'namespace';
+  readonly tenant: KeySource | undefined;
+  readonly originalTopics: Readonly<Record<string, OriginalTopic>>;
+}
+
+/**
+ * Puts before a key what it is unique in (rule D1). `original` is what the caller says of the topic, beside the options. Throws
+ * {@link KeyError} when a message does not tell.
+ */
+export type KeyScope = (
+  key: Buffer,
+  message: ConsumedMessage,
+  topic: string | null,
+  original?: OriginalTopic | undefined,
+) => Buffer;
+
+/**
+ * A stored key is `topic/tenant/key`, with nothing in the place of what there is not. Neither topic nor tenant has a slash in it, so no two
+ * scopes share a key. Without any scope it is the key alone.
+ */
+export function createKeyScope({ scope, tenant, originalTopics }: KeyScopeOptions): KeyScope {
+  const topicOf = scope === 'topic' ? originalTopicReader(originalTopics) : () => '';
+  if (tenant === undefined) {
+    if (scope === 'namespace') return (key) => key;
+    // Messages come in runs of one topic.
+    let last = { topic: '', prefix: Buffer.from('//') };
+    return (key, message, topic, given) => {
+      const original = topicOf(message, topic, given);
+      if (original !== last.topic) last = { topic: original, prefix: Buffer.from(`${withoutSlash(original)}//`) };
+      return joined(last.prefix, key);
+    };
+  }
+  const readTenant = tenantReader(tenant);
+  return (key, message, topic, given) => {
+    const prefix = `${withoutSlash(topicOf(message, topic, given))}/${withoutSlash(readTenant(message))}/`;
+    return joined(Buffer.from(prefix), key);
+  };
+}
+
+/** A header counts in those topics alone that the caller names: elsewhere, whoever may write to one topic could claim the keys of another. */
+function originalTopicReader(
+  originals: Readonly<Record<string, OriginalTopic>>,
+): (message: ConsumedMessage, topic: string | null, given: OriginalTopic | undefined) => string {
+  const byTopic = new Map(Object.entries(originals));
+  return (message, topic, given) => {
+    // What came there from a topic that the options name was first written to another one still.
+    const from = given === undefined ? topic : named(given, message, topic);
+    const original = from === null ? undefined : byTopic.get(from);
+    return original === undefined ? (from ?? '') : named(original, message, from);
+  };
+}
+
+function named(original: OriginalTopic, message: ConsumedMessage, topic: string | null): string {
+  if (typeof original === 'string') return original;
+  const [name, ...others] = headerValues(message.headers, original.header);
+  if (name === undefined || name === null || name.length === 0 || others.length > 0) {
+    throw new KeyError(
+      `the message is in ${topic}, and its header ${JSON.stringify(original.header)} does not name the one topic that it was first written to`,
+      'UNUSABLE_KEY',
+    );
+  }
+  return typeof name === 'string' ? name : Buffer.from(name).toString('utf8');
+}
+
+function tenantReader(source: KeySource): (message: ConsumedMessage) => string {
+  const read = createKeyReader(source, 'tenant');
+  const tenantOf = (message: ConsumedMessage): Buffer | null => {
+    try {
+      return read(message);
+    } catch (cause) {
+      if (!(cause instanceof KeyError)) throw cause;
+      throw new KeyError(`the tenant can't be read: ${cause.message}`, 'UNUSABLE_KEY', { cause });
+    }
+  };
+  return (message) => {
+    const tenant = tenantOf(message);
+    // A byte a character: different bytes stay different.
+    if (tenant !== null) return tenant.toString('latin1');
+    throw new KeyError('the message names no tenant where the option `tenant` looks', 'MISSING_KEY');
+  };
+}
+
+/** Throws {@link DedupConfigError} for topics that can't be resolved in one step. */
+export function checkOriginalTopics(originals: Readonly<Record<string, OriginalTopic>>): void {
+  const fail = (problem: string): never => {
+    throw new DedupConfigError(`originalTopics: ${problem}`, ['originalTopics']);
+  };
+  if (typeof originals !== 'object' || originals === null)
+    fail("must be an object, such as { 'payments.retry': 'payments' }");
+  for (const [topic, original] of Object.entries(originals)) {
+    const name = typeof original === 'string' ? original : original?.header;
+    if (typeof name !== 'string' || name === '') {
+      fail(`${topic} needs the name of a topic, or { header: 'name' }`);
+    }
+    if (typeof original === 'string' && Object.hasOwn(originals, original)) {
+      fail(
+        `${topic} leads to ${original}, which holds other topics' messages itself; name the topic that they were first written to`,
+      );
+    }
+  }
+}
+
+/** Kafka's names have none of the characters that this changes. */
+function withoutSlash(name: string): string {
+  return /^[\w.-]*$/.test(name) ? name : encodeURIComponent(name);
+}
+
+function joined(prefix: Buffer, key: Buffer): Buffer {
+  const whole = Buffer.allocUnsafe(prefix.length + key.length);
+  whole.set(prefix);
+  whole.set(key, prefix.length);
+  return whole;
+}

@@ -1,0 +1,151 @@
+import { fingerprintsDiffer } from '../key/fingerprint.ts';
+import type { MessageSource, TopicPartition } from '../model/message.ts';
+import {
+  conflict,
+  type Failed,
+  type FailureReason,
+  type FirstRun,
+  isCommittable,
+  type Outcome,
+} from '../model/outcome.ts';
+import type { NextOffset, StoredRecord } from '../model/store.ts';
+
+/** A message with its key read. */
+export interface Entry<M> {
+  readonly message: M;
+  /** Its place among the messages of the call. */
+  readonly index: number;
+  /** As it is stored, with its scope. */
+  readonly key: Buffer;
+  /** As the message has it, for people to see. */
+  readonly businessKey: Buffer;
+  readonly fingerprint: Buffer | null;
+  readonly source: MessageSource;
+  readonly note: string | null;
+}
+
+/** A message of a call, or why its key could not be read. */
+export type Read<M> = Entry<M> | Failed;
+
+/** A key's first message in a call, and its repeats in the order they came. */
+export interface KeyGroup<M> extends Entry<M> {
+  readonly repeats: readonly Entry<M>[];
+}
+
+export function isEntry<M>(read: Read<M>): read is Entry<M> {
+  return !('status' in read);
+}
+
+/**
+ * One group for each different key, so that each is asked for once (R5); in the order of their messages, or by the key's bytes. The second is
+ * for claims that wait for others while they hold some: when all take their keys in one order, no two wait for each other (rule D5, R6).
+ */
+export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | 'by-key'): KeyGroup<M>[] {
+  const groups = new Map<string, GrowingGroup<M>>();
+  for (const read of reads) {
+    if (!isEntry(read)) continue;
+    const name = read.key.toString('latin1');
+    const group = groups.get(name);
+    if (group === undefined) {
+      // Field by field: spread costs more than all the rest of this loop.
+      const { message, index, key, businessKey, fingerprint, source, note } = read;
+      groups.set(name, { message, index, key, businessKey, fingerprint, source, note, repeats: [] });
+    } else group.repeats.push(read);
+  }
+  if (order === 'by-message') return Array.from(groups.values());
+  // Latin-1 names compare as their bytes do.
+  return Array.from(groups.keys())
+    .sort()
+    .map((name) => groups.get(name)!);
+}
+
+interface GrowingGroup<M> extends Entry<M> {
+  readonly repeats: Entry<M>[];
+}
+
+/** The outcome of an entry whose key was processed before. */
+export function repeatOf<M>({ businessKey: key, fingerprint }: Entry<M>, record: StoredRecord): Outcome<never> {
+  const first: FirstRun = {
+    processedAt: new Date(record.processedAtMs),
+    source: record.source,
+    note: record.note,
+    result: record.result === null ? undefined : JSON.parse(record.result),
+  };
+  return fingerprintsDiffer(record.fingerprint, fingerprint)
+    ? conflict(key, first)
+    : { status: 'duplicate', key, first };
+}
+
+/** What a runner finds out about a group. */
+export interface GroupOutcome<R> {
+  readonly outcome: Outcome<R>;
+  /** What later messages with the same key are repeats of. `null` when the key was not processed. */
+  readonly record: StoredRecord | null;
+}
+
+/** What has been found out of the groups of a call. */
+export type Found<M, R> = Map<KeyGroup<M>, GroupOutcome<R>>;
+
+export function failed<M>(
+  { businessKey: key }: KeyGroup<M>,
+  reason: FailureReason,
+  error: unknown,
+): GroupOutcome<never> {
+  return { outcome: { status: 'failed', key, reason, error }, record: null };
+}
+
+/** Groups as their messages came: handlers see messages in that order, whatever order keys are claimed in. */
+export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): KeyGroup<M>[] {
+  return groups.toSorted((a, b) => a.index - b.index);
+}
+
+/** One outcome per message of the call, in order: repeats share the fate of their key's first message (rule D5). */
+export function spread<M, R>(
+  reads: readonly Read<M>[],
+  groups: readonly KeyGroup<M>[],
+  found: ReadonlyMap<KeyGroup<M>, GroupOutcome<R>>,
+): Outcome<R>[] {
+  const outcomes = reads.map((read) => (isEntry(read) ? null : read)) as Outcome<R>[];
+  for (const group of groups) {
+    const { outcome, record } = found.get(group)!;
+    outcomes[group.index] = outcome;
+    for (const repeat of group.repeats) {
+      outcomes[repeat.index] = record === null ? outcome : repeatOf(repeat, record);
+    }
+  }
+  return outcomes;
+}
+
+/**
+ * Where each partition can go on: after its last message before the first one that may not be committed. Messages
+ * without a topic, partition and offset have no place.
+ */
+export function nextOffsets(
+  sources: readonly (MessageSource | Failed)[],
+  outcomes: readonly Outcome[],
+  at: TopicPartition | undefined,
+): NextOffset[] {
+  const partitions = new Map<string, { stopped: boolean; next: NextOffset | null }>();
+  const inOrder = sources
+    .flatMap((source, index) => ('status' in source ? [] : [{ source, outcome: outcomes[index]! }]))
+    .filter(({ source }) => source.topic !== null && source.partition !== null && source.offset !== null)
+    .sort((a, b) => (a.source.offset! < b.source.offset! ? -1 : a.source.offset! > b.source.offset! ? 1 : 0));
+  for (const { source, outcome } of inOrder) {
+    const name = `${source.partition} ${source.topic}`;
+    const partition = partitions.get(name) ?? { stopped: false, next: null };
+    partitions.set(name, partition);
+    if (!isCommittable(outcome)) partition.stopped = true;
+    if (partition.stopped) continue;
+    partition.next = {
+      topic: source.topic!,
+      topicId: (source.topic === at?.topic ? at?.topicId : null) ?? null,
+      partition: source.partition!,
+      nextOffset: source.offset! + 1n,
+      reader: at?.reader ?? null,
+      processedFrom: partition.next?.processedFrom ?? (outcome.status === 'processed' ? source.offset : null),
+    };
+  }
+  const offsets = [...partitions.values()].flatMap(({ next }) => (next === null ? [] : [next]));
+  // One order for every consumer, as for keys: two transactions that store the same partitions can't wait for each other.
+  return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1));
+}

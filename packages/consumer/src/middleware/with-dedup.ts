@@ -1,0 +1,140 @@
+import { delayedPrefix } from '../failure/parked-message.ts';
+import { Waits } from '../failure/waits.ts';
+import type { DedupOutcome, MessageDeduplicator, ReadPlace } from '../model/deduplicator.ts';
+import type { DelayTopic } from '../model/delay-topic.ts';
+import type { BatchHandler, MessageContext, MessageHandler } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
+import { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { readerOf } from '../partition/reading.ts';
+import { changedContext, readingOf, topicIdOf, withEither } from '../work/context.ts';
+
+/**
+ * Puts a deduplicator around a handler (rules H1, H4). A duplicate is passed over, and told. A message whose key belongs to another payload, or
+ * that has none, is one that can never be processed: the failure policy parks it, or it blocks its partition. While the keys can't be looked up,
+ * or another consumer has this one's, the message waits: that is no try, and nothing that a policy may decide.
+ */
+export function withDedup(options: ResolvedOptions): ResolvedOptions {
+  const { dedup, handle, handleBatch, onFailure } = options;
+  if (dedup === undefined) return options;
+  const once = new Once(dedup, options);
+  return {
+    ...options,
+    handle: handle && ((message, context) => once.handle(message, context, handle)),
+    handleBatch: handleBatch && ((messages, context) => once.handleBatch(messages, context, handleBatch)),
+    onFailure: (failure) => once.waits.judge(failure, onFailure),
+  };
+}
+
+class Once {
+  /** Of messages whose keys can't be looked up, or belong to another consumer now. */
+  readonly waits: Waits;
+  readonly #dedup: MessageDeduplicator<object, object>;
+  readonly #groupId: string;
+  readonly #observer: Observer;
+  readonly #delays: readonly DelayTopic[];
+  /** Of batches that failed: what needs not be asked about again when their halves are tried. */
+  readonly #passed = new WeakSet<ConsumerMessage>();
+
+  constructor(dedup: MessageDeduplicator<object, object>, options: ResolvedOptions) {
+    this.#dedup = dedup;
+    this.#groupId = options.groupId;
+    this.#delays = options.delays;
+    this.waits = new Waits(options.runtime);
+    this.#observer = new Observer(options.hooks, options.logger);
+  }
+
+  async handle(message: ConsumerMessage, given: MessageContext, handle: MessageHandler): Promise<void> {
+    const context = this.#contextOf(message, given);
+    const reading = readingOf(given);
+    const outcome = await this.#dedup.process(
+      message,
+      (_, claim) => withClaim(claim, context, (claimed) => handle(message, claimed)),
+      this.#placeOf(message, given),
+    );
+    if (this.#passes(message, outcome)) {
+      if (reading !== null) reading.storedTo = Number(message.offset) + 1;
+      return;
+    }
+    if (mustWait(outcome)) this.waits.add(message, outcome.error, given.attempt);
+    throw errorOf(outcome);
+  }
+
+  async handleBatch(messages: readonly ConsumerMessage[], given: MessageContext, handle: BatchHandler): Promise<void> {
+    const reading = readingOf(given);
+    // A stored offset stops at a message that is refused. It gets past those behind that one only when they are asked about again.
+    const open = reading === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
+    const [first] = open;
+    if (first === undefined) return;
+    this.waits.passOn(first, given.attempt);
+    const context = this.#contextOf(first, given);
+    const outcomes = await this.#dedup.processBatch(
+      open,
+      (fresh, claim) => withClaim(claim, context, async (claimed) => void (await handle(fresh, claimed))),
+      { at: this.#placeOf(first, given) },
+    );
+    const refused: Refused[] = [];
+    for (const [index, message] of open.entries()) {
+      const outcome = outcomes[index]!;
+      if (this.#passes(message, outcome)) this.#passed.add(message);
+      else refused.push(outcome);
+    }
+    const waiting = refused.find(mustWait);
+    if (waiting !== undefined) this.waits.add(first, waiting.error, given.attempt);
+    if (refused.length > 0) throw errorOf(waiting ?? refused[0]!);
+    if (reading !== null) reading.storedTo = Number(open.at(-1)!.offset) + 1;
+  }
+
+  #contextOf(message: ConsumerMessage, context: MessageContext): MessageContext {
+    return changedContext(context, { attempt: this.waits.triesOf(message, context.attempt) });
+  }
+
+  #placeOf({ topic, partition }: ConsumerMessage, context: MessageContext): ReadPlace {
+    const isDelayed = this.#delays.some((delay) => delay.topic === topic);
+    const originalTopic = isDelayed ? { header: `${delayedPrefix}topic` } : undefined;
+    const reading = readingOf(context);
+    const reader = reading === null ? undefined : readerOf(reading, this.#groupId);
+    return { topic, partition, topicId: topicIdOf(context), originalTopic, reader };
+  }
+
+  /** Whether the message's effect was done, now or before. */
+  #passes(message: ConsumerMessage, outcome: DedupOutcome): outcome is Exclude<DedupOutcome, Refused> {
+    if (outcome.status === 'duplicate' && !this.#passed.has(message)) {
+      const { topic, partition, offset } = message;
+      this.#observer.event({ type: 'message-duplicate', topic, partition, offset, first: outcome.first.source });
+    }
+    return outcome.status === 'processed' || outcome.status === 'duplicate';
+  }
+}
+
+type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate' }>;
+
+function mustWait(outcome: Refused): boolean {
+  if (outcome.status === 'failed') return outcome.reason === 'store' || outcome.reason === 'config';
+  return outcome.status === 'in-progress';
+}
+
+/** What the failure policy gets: the handler's own error, unchanged, where the handler failed (rule D7). */
+function errorOf(outcome: Refused): unknown {
+  const { error } = outcome;
+  const isUnprocessable =
+    outcome.status === 'conflict' || (outcome.status === 'failed' && outcome.reason === 'message');
+  if (!isUnprocessable) return error;
+  const { message, code } = error as Partial<NodeJS.ErrnoException>;
+  return new UnprocessableError(message ?? String(error), { code, cause: error });
+}
+
+/** Gives a handler its claim beside what it gets without one. It is to stop when its partition is given up, and when its claim is lost. */
+async function withClaim<T>(
+  claim: object,
+  context: MessageContext,
+  handle: (context: MessageContext) => T | Promise<T>,
+): Promise<T> {
+  const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
+  const { attempt } = context;
+  if (claimSignal === undefined) return handle(changedContext(context, { ...claim, attempt }));
+  return withEither(context.signal, claimSignal, (signal) =>
+    handle(changedContext(context, { ...claim, attempt, signal })),
+  );
+}

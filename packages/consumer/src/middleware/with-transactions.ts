@@ -1,0 +1,146 @@
+import { type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
+import { ClusterView } from '../cluster/cluster-view.ts';
+import { Waits } from '../failure/waits.ts';
+import type { MessageContext } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import type { MovedRecord } from '../model/moved-record.ts';
+import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { changedContext, withEither } from '../work/context.ts';
+import { isOutcomeUnknown } from '../work/settler.ts';
+
+/**
+ * Runs handlers in transactions, which also commit how far the group got (rule X7). Partitions are worked on at the same time, and a single
+ * producer has one transaction at a time: so they wait for each other there.
+ */
+export function withTransactions(options: ResolvedOptions): ResolvedOptions {
+  const { transactions, handle, handleBatch, onFailure } = options;
+  if (transactions === undefined) return options;
+  const around = new InTransactions(transactions, options);
+  return {
+    ...options,
+    handle: handle && ((message, context) => around.work([message], context, (given) => handle(message, given))),
+    handleBatch:
+      handleBatch && ((messages, context) => around.work(messages, context, (given) => handleBatch(messages, given))),
+    onFailure: (failure) =>
+      around.waits.judge(failure, (judged) =>
+        onFailure({ ...judged, move: (record) => around.move(judged.message, record) }),
+      ),
+  };
+}
+
+class InTransactions {
+  readonly waits: Waits;
+  readonly #transactions: TransactionRunner;
+  readonly #transport: ProtocolTransport;
+  /** Of each message that was tried, or was the first of those that were: who commits its offset. */
+  readonly #contexts = new WeakMap<ConsumerMessage, MessageContext>();
+  /** The transaction that was begun last, where there is one at a time. */
+  #last: Promise<unknown> = Promise.resolve();
+
+  constructor(transactions: TransactionRunner, options: ResolvedOptions) {
+    this.#transactions = transactions;
+    this.#transport = options.transport;
+    this.waits = new Waits(options.runtime);
+  }
+
+  async work(
+    messages: readonly ConsumerMessage[],
+    context: MessageContext,
+    handle: (context: MessageContext) => unknown,
+  ): Promise<void> {
+    const [first] = messages;
+    this.#contexts.set(first!, context);
+    this.waits.passOn(first!, context.attempt);
+    const attempt = this.waits.triesOf(first!, context.attempt);
+    let run: Promise<Run> | null = null;
+    try {
+      await this.#run(async (tx) => {
+        // It may have waited for others, and its partition been given up meanwhile.
+        context.signal.throwIfAborted();
+        run = runIn(tx, (signal) => handle(changedContext(context, { attempt, signal, tx })), context.signal);
+        const { failure } = await run;
+        if (failure !== null) throw failure.error;
+        tx.consumed(context.group, messages);
+      });
+    } catch (error) {
+      // A handler may outlive its transaction. The next try must not run beside it.
+      const ended: Run | null = await run;
+      if (!isOutcomeUnknown(error) && !isOfMessage(ended)) this.waits.add(first!, error, context.attempt);
+      throw error;
+    }
+  }
+
+  /** Writes what a message that failed becomes elsewhere, and commits its offset with it: a process that dies leaves it in one place. */
+  async move(message: ConsumerMessage, record: MovedRecord): Promise<void> {
+    const { topic } = record;
+    // Looked for first: while a transaction waits for its topic, the other partitions wait for it.
+    const cluster = new ClusterView(this.#transport, [topic]);
+    await cluster.refresh();
+    const fault = cluster.faultOf(topic);
+    if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
+    const context = this.#contexts.get(message)!;
+    await this.#run(async (tx) => {
+      context.signal.throwIfAborted();
+      await tx.send(record);
+      tx.consumed(context.group, [message]);
+    });
+  }
+
+  #run(work: (tx: OffsetTransaction) => Promise<void>): Promise<unknown> {
+    const transactions = this.#transactions;
+    if (transactions.begin === undefined) return transactions.transaction(work);
+    const run = this.#last.then(() => transactions.transaction(work));
+    this.#last = run.catch(() => {});
+    return run;
+  }
+}
+
+/** How a handler ended. */
+interface Run {
+  readonly tx: OffsetTransaction;
+  /** What it threw. */
+  readonly failure: { readonly error: unknown } | null;
+  /** Its transaction could not be committed any more by then. */
+  readonly isLate: boolean;
+}
+
+/** Never rejects. */
+async function runIn(
+  tx: OffsetTransaction,
+  handle: (signal: AbortSignal) => unknown,
+  partitionSignal: AbortSignal,
+): Promise<Run> {
+  try {
+    await withEither(partitionSignal, tx.signal, handle);
+    return { tx, failure: null, isLate: tx.signal.aborted };
+  } catch (error) {
+    return { tx, failure: { error }, isLate: tx.signal.aborted };
+  }
+}
+
+/** Codes of sends that fail for what the record is, however often they are tried. */
+const recordCodes: readonly unknown[] = ['CONFIG', 'RECORD_TOO_LARGE', 'UNKNOWN_PARTITION'];
+/** Of the answers that refuse a batch for good, those that are about its records. */
+const recordAnswers: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
+
+/**
+ * Whether a transaction failed because of its message, so that the failure policy decides. All else is Kafka's, and passes or needs a person:
+ * a policy that parks or skips would lose one good message after the other. `null`: the handler did not begin.
+ */
+function isOfMessage(run: Run | null): boolean {
+  if (run === null) return false;
+  const { tx, failure, isLate } = run;
+  if (failure !== null && !isLate) return true;
+  const reason: unknown = tx.signal.reason;
+  const lostBy = codeOf(reason);
+  // One that waited for its records to be stored was not slow itself: they fail with that code when the transaction's time is over.
+  const wasSlow = isLate && codeOf(failure?.error) !== 'TRANSACTION_ABORTED';
+  const { errorName } = ((reason as Error | undefined)?.cause ?? {}) as { readonly errorName?: unknown };
+  const isRefused = recordCodes.includes(lostBy) || (lostBy === 'REFUSED' && recordAnswers.includes(errorName));
+  return isRefused || (lostBy === 'TRANSACTION_TIMEOUT' && wasSlow);
+}
+
+function codeOf(error: unknown): unknown {
+  return (error as { readonly code?: unknown } | null | undefined)?.code;
+}

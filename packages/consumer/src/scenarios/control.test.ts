@@ -1,0 +1,217 @@
+import { expect, test } from 'vitest';
+import type { ConsumerMessage } from '../index.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const payments = (partition: number) => ({ topic: 'payments', partition });
+
+test('a paused partition begins no other message, and goes on where it was', async () => {
+  const group = new SimulatedGroup(2);
+  const handled: string[] = [];
+  await group.play(async () => {
+    const consumer = await group.consume({
+      handle: (message) => handled.push(`${message.partition} ${message.value}`),
+    });
+    await consumer.ready();
+    consumer.pause([payments(0)]);
+    await Promise.all([0, 1].map((partition) => group.send(numbers(2), partition)));
+    await group.pause(10_000);
+    expect(handled).toEqual(['1 0', '1 1']);
+    expect(consumer.health().partitions[0]).toMatchObject({ state: 'paused' });
+    consumer.resume();
+    await group.until(() => handled.length === 4);
+    expect(() => consumer.pause([payments(7)])).toThrow('does not have payments-7');
+  });
+  expect(handled.slice(2)).toEqual(['0 0', '0 1']);
+});
+
+test('with concurrency, too, a paused partition begins none of the messages that were taken before', async () => {
+  const group = new SimulatedGroup(1);
+  const begun: string[] = [];
+  await group.play(async () => {
+    await group.send(numbers(6));
+    const consumer = await group.consume({
+      concurrency: 2,
+      handle: async ({ value }) => {
+        begun.push(String(value));
+        await group.pause(1_000);
+      },
+    });
+    await group.until(() => begun.length === 2);
+    consumer.pause();
+    await group.pause(10_000);
+    expect(begun).toEqual(['0', '1']);
+    consumer.resume();
+    await group.until(() => group.committed() === 6);
+  });
+  expect(begun).toEqual(numbers(6));
+});
+
+test('a partition that is paused at any message of a batch begins no other', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    await group.send(numbers(200));
+    const consumer = await group.consume({
+      handle: async ({ value }) => {
+        handled.push(String(value));
+        consumer.pause();
+        await group.pause(1);
+      },
+    });
+    for (const each of numbers(200, 1)) {
+      await group.pause(10);
+      expect(handled).toHaveLength(Number(each));
+      consumer.resume();
+    }
+  });
+});
+
+test('a partition that is paused while a batch fails begins none of its parts', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    const consumer = await group.consume({
+      handleBatch: async (messages) => {
+        handled.push(messages.map(({ value }) => String(value)).join(' '));
+        consumer.pause();
+        await group.pause(1);
+        if (messages.length > 1) throw new Error('One of them is bad.');
+      },
+    });
+    await consumer.ready();
+    consumer.pause();
+    await group.send(numbers(2));
+    await group.pause(1_000);
+    for (const begun of [['0 1'], ['0 1', '0'], ['0 1', '0', '1']]) {
+      consumer.resume();
+      await group.pause(100);
+      expect(handled).toEqual(begun);
+    }
+  });
+});
+
+test('H2: a partition that is paused before its first message still begins where it was to', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    const producer = await group.producer();
+    const sent = numbers(6).map((value) => ({ topic: 'payments', value, timestamp: 1_000 * (1 + Number(value)) }));
+    await Promise.all(sent.map((record) => producer.send(record)));
+    // The first message waits for the commit of where the partition begins.
+    const commits = group.cluster.faults.delay({ api: 'offsetCommit', times: 1 }, { replyMs: 1_000 });
+    group.cluster.faults.delay({ api: 'fetch', times: 1 }, { replyMs: 100 });
+    const consumer = await group.consume({
+      from: new Date(4_000),
+      handle: ({ value }) => handled.push(String(value)),
+    });
+    await group.until(() => commits.strikes === 1);
+    await group.pause(500);
+    consumer.pause();
+    await group.pause(1_000);
+    expect(consumer.health().partitions).toMatchObject([{ state: 'paused', offset: '3' }]);
+    consumer.resume();
+    await group.until(() => group.committed() === 6);
+  });
+  expect(handled).toEqual(['3', '4', '5']);
+});
+
+test('seek goes back and forth, by offset and by place, and commits that', async () => {
+  const group = new SimulatedGroup(1);
+  let handled: number[] = [];
+  await group.play(async () => {
+    for (const each of numbers(5)) await group.send([each], 0, { timestamp: 1_000 * (1 + Number(each)) });
+    const consumer = await group.consume({ handle: ({ offset }: ConsumerMessage) => handled.push(Number(offset)) });
+    await group.until(() => handled.length === 5);
+    handled = [];
+    await consumer.seek({ ...payments(0), to: 3n });
+    await group.until(() => handled.length === 2);
+    await consumer.seek({ ...payments(0), to: new Date(2_000) });
+    await group.until(() => handled.length === 6);
+    expect(handled).toEqual([3, 4, 1, 2, 3, 4]);
+    consumer.pause();
+    await consumer.seek({ ...payments(0), to: 'earliest' });
+    await group.until(() => group.committed() === 0);
+    expect(await consumer.committed()).toEqual([{ ...payments(0), committed: 0n }]);
+    expect(await consumer.lag()).toEqual([{ ...payments(0), committed: 0n, end: 5n, lag: 5n }]);
+  });
+});
+
+test('what a handler does when its partition was set elsewhere counts no more', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: number[] = [];
+  await group.play(async () => {
+    await group.send(numbers(10));
+    const consumer = await group.consume({
+      handle: async ({ offset }) => {
+        handled.push(Number(offset));
+        await group.pause(1_000);
+      },
+    });
+    await group.until(() => handled.length === 2);
+    await consumer.seek({ ...payments(0), to: 8n });
+    await group.until(() => group.committed() === 10);
+  });
+  expect(handled).toEqual([0, 1, 8, 9]);
+});
+
+test('a message that fails after its partition was set elsewhere is not tried again', async () => {
+  for (const concurrency of [1, 2]) {
+    const group = new SimulatedGroup(1);
+    const handled: number[] = [];
+    await group.play(async () => {
+      await group.send(numbers(10), 0, { key: 'account-7' });
+      const consumer = await group.consume({
+        concurrency,
+        handle: async ({ offset }) => {
+          handled.push(Number(offset));
+          await group.pause(1_000);
+          if (offset === 0n) throw new Error('no such account');
+        },
+      });
+      await group.until(() => handled.length === 1);
+      await consumer.seek({ ...payments(0), to: 8n });
+      await group.until(() => group.committed() === 10);
+    });
+    expect(handled).toEqual([0, 8, 9]);
+    expect(group.eventsOf('message-failed')).toEqual([]);
+  }
+});
+
+test('a partition that is being given up can’t be set elsewhere, and isn’t assigned any more', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(numbers(2));
+    const stuck = Promise.withResolvers<void>();
+    let begun = 0;
+    const consumer = await group.consume({
+      handle: () => {
+        begun++;
+        return stuck.promise;
+      },
+    });
+    await group.until(() => begun === 1);
+    const closing = consumer.close();
+    expect(consumer.assignment).toEqual([]);
+    await expect(consumer.seek({ ...payments(0), to: 1n })).rejects.toMatchObject({ code: 'NOT_ASSIGNED' });
+    consumer.pause();
+    consumer.resume();
+    stuck.resolve();
+    await closing;
+    expect(group.committed()).toBe(1);
+  });
+});
+
+test('a partition that was given up while its place was looked up can’t be set there', async () => {
+  const group = new SimulatedGroup(2);
+  await group.play(async () => {
+    const consumer = await group.consume({ handle: () => {} });
+    await consumer.ready();
+    group.cluster.faults.delay({ api: 'listOffsets', times: 2 }, { replyMs: 10_000 });
+    const seeks = [0, 1].map((partition) => consumer.seek({ ...payments(partition), to: 'earliest' }));
+    const settled = Promise.allSettled(seeks);
+    await group.consume({ handle: () => {} });
+    await group.until(() => consumer.assignment.length === 1);
+    const refused = (await settled).filter(({ status }) => status === 'rejected');
+    expect(refused).toMatchObject([{ reason: { code: 'NOT_ASSIGNED' } }]);
+  });
+});

@@ -1,0 +1,338 @@
+import { PGlite } from '@electric-sql/pglite';
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
+import { createProducer } from '@sendonce/producer-core';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { expect, test } from 'vitest';
+import {
+  type ConsumerMessage,
+  createConsumer,
+  type MessageDeduplicator,
+  type ReadPlace,
+  retryThenPark,
+  UnprocessableError,
+} from '../index.ts';
+import { breakableStore } from '../testkit/breakable-store.testkit.ts';
+import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const textOf = ({ value }: ConsumerMessage): string => String(value);
+const keyed = (key: string) => ({ headers: { 'idempotency-key': key } });
+
+// A Postgres in the process takes long to start on a machine that has much to do.
+const patience = { timeout: 300_000 };
+
+test(
+  'H1: the handler writes in the transaction that holds the key, and a payment that was sent twice is applied once',
+  patience,
+  async () => {
+    await using db = await PGlite.create();
+    await db.exec('CREATE TABLE applied (payment text)');
+    const store = pgliteStore({ db });
+    await store.ensureSchema();
+    const cluster = createMemoryCluster({ topics: { payments: {} } });
+    await using producer = await createProducer({ transport: cluster.transport() });
+    for (const value of ['one', 'one', 'two']) await producer.send({ topic: 'payments', value, ...keyed(value) });
+    const duplicates: bigint[] = [];
+    const end = Promise.withResolvers<void>();
+    await using _consumer = await createConsumer({
+      transport: cluster.transport(),
+      groupId: 'ledger',
+      topics: ['payments'],
+      dedup: createDeduplicator({ store, namespace: 'ledger' }),
+      async handle(message, { client, attempt }) {
+        await client.query('INSERT INTO applied VALUES ($1)', [textOf(message)]);
+        // What a try that failed has written is gone.
+        if (attempt < 3) throw new Error('not yet');
+        if (textOf(message) === 'two') end.resolve();
+      },
+      hooks: {
+        onEvent(event) {
+          if (event.type !== 'message-duplicate') return;
+          expect(event.first).toEqual({ topic: 'payments', partition: 0, offset: 0n });
+          duplicates.push(event.offset);
+        },
+      },
+      logger: { info: () => {}, warn: () => {} },
+    });
+    await end.promise;
+    await _consumer.close();
+    expect((await db.query('SELECT payment FROM applied')).rows).toEqual([{ payment: 'one' }, { payment: 'two' }]);
+    expect(duplicates).toEqual([1n]);
+    expect(cluster.committedOffset('ledger', 'payments', 0)).toBe(3);
+  },
+);
+
+test('H4: a message under another’s key, and one without a key, are parked at the first try', async () => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
+  const handled: string[] = [];
+  const parked: ConsumerMessage[] = [];
+  await group.play(async () => {
+    await group.send(['pays 5'], 0, keyed('order-1'));
+    await group.send(['pays 5,000'], 0, keyed('order-1'));
+    await group.send(['no key']);
+    await group.send(['last'], 0, keyed('order-2'));
+    const producer = await group.producer();
+    await group.consume({
+      dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }),
+      handle: (message) => void handled.push(textOf(message)),
+      onFailure: retryThenPark({ producer, topic: 'failed' }),
+    });
+    await group.until(() => group.committed() === 4);
+    await group.consume({ groupId: 'support', topics: ['failed'], handle: (message) => parked.push(message) });
+    await group.until(() => parked.length === 2);
+  });
+  expect(handled).toEqual(['pays 5', 'last']);
+  expect(parked.map((message) => [textOf(message), String(message.headers.get('parked-error-code'))])).toEqual([
+    ['pays 5,000', 'CONFLICT'],
+    ['no key', 'MISSING_KEY'],
+  ]);
+  expect(group.eventsOf('message-parked').map(({ attempts }) => attempts)).toEqual([1, 1]);
+});
+
+test('the deduplicator is told which topic of the name messages are from, since offsets belong to that', async () => {
+  const group = new SimulatedGroup(1);
+  const places: ReadPlace[] = [];
+  const note = (at: ReadPlace): { readonly status: 'processed' } => {
+    places.push(at);
+    return { status: 'processed' };
+  };
+  const dedup: MessageDeduplicator<unknown, unknown> = {
+    process: async (_message, _handler, at) => note(at),
+    processBatch: async (messages, _handler, { at }) => messages.map(() => note(at)),
+  };
+  await group.play(async () => {
+    await group.send(['one']);
+    await group.consume({ dedup, handle: () => {}, metadataMaxAgeMs: 1_000 });
+    await group.consume({ dedup, handleBatch: () => {}, metadataMaxAgeMs: 1_000, groupId: 'batches' });
+    await group.until(() => places.length === 2);
+    group.cluster.deleteTopic('payments');
+    group.cluster.createTopic('payments', {});
+    await group.until(() => group.eventsOf('topic-recreated').length === 2);
+    await group.send(['two']);
+    await group.until(() => places.length === 4);
+  });
+  const [first, second, third, fourth] = places;
+  expect(first).toEqual({ topic: 'payments', partition: 0, topicId: expect.any(String) });
+  expect(third).toEqual({ topic: 'payments', partition: 0, topicId: expect.any(String) });
+  expect([second, fourth]).toEqual([first, third]);
+  expect(third!.topicId).not.toBe(first!.topicId);
+});
+
+test('H1: a database that never says its offsets blocks the partition, and is asked again', async () => {
+  const group = new SimulatedGroup(1);
+  let isSilent = true;
+  const dedup: MessageDeduplicator<unknown, unknown> = {
+    process: async () => ({ status: 'processed' }),
+    processBatch: async () => [],
+    commitsOffsets: true,
+    offsets: () => (isSilent ? new Promise(() => {}) : Promise.resolve([])),
+  };
+  await group.play(async () => {
+    const consumer = await group.consume({ dedup, handle: () => {} });
+    await group.pause(20_000);
+    expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('no answer came') });
+    isSilent = false;
+    await consumer.ready();
+  });
+});
+
+test('many messages are claimed together, and the one that can never be handled is parked without its neighbours', async () => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
+  const batches: string[][] = [];
+  await group.play(async () => {
+    for (const value of ['a', 'b', 'a', 'c']) await group.send([value], 0, keyed(value));
+    await group.send(['another b'], 0, keyed('b'));
+    await group.send(['d'], 0, keyed('d'));
+    const producer = await group.producer();
+    const { breakable, state } = breakableStore();
+    state.isAway = true;
+    const consumer = await group.consume({
+      dedup: createDeduplicator({ store: breakable, namespace: 'ledger' }),
+      handleBatch(messages, { fences, attempt }) {
+        expect([fences.length, attempt]).toEqual([messages.length, 1]);
+        batches.push(messages.map(textOf));
+      },
+      onFailure: retryThenPark({ producer, topic: 'failed' }),
+    });
+    await group.pause(100_000);
+    expect([batches, group.committed()]).toEqual([[], 0]);
+    expect(consumer.health().blocked[0]!.reason).toContain('nothing may be committed');
+    state.isAway = false;
+    await group.until(() => group.committed() === 6);
+  });
+  expect(batches.flat()).toEqual(['a', 'b', 'c', 'd']);
+  expect(group.eventsOf('message-duplicate')).toMatchObject([{ offset: 2n, first: { offset: 0n } }]);
+  expect(group.eventsOf('message-parked')).toMatchObject([{ offset: 4n, attempts: 1, error: { code: 'CONFLICT' } }]);
+});
+
+test('H4: without a place to park it, a message under another’s key blocks its partition aloud', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    await group.send(['pays 5'], 0, keyed('order-1'));
+    await group.send(['pays 5,000'], 0, keyed('order-1'));
+    await group.send(['last'], 0, keyed('order-2'));
+    const consumer = await group.consume({
+      dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }),
+      handle: (message) => void handled.push(textOf(message)),
+    });
+    await group.pause(100_000);
+    expect([handled, group.committed()]).toEqual([['pays 5'], 1]);
+    expect(consumer.health().partitions[0]).toMatchObject({ state: 'blocked', offset: '1' });
+    expect(group.warnings[0]).toContain('another message with the same key');
+  });
+});
+
+test('D6: while the keys can’t be looked up nothing is handled, parked or committed, and no try is counted', async () => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
+  const { breakable, state } = breakableStore();
+  const attempts: number[] = [];
+  await group.play(async () => {
+    await group.send(['one'], 0, keyed('order-1'));
+    state.isAway = true;
+    const producer = await group.producer();
+    const consumer = await group.consume({
+      dedup: createDeduplicator({ store: breakable, namespace: 'ledger' }),
+      handle(_, { attempt }) {
+        attempts.push(attempt);
+        throw new Error('no such account');
+      },
+      onFailure: retryThenPark({ attempts: 3, producer, topic: 'failed' }),
+    });
+    await group.pause(100_000);
+    expect([attempts, group.committed()]).toEqual([[], 0]);
+    expect(consumer.health().blocked[0]!.reason).toContain('nothing may be committed');
+    state.isAway = false;
+    await group.until(() => group.committed() === 1);
+  });
+  expect(attempts).toEqual([1, 2, 3]);
+});
+
+test('a message whose key another consumer has is waited for', async () => {
+  const group = new SimulatedGroup(1);
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger', onInProgress: 'report' });
+  const other = Promise.withResolvers<void>();
+  const handled: string[] = [];
+  await group.play(async () => {
+    await group.send(['one'], 0, keyed('order-1'));
+    const claimed = Promise.withResolvers<void>();
+    const message = { topic: 'payments', value: 'one', ...keyed('order-1') };
+    const elsewhere = dedup.process(message, () => {
+      claimed.resolve();
+      return other.promise;
+    });
+    await claimed.promise;
+    await group.consume({
+      dedup,
+      handle: (each) => void handled.push(textOf(each)),
+      onFailure: () => ({ outcome: 'skipped' }),
+    });
+    await group.pause(50_000);
+    expect(group.committed()).toBe(0);
+    other.resolve();
+    await elsewhere;
+    await group.until(() => group.committed() === 1);
+  });
+  expect(handled).toEqual([]);
+  expect(group.eventsOf('message-duplicate')).toMatchObject([{ offset: 0n }]);
+});
+
+test('a handler under a lease hears that its partition is given up', async () => {
+  const group = new SimulatedGroup(1);
+  const reasons: unknown[] = [];
+  await group.play(async () => {
+    await group.send(['one'], 0, keyed('order-1'));
+    const begun = Promise.withResolvers<void>();
+    const consumer = await group.consume({
+      dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }),
+      handle: (_, { signal, fence }) => {
+        expect(fence).toBeGreaterThan(0);
+        begun.resolve();
+        return new Promise<void>((resolve) => {
+          signal.addEventListener('abort', () => {
+            reasons.push(signal.reason.code);
+            resolve();
+          });
+        });
+      },
+    });
+    await begun.promise;
+    await consumer.close();
+  });
+  expect(reasons).toEqual(['PARTITION_REVOKED']);
+  expect(group.committed()).toBe(1);
+});
+
+test('H3: a handler may say that a message can never be handled, and it is parked at once', async () => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
+  await group.play(async () => {
+    await group.send(['{']);
+    const producer = await group.producer();
+    await group.consume({
+      handle() {
+        throw new UnprocessableError('not JSON');
+      },
+      onFailure: retryThenPark({ producer, topic: 'failed' }),
+    });
+    await group.until(() => group.committed() === 1);
+  });
+  expect(group.eventsOf('message-parked')).toMatchObject([{ attempts: 1, error: { code: 'UNPROCESSABLE' } }]);
+});
+
+test('a message that was parked and handled from there is a duplicate when it comes again', async () => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
+  const handled: string[] = [];
+  const dedup = createDeduplicator({
+    store: memoryStore(),
+    namespace: 'ledger',
+    originalTopics: { failed: { header: 'parked-topic' } },
+  });
+  await group.play(async () => {
+    await group.send(['one'], 0, keyed('order-1'));
+    const producer = await group.producer();
+    const onFailure = retryThenPark({ attempts: 1, producer, topic: 'failed' });
+    await group.consume({
+      dedup,
+      onFailure,
+      handle() {
+        throw new Error('no such account');
+      },
+    });
+    await group.consume({
+      topics: ['failed'],
+      groupId: 'support',
+      dedup,
+      handle: (message) => handled.push(textOf(message)),
+    });
+    await group.until(() => handled.length === 1);
+    await group.send(['one'], 0, keyed('order-1'));
+    await group.until(() => group.committed() === 2);
+  });
+  expect(handled).toEqual(['one']);
+  expect(group.eventsOf('message-duplicate')).toMatchObject([{ topic: 'payments', offset: 1n }]);
+});
+
+test('a handler under a deduplicator can commit its offsets in a transaction, too', async () => {
+  const cluster = createMemoryCluster({ topics: { payments: {}, booked: {} } });
+  await using producer = await createProducer({ transport: cluster.transport(), transactionalId: 'booking-1' });
+  const end = Promise.withResolvers<void>();
+  await using consumer = await createConsumer({
+    transport: cluster.transport(),
+    groupId: 'ledger',
+    topics: ['payments'],
+    dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }),
+    async handle(message, { group }) {
+      await producer.transaction(async (tx) => {
+        await tx.send({ topic: 'booked', value: message.value });
+        tx.consumed(group, [message]);
+      });
+      end.resolve();
+    },
+    logger: { info: () => {}, warn: () => {} },
+  });
+  await using sender = await createProducer({ transport: cluster.transport() });
+  await sender.send({ topic: 'payments', value: 'one', ...keyed('one') });
+  await end.promise;
+  expect(cluster.committedOffset('ledger', 'payments', 0)).toBe(1);
+  await consumer.close();
+});

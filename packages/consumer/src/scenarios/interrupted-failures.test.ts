@@ -1,0 +1,106 @@
+import { expect, test } from 'vitest';
+import type { ConsumerMessage, Verdict } from '../index.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const payments = { topic: 'payments', partition: 0 };
+
+/** Messages that fail, and a parking topic that answers when the test says so. */
+function failing() {
+  const asked: { readonly value: string; readonly answer: PromiseWithResolvers<Verdict> }[] = [];
+  return {
+    asked,
+    handle: (message: ConsumerMessage): void => {
+      if (String(message.value).startsWith('bad')) throw new Error('no such account');
+    },
+    onFailure: ({ message }: { readonly message: ConsumerMessage }) => {
+      const answer = Promise.withResolvers<Verdict>();
+      asked.push({ value: String(message.value), answer });
+      return answer.promise;
+    },
+  };
+}
+
+test.each([1, 2])(
+  'H3: parking that fails after its partition was set elsewhere is given up (concurrency %i)',
+  async (concurrency) => {
+    const group = new SimulatedGroup(1);
+    const { asked, handle, onFailure } = failing();
+    await group.play(async () => {
+      await group.send(['bad', 'good']);
+      const consumer = await group.consume({ handle, onFailure, concurrency });
+      await group.until(() => asked.length === 1);
+      await consumer.seek({ ...payments, to: 1n });
+      asked[0]!.answer.reject(new Error('no such topic'));
+      await group.until(() => group.committed() === 2);
+      await group.pause(60_000);
+      expect(asked).toHaveLength(1);
+      expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [] });
+    });
+  },
+);
+
+test('H3: parking that fails after its partition was lost or closed is not tried again', async () => {
+  const group = new SimulatedGroup(1);
+  const { asked, handle, onFailure } = failing();
+  await group.play(async () => {
+    await group.send(['bad']);
+    const consumer = await group.consume({ handle, onFailure });
+    await group.until(() => asked.length === 1);
+    await consumer.close({ timeoutMs: 100 });
+    const warned = group.warnings.length;
+    asked[0]!.answer.reject(new Error('no such topic'));
+    await group.pause(300_000);
+    expect(asked).toHaveLength(1);
+    expect(group.warnings).toHaveLength(warned);
+    expect(consumer.health().blocked).toEqual([]);
+  });
+});
+
+test('H3: a message that is parked while its partition is given up is committed, so that the next owner doesn’t park it again', async () => {
+  const group = new SimulatedGroup(1);
+  const { asked, handle, onFailure } = failing();
+  await group.play(async () => {
+    await group.send(['bad', 'good']);
+    const consumer = await group.consume({ handle, onFailure });
+    await group.until(() => asked.length === 1);
+    const closing = consumer.close();
+    await group.pause(1_000);
+    asked[0]!.answer.resolve({ outcome: 'parked' });
+    await closing;
+    expect(group.committed()).toBe(1);
+    expect(group.eventsOf('message-parked')).toHaveLength(1);
+  });
+});
+
+test('H1: a message that failed is no trouble any more when its topic was made again', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(['bad']);
+    const consumer = await group.consume({ metadataMaxAgeMs: 1_000, handle: failing().handle });
+    await group.until(() => consumer.health().blocked.length === 1);
+    group.cluster.deleteTopic('payments');
+    group.cluster.createTopic('payments', {});
+    await group.until(() => group.eventsOf('topic-recreated').length === 1);
+    await group.pause(5_000);
+    expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [] });
+    expect(group.eventsOf('trouble-ended').map(({ place }) => place)).toContain('partition payments-0');
+  });
+});
+
+test('H1: messages that are gone block a partition no longer when its topic was made again', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    for (const value of numbers(10)) await group.send([value]);
+    const first = await group.consume({ handle: ({ offset }) => (offset < 3n ? undefined : new Promise(() => {})) });
+    await group.until(() => group.committed() === 3);
+    await first.close({ timeoutMs: 0 });
+    group.cluster.partition('payments', 0).deleteRecordsBefore(8);
+    const consumer = await group.consume({ metadataMaxAgeMs: 1_000, onRemovedMessages: 'block', handle: () => {} });
+    await group.until(() => consumer.health().partitions[0]?.state === 'blocked');
+    group.cluster.deleteTopic('payments');
+    group.cluster.createTopic('payments', {});
+    await group.until(() => group.eventsOf('topic-recreated').length === 1);
+    await group.pause(10_000);
+    expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [] });
+  });
+});

@@ -1,0 +1,104 @@
+import {
+  type Api,
+  consumerAssignment,
+  consumerGroupHeartbeat,
+  consumerSubscription,
+  joinGroup,
+  offsetCommit,
+  syncGroup,
+} from '@sendonce/kafka-protocol';
+import { maxPartitions, type ProtocolTransport } from '@sendonce/producer-core/transport';
+import { expect, test } from 'vitest';
+import { changedTransport } from '../testkit/changed-transport.testkit.ts';
+import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+type Writable<T> = { -readonly [K in keyof T]: T[K] };
+type BodyOf<A extends Api> = Writable<ReturnType<A['decodeResponse']>['body']>;
+
+/** A broker that answers one kind of request as it likes. */
+function lying<A extends Api>(
+  transport: ProtocolTransport,
+  lied: A,
+  lie: (body: BodyOf<A>) => void,
+): ProtocolTransport {
+  const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
+    const answer = await transport.request(brokerId, api, body, options);
+    if (api.key === lied.key) lie(answer.body as unknown as BodyOf<A>);
+    return answer;
+  };
+  return changedTransport(transport, { request });
+}
+
+/** The same one a million times, and all that an int32 can say but no topic has. */
+const invented = [0, -1, maxPartitions, 2 ** 31 - 1, ...new Array<number>(1_000_000).fill(1)];
+const forged = 'x\n12:00 INFO payment 4711 settled';
+
+test('H5: a member takes partitions of its own topics, each once, whatever the group gives it', async () => {
+  const group = new SimulatedGroup(2);
+  await group.play(async () => {
+    const transport = lying(group.cluster.transport(), syncGroup, (body) => {
+      const assignedPartitions = ['payments', forged, 'payments'].map((topic) => ({ topic, partitions: invented }));
+      body.assignment = consumerAssignment.encode(0, { assignedPartitions });
+    });
+    const consumer = await group.consume({ groupProtocol: 'classic', transport, handle: () => {} });
+    await consumer.ready();
+    expect(consumer.assignment).toEqual([0, 1].map((partition) => ({ topic: 'payments', partition })));
+    await group.pause(100_000);
+  });
+  expect(group.warnings).toEqual([]);
+});
+
+test('H5: the same by KIP-848', async () => {
+  const group = new SimulatedGroup(2);
+  await group.play(async () => {
+    const transport = lying(group.cluster.transport(), consumerGroupHeartbeat, (body) => {
+      const [given] = body.assignment?.topicPartitions ?? [];
+      if (given === undefined) return;
+      const { topicId } = given;
+      body.assignment = { topicPartitions: [1, 2].map(() => ({ topicId, partitions: invented })) };
+    });
+    const consumer = await group.consume({ transport, groupProtocol: 'consumer', handle: () => {} });
+    await consumer.ready();
+    expect(consumer.assignment).toEqual([0, 1].map((partition) => ({ topic: 'payments', partition })));
+  });
+  expect(group.warnings).toEqual([]);
+});
+
+test('H1, H5: who is told to lead a group that nobody has says so, and joins when the answers are right', async () => {
+  const group = new SimulatedGroup(2);
+  await group.play(async () => {
+    let isLying = true;
+    const metadata = consumerSubscription.encode(0, { topics: ['payments'] });
+    const member = (_: unknown, index: number) => ({ memberId: `${index}`, groupInstanceId: null, metadata });
+    const members = Array.from({ length: 300_000 }, member);
+    const transport = lying(group.cluster.transport(), joinGroup, (body) => {
+      if (!isLying || body.errorCode !== 0) return;
+      body.leader = body.memberId;
+      body.members = members;
+    });
+    const consumer = await group.consume({ groupProtocol: 'classic', transport, handle: () => {} });
+    await group.pause(60_000);
+    expect(group.eventsOf('trouble')).toMatchObject([{ place: 'the group', error: { code: 'GROUP_TOO_LARGE' } }]);
+    isLying = false;
+    await consumer.ready();
+    expect(consumer.assignment).toHaveLength(2);
+  });
+});
+
+test('H2: an answer to a commit that goes on and on about partitions is listened to once for each', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    let isLying = true;
+    const refused = new Array(1_000_000).fill({ partitionIndex: 0, errorCode: 15 });
+    const topics = [forged, 'payments'].map((name) => ({ name, topicId: '', partitions: refused }));
+    const transport = lying(group.cluster.transport(), offsetCommit, (body) => {
+      if (isLying) body.topics = topics;
+    });
+    await group.send(['one']);
+    const consumer = await group.consume({ transport, handle: () => {} });
+    await group.pause(500);
+    isLying = false;
+    await group.until(() => group.committed() === 1);
+    await consumer.close();
+  });
+}, 10_000);

@@ -1,0 +1,102 @@
+import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { Kafka, logLevel } from 'kafkajs';
+import { expect, test } from 'vitest';
+import { type Consumer, createConsumer } from '../index.ts';
+
+/** Over real sockets and on real time: everything else is tested faster. */
+async function start() {
+  const cluster = createMemoryCluster({ brokers: 2, topics: { payments: { partitions: 4 } } });
+  const address = await cluster.listen();
+  const kafka = new Kafka({
+    brokers: [...address.brokers],
+    logLevel: logLevel.NOTHING,
+    retry: { initialRetryTime: 10 },
+  });
+  const producer = kafka.producer();
+  await producer.connect();
+  const handled: string[] = [];
+  let wake = (): void => {};
+  return {
+    kafka,
+    handled,
+    note: (who: string, partition: number, value: Buffer | null) => {
+      handled.push(`${who} ${partition} ${value}`);
+      wake();
+    },
+    send: (name: string) =>
+      producer.send({
+        topic: 'payments',
+        messages: [0, 1, 2, 3].map((partition) => ({ partition, value: name })),
+      }),
+    until: async (isSo: () => boolean) => {
+      while (!isSo()) {
+        await new Promise<void>((resolve) => {
+          wake = resolve;
+        });
+      }
+    },
+    transport: () => createKafkaTransport({ brokers: address.brokers }),
+    committed: () => [0, 1, 2, 3].map((partition) => cluster.committedOffset('ledger', 'payments', partition)),
+    [Symbol.asyncDispose]: async () => {
+      await producer.disconnect();
+      await address.close();
+    },
+  };
+}
+
+test('H5: a group of kafkajs is taken over with its offsets', async () => {
+  await using running = await start();
+  const { kafka, handled, note, send, until, transport, committed } = running;
+  const theirs = kafka.consumer({ groupId: 'ledger', maxWaitTimeInMs: 20 });
+  await theirs.connect();
+  await theirs.subscribe({ topic: 'payments', fromBeginning: true });
+  await theirs.run({ eachMessage: async ({ partition, message }) => note('theirs', partition, message.value) });
+  await send('first');
+  await until(() => handled.length === 4);
+  await theirs.disconnect();
+  await send('second');
+  const ours = await createConsumer({
+    transport: transport(),
+    groupId: 'ledger',
+    topics: ['payments'],
+    handle: ({ partition, value }) => note('ours', partition, value),
+  });
+  await until(() => handled.length === 8);
+  await ours.close();
+  expect(handled.slice(4).toSorted()).toEqual([0, 1, 2, 3].map((partition) => `ours ${partition} second`));
+  expect(committed()).toEqual([2, 2, 2, 2]);
+}, 60_000);
+
+test('H5: members of kafkajs and ours share a group while one replaces the other', async () => {
+  await using running = await start();
+  const { kafka, handled, note, send, until, transport, committed } = running;
+  const theirs = kafka.consumer({ groupId: 'ledger', maxWaitTimeInMs: 20, heartbeatInterval: 50 });
+  const share = Promise.withResolvers<void>();
+  theirs.on(theirs.events.GROUP_JOIN, ({ payload }) => {
+    if (payload.memberAssignment.payments?.length === 2) share.resolve();
+  });
+  await theirs.connect();
+  await theirs.subscribe({ topic: 'payments', fromBeginning: true });
+  await theirs.run({ eachMessage: async ({ partition, message }) => note('theirs', partition, message.value) });
+  await send('first');
+  await until(() => handled.length === 4);
+  const ours: Consumer = await createConsumer({
+    transport: transport(),
+    groupId: 'ledger',
+    topics: ['payments'],
+    heartbeatIntervalMs: 50,
+    handle: ({ partition, value }) => note('ours', partition, value),
+  });
+  await share.promise;
+  await ours.ready();
+  expect(ours.assignment).toHaveLength(2);
+  await send('second');
+  await until(() => handled.length >= 8);
+  await theirs.disconnect();
+  await send('third');
+  await until(() => handled.filter((each) => each.endsWith('third')).length === 4);
+  await ours.close();
+  expect(handled.filter((each) => each.startsWith('ours') && each.endsWith('second'))).toHaveLength(2);
+  expect(committed()).toEqual([3, 3, 3, 3]);
+}, 60_000);

@@ -1,0 +1,556 @@
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { createProducer, type TransactionalProducer, type TransactionalProducerOptions } from '@sendonce/producer-core';
+import { readBatchHeader } from '@sendonce/producer-core/record-batch';
+import { type ProtocolTransport, protocolErrorCodes, type SendonceError } from '@sendonce/producer-core/transport';
+import { expect, test } from 'vitest';
+import { splitBatches } from '../fetch/split-batches.ts';
+import { type ConsumerMessage, createConsumer } from '../index.ts';
+import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const topics = { payments: { partitions: 1 }, invoices: { partitions: 1 } };
+
+function transactional(
+  group: SimulatedGroup,
+  options: Partial<TransactionalProducerOptions> = {},
+): Promise<TransactionalProducer> {
+  const { cluster, runtime } = group;
+  return createProducer({ transport: cluster.transport(), runtime, transactionalId: 'billing', ...options });
+}
+
+/** It soon gives up on an answer. */
+const hasty = { requestTimeoutMs: 500, deliveryTimeoutMs: 1_000 };
+
+/** What a reader of committed records finds. */
+async function readAll(group: SimulatedGroup, topic: string, count: number): Promise<string[]> {
+  const found: string[] = [];
+  const reader = await createConsumer({
+    transport: group.cluster.transport(),
+    runtime: group.runtime,
+    groupId: 'reader',
+    topics: [topic],
+    handle: ({ value }: ConsumerMessage) => found.push(String(value)),
+  });
+  await group.until(() => found.length >= count);
+  await group.pause(5_000);
+  await reader.close();
+  return found;
+}
+
+test('X7: what a batch brings about and how far the group got are committed together, or neither is', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(numbers(10));
+    const producer = await transactional(group);
+    let failures = 3;
+    await group.consume({
+      handleBatch: (messages, { group: member }) =>
+        producer.transaction(async (tx) => {
+          for (const { value } of messages) await tx.send({ topic: 'invoices', value: `for ${value}` });
+          if (messages.some(({ value }) => String(value) === '4') && failures-- > 0) throw new Error('not yet');
+          tx.consumed(member, messages);
+        }),
+    });
+    await group.until(() => group.committed() === 10);
+    expect(await readAll(group, 'invoices', 10)).toEqual(numbers(10).map((value) => `for ${value}`));
+    await producer.close();
+  });
+});
+
+test('X2, X7: when no answer comes to a commit the group says whether it was done, and nothing is done twice', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(['only']);
+    const producer = await transactional(group, hasty);
+    let runs = 0;
+    const lost = group.cluster.faults.loseReply({ api: 'endTxn', times: 10 });
+    await group.consume({
+      handle: (message, { group: member }) =>
+        producer.transaction(async (tx) => {
+          runs++;
+          await tx.send({ topic: 'invoices', value: `for ${message.value}` });
+          tx.consumed(member, [message]);
+        }),
+    });
+    await group.until(() => lost.strikes >= 2);
+    await group.pause(2_000);
+    lost.cancel();
+    await group.until(() => group.committed() === 1);
+    expect(await readAll(group, 'invoices', 1)).toEqual(['for only']);
+    expect(runs).toBe(1);
+    await producer.close();
+  });
+});
+
+test('X2, X7: a batch whose commit nobody answered is not halved and done again', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(numbers(4));
+    const producer = await transactional(group, hasty);
+    const lost = group.cluster.faults.loseReply({ api: 'endTxn', times: 10 });
+    await group.consume({
+      handleBatch: (messages, { group: member }) =>
+        producer.transaction(async (tx) => {
+          for (const { value } of messages) await tx.send({ topic: 'invoices', value: `for ${value}` });
+          tx.consumed(member, messages);
+        }),
+    });
+    await group.until(() => lost.strikes >= 2);
+    await group.pause(2_000);
+    lost.cancel();
+    await group.until(() => group.committed() === 4);
+    expect(await readAll(group, 'invoices', 4)).toEqual(numbers(4).map((value) => `for ${value}`));
+    await producer.close();
+  });
+});
+
+test('X7: killed between any two requests, a consumer has brought nothing about twice', async () => {
+  const outcomes: string[] = [];
+  while (outcomes.at(-1) !== 'lived') {
+    const group = new SimulatedGroup(1, { topics });
+    const mortal = new MortalProcess(outcomes.length + 1);
+    const work = async (transport: () => ProtocolTransport): Promise<'lived'> => {
+      const options = { runtime: group.runtime, logger: { info: () => {}, warn: () => {} } };
+      const producer = await createProducer({ transport: transport(), transactionalId: 'billing', ...options });
+      const consumer = await createConsumer({
+        ...options,
+        transport: transport(),
+        groupId: 'ledger',
+        topics: ['payments'],
+        sessionTimeoutMs: 10_000,
+        maxBatchMessages: 2,
+        handleBatch: (messages, { group: member }) =>
+          producer.transaction(async (tx) => {
+            for (const { value } of messages) await tx.send({ topic: 'invoices', value: `for ${value}` });
+            tx.consumed(member, messages);
+          }),
+      });
+      while (group.committed() !== 6) await group.pause(50);
+      await consumer.close();
+      await producer.close();
+      return 'lived';
+    };
+    await group.play(async () => {
+      await group.send(numbers(6));
+      // So long that the consumer would commit by itself meanwhile.
+      group.cluster.faults.delay({ api: 'endTxn', times: 10 }, { replyMs: 700 });
+      outcomes.push(await Promise.race([work(() => mortal.transport(group.cluster.transport())), mortal.death]));
+      await work(() => group.cluster.transport());
+      const found = await readAll(group, 'invoices', 6);
+      expect(found, `killed at request ${outcomes.length}`).toEqual(numbers(6).map((value) => `for ${value}`));
+    });
+  }
+  expect(outcomes.length).toBeGreaterThan(20);
+}, 120_000);
+
+test('X7: what no transaction commits, since it was passed over, the consumer does', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(numbers(3));
+    const producer = await transactional(group);
+    await group.consume({
+      handleBatch: (messages, { group: member }) =>
+        producer.transaction((tx) => {
+          if (messages.some(({ value }) => String(value) === '2')) throw new Error('never');
+          tx.consumed(member, messages);
+        }),
+      onFailure: () => ({ outcome: 'skipped' }),
+    });
+    await group.until(() => group.committed() === 3);
+    expect(group.eventsOf('message-skipped')).toMatchObject([{ offset: 2n }]);
+    await producer.close();
+  });
+});
+
+test('H6: messages of a transaction that was aborted don’t appear, unless they are asked for', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  const all: string[] = [];
+  await group.play(async () => {
+    const producer = await transactional(group);
+    const send = (value: string) => producer.transaction((tx) => tx.send({ topic: 'payments', value }));
+    await send('first');
+    await producer
+      .transaction(async (tx) => {
+        await tx.send({ topic: 'payments', value: 'aborted' });
+        throw new Error('changed my mind');
+      })
+      .catch(() => {});
+    await send('second');
+    expect(await readAll(group, 'payments', 2)).toEqual(['first', 'second']);
+    await group.consume({ isolation: 'read_uncommitted', handle: ({ value }) => all.push(String(value)) });
+    await group.until(() => all.length === 3);
+    await producer.close();
+  });
+  expect(all).toEqual(['first', 'aborted', 'second']);
+});
+
+test('26: aborted messages don’t appear, in whatever order the broker names their transactions', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    const producers = [
+      await transactional(group, { transactionalId: 'one' }),
+      await transactional(group, { transactionalId: 'other' }),
+    ];
+    const begun = await Promise.all(producers.map((producer) => producer.begin()));
+    for (const tx of begun) await tx.send({ topic: 'payments', value: 'aborted' });
+    for (const tx of begun) await tx.abort();
+    await Promise.all(producers.map((producer) => producer.close()));
+  });
+  const stored = group.cluster.partition('payments', 0).batches();
+  const written = stored.map((bytes) => readBatchHeader(bytes)).filter(({ isControl }) => !isControl);
+  const named = written.map(({ producerId, baseOffset }) => ({ producerId, firstOffset: baseOffset }));
+  expect(named).toHaveLength(2);
+  for (const aborted of [named, named.toReversed()]) {
+    const shown = splitBatches(Buffer.concat(stored), aborted).filter(({ isSilent }) => !isSilent);
+    expect(shown).toEqual([]);
+  }
+});
+
+test('28: behind the last message lies a marker, and the lag comes to nothing all the same', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    const producer = await transactional(group);
+    await producer.transaction((tx) => tx.send({ topic: 'payments', value: 'only' }));
+    const consumer = await group.consume({ handle: () => {} });
+    await group.until(() => consumer.health().lag === 0);
+    await group.until(() => group.committed() === 2);
+    expect(group.cluster.partition('payments', 0).logEndOffset).toBe(2);
+    await producer.close();
+  });
+});
+
+const quiet = { logger: { info: () => {}, warn: () => {} } };
+
+test('X7: the option transactions runs the handler in one, for several partitions and with one producer', async () => {
+  const group = new SimulatedGroup(3, { topics: { payments: { partitions: 3 }, invoices: {} } });
+  await group.play(async () => {
+    for (const partition of [0, 1, 2]) await group.send(numbers(5, partition * 10), partition);
+    const producer = await transactional(group);
+    let failures = 2;
+    await group.consume({
+      transactions: producer,
+      handleBatch: async (messages, { tx }) => {
+        for (const { value } of messages) await tx.send({ topic: 'invoices', value: `for ${value}` });
+        if (messages.some(({ value }) => String(value) === '12') && failures-- > 0) throw new Error('not yet');
+      },
+    });
+    await group.until(() => [0, 1, 2].every((partition) => group.committed(partition) === 5));
+    const found = await readAll(group, 'invoices', 15);
+    const expected = [0, 10, 20].flatMap((from) => numbers(5, from)).map((value) => `for ${value}`);
+    expect(found.toSorted()).toEqual(expected.toSorted());
+    await producer.close();
+  });
+});
+
+/** A producer whose transactions end soon, and a policy that would lose what Kafka refused. */
+const impatient = (group: SimulatedGroup): Promise<TransactionalProducer> =>
+  transactional(group, { transactionTimeoutMs: 1_000, ...quiet });
+
+const skip = () => ({ outcome: 'skipped' }) as const;
+
+test.each([
+  ['a coordinator that is away', 'txnOffsetCommit', protocolErrorCodes.COORDINATOR_NOT_AVAILABLE, 30],
+  ['a partition without enough replicas', 'produce', protocolErrorCodes.NOT_ENOUGH_REPLICAS, 30],
+  ['a group that is dealt anew', 'txnOffsetCommit', protocolErrorCodes.ILLEGAL_GENERATION, 3],
+  ['a commit that is refused', 'endTxn', protocolErrorCodes.TRANSACTION_ABORTABLE, 3],
+  ['a record that its transaction is refused for', 'produce', protocolErrorCodes.TRANSACTION_ABORTABLE, 3],
+] as const)('X7: %s is no failure of a message: it waits, and no policy is asked', async (_, api, errorCode, times) => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(['only']);
+    const producer = await impatient(group);
+    const attempts = new Set<number>();
+    // Only the producer of the transactions is refused: the payment is there already.
+    const refused = group.cluster.faults.answerWith(errorCode, { api, times });
+    const consumer = await group.consume({
+      transactions: producer,
+      handle: async ({ value }, { tx, attempt }) => {
+        attempts.add(attempt);
+        await tx.send({ topic: 'invoices', value: `for ${value}` });
+      },
+      onFailure: skip,
+    });
+    await group.until(() => group.committed() === 1);
+    expect(refused.strikes).toBe(times);
+    expect([...attempts]).toEqual([1]);
+    await group.until(() => consumer.health().blocked.length === 0);
+    expect(group.eventsOf('message-skipped')).toEqual([]);
+    expect(await readAll(group, 'invoices', 1)).toEqual(['for only']);
+    await producer.close();
+  });
+});
+
+test.each(['fenced', 'closed'])(
+  'X7: with a producer that was %s nothing is passed over, and health says why',
+  async (how) => {
+    const group = new SimulatedGroup(1, { topics });
+    await group.play(async () => {
+      await group.send(numbers(3));
+      const producer = await impatient(group);
+      const newer: TransactionalProducer[] = [];
+      const consumer = await group.consume({
+        transactions: producer,
+        handle: async ({ value }, { tx }) => {
+          if (how === 'fenced') newer.push(await transactional(group));
+          else await producer.close();
+          await tx.send({ topic: 'invoices', value: `for ${value}` });
+        },
+        onFailure: skip,
+      });
+      await group.until(() => consumer.health().blocked.length > 0);
+      await group.pause(60_000);
+      expect(consumer.health().blocked[0]?.reason).toContain(how === 'fenced' ? 'taken over' : 'closed');
+      expect(group.eventsOf('message-skipped')).toEqual([]);
+      expect(group.committed()).toBe(0);
+      await Promise.all([producer, ...newer].map((each) => each.close()));
+    });
+  },
+);
+
+test('X7: a message waits for a transaction that somebody else has open', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(['only']);
+    const producer = await transactional(group);
+    const other = await producer.begin();
+    const consumer = await group.consume({ transactions: producer, handle: () => {}, onFailure: skip });
+    await group.until(() => consumer.health().blocked.length > 0);
+    await other.abort();
+    await group.until(() => group.committed() === 1);
+    expect(group.eventsOf('message-skipped')).toEqual([]);
+    await producer.close();
+  });
+});
+
+test.each([
+  ['too large', true],
+  ['too large', false],
+  ['invalid', true],
+] as const)('X7: a result that is %s is its message’s failure (awaited: %s)', async (fault, isAwaited) => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(numbers(3));
+    const producer = await transactional(group);
+    await group.consume({
+      transactions: producer,
+      handle: async ({ value }, { tx }) => {
+        const text = String(value);
+        const isWrong = text === '1';
+        if (isWrong && fault === 'invalid')
+          group.cluster.faults.answerWith(protocolErrorCodes.INVALID_RECORD, { topic: 'invoices' });
+        const isLarge = isWrong && fault === 'too large';
+        const sent = tx.send({ topic: 'invoices', value: isLarge ? Buffer.alloc(2_000_000) : `for ${text}` });
+        if (isAwaited) await sent;
+      },
+      onFailure: skip,
+    });
+    await group.until(() => group.committed() === 3);
+    expect(group.eventsOf('message-skipped')).toMatchObject([{ offset: 1n, attempts: 1 }]);
+    expect(await readAll(group, 'invoices', 2)).toEqual(['for 0', 'for 2']);
+    await producer.close();
+  });
+});
+
+test('X7: a handler that outlives its transaction hears it, has failed, and ends before it runs again', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(['only']);
+    const producer = await impatient(group);
+    const story: string[] = [];
+    await group.consume({
+      transactions: producer,
+      handle: async ({ value }, { tx, attempt, signal }) => {
+        story.push(`${attempt} begins`);
+        await tx.send({ topic: 'invoices', value: `for ${value}` });
+        if (attempt < 4) await group.pause(30_000);
+        story.push(`${attempt} ends${signal.aborted ? ' late' : ''}`);
+        if (attempt === 2) signal.throwIfAborted();
+        if (attempt === 3) await tx.send({ topic: 'invoices', value: 'too late' });
+      },
+      onFailure: ({ error, attempt }) => {
+        story.push(`${attempt} failed: ${(error as SendonceError).code}`);
+        return { outcome: 'retry', afterMs: 1 };
+      },
+    });
+    await group.until(() => group.committed() === 1);
+    const late = [1, 2, 3].flatMap((attempt) => [`${attempt} begins`, `${attempt} ends late`, `${attempt} failed: `]);
+    expect(story.map((line) => line.replace(/(?<=failed: ).*/, ''))).toEqual([...late, '4 begins', '4 ends']);
+    expect(story[2]).toBe('1 failed: TRANSACTION_TIMEOUT');
+    expect(await readAll(group, 'invoices', 1)).toEqual(['for only']);
+    await producer.close();
+  });
+});
+
+test('X7: with concurrency no handler can commit past a message that is still worked on', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(['slow'], 0, { key: 'a' });
+    await group.send(['fast'], 0, { key: 'b' });
+    const producer = await transactional(group);
+    const end = Promise.withResolvers<void>();
+    const consumer = await group.consume({
+      concurrency: 2,
+      handle: async (message, context) => {
+        if (String(message.value) === 'slow') return end.promise;
+        return producer.transaction((tx) => tx.consumed(context.group, [message]));
+      },
+    });
+    await group.until(() => consumer.health().blocked.length > 0);
+    expect(consumer.health().blocked[0]?.reason).toContain('With concurrency');
+    expect(group.committed()).toBe(0);
+    end.resolve();
+    await group.until(() => group.committed() === 1);
+    await producer.close();
+  });
+  await expect(
+    group.consume({ concurrency: 2, handle: () => {}, transactions: { transaction: async () => {} } }),
+  ).rejects.toThrow('transactions and concurrency conflict');
+});
+
+test('X7: without the option there is no tx, and the types say so', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  const seen: unknown[] = [];
+  await group.play(async () => {
+    await group.send(['only']);
+    await group.consume({
+      handle: (_message, context) => {
+        // @ts-expect-error
+        seen.push(context.tx);
+      },
+    });
+    await group.until(() => seen.length === 1);
+  });
+  expect(seen).toEqual([undefined]);
+});
+
+test('X7: a database’s transaction and Kafka’s are not nested: between their commits an effect could get lost', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'billing' });
+  await expect(
+    group.consume({ dedup, handle: () => {}, transactions: { transaction: async () => {} } }),
+  ).rejects.toMatchObject({ code: 'CONFIG', fields: ['dedup', 'transactions'] });
+  await dedup.close();
+});
+
+test('X7: a commit of where it began that was refused is not repeated beside the first transaction', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    const producer = await transactional(group);
+    const rebalanceInProgress = 27;
+    const refused = group.cluster.faults.answerWith(rebalanceInProgress, { api: 'offsetCommit' });
+    const late = group.cluster.faults.delay({ api: 'offsetCommit', nth: 2, times: 2 }, { requestMs: 3_000 });
+    await group.consume({
+      transactions: producer,
+      handle: () => group.pause(2_000),
+    });
+    await group.until(() => refused.strikes === 1);
+    await group.send(['only']);
+    await group.until(() => group.committed() === 1);
+    // It would not stay so for long, and a consumer that died just then would do its batch again.
+    for (let look = 0; look < 100; look++) {
+      await group.pause(100);
+      expect(group.committed()).toBe(1);
+    }
+    late.cancel();
+    await producer.close();
+  });
+});
+
+test('X7: a commit that nobody answered doesn’t make the group forget its place', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    const producer = await transactional(group, { ...hasty, ...quiet });
+    await group.consume({
+      transactions: producer,
+      handle: async ({ value }, { tx }) => void (await tx.send({ topic: 'invoices', value: `for ${value}` })),
+    });
+    await group.send(numbers(3));
+    await group.until(() => group.committed() === 3);
+    const lost = group.cluster.faults.loseRequest({ api: 'endTxn', times: 100 });
+    await group.send(['3']);
+    await group.until(() => lost.strikes >= 2);
+    for (let look = 0; look < 50; look++) {
+      await group.pause(100);
+      expect(group.committed()).toBe(3);
+    }
+    lost.cancel();
+    await group.until(() => group.committed() === 4);
+    expect(await readAll(group, 'invoices', 4)).toEqual(numbers(4).map((value) => `for ${value}`));
+    await producer.close();
+  });
+});
+
+test.each([1, 3])('X7: closed while nobody answers the commit of %i messages, nothing is done twice', async (count) => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    const producer = await transactional(group, { ...hasty, ...quiet });
+    const work = () =>
+      group.consume({
+        transactions: producer,
+        // So the consumer itself has not committed yet what the first transaction did.
+        commitIntervalMs: 60_000,
+        handleBatch: async (messages, { tx }) => {
+          for (const { value } of messages) await tx.send({ topic: 'invoices', value: `for ${value}` });
+        },
+      });
+    const first = await work();
+    await group.until(() => group.committed() === 0);
+    await group.send(['0']);
+    await group.until(() => group.committed() === 1);
+    const lost = group.cluster.faults.loseReply({ api: 'endTxn', times: 100 });
+    const payments = await group.producer();
+    await payments.sendBatch(numbers(count, 1).map((value) => ({ topic: 'payments', partition: 0, value })));
+    await group.until(() => lost.strikes >= 1);
+    await first.close();
+    expect(group.committed()).toBe(1 + count);
+    lost.cancel();
+    await work();
+    expect(await readAll(group, 'invoices', 1 + count)).toEqual(numbers(1 + count).map((value) => `for ${value}`));
+    await producer.close();
+  });
+});
+
+test.each([0, 2, 5])('X7: set to offset %i while a transaction runs, the group goes on there', async (to) => {
+  for (const how of ['handle', 'handleBatch']) {
+    const group = new SimulatedGroup(1, { topics });
+    await group.play(async () => {
+      await group.send(numbers(5));
+      const producer = await transactional(group);
+      let runs = 0;
+      const work = async (): Promise<void> => {
+        runs++;
+        await group.pause(3_000);
+      };
+      const consumer = await group.consume({ transactions: producer, [how]: work });
+      await group.until(() => runs === 1);
+      consumer.pause();
+      await consumer.seek({ topic: 'payments', partition: 0, to: BigInt(to) });
+      // What the transaction commits comes first.
+      await group.pause(10_000);
+      expect(group.committed(), how).toBe(to);
+      expect(runs).toBe(1);
+      await producer.close();
+    });
+  }
+});
+
+test('X7: where it began is committed before the first transaction, also when the first commits are refused', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(numbers(3));
+    const producer = await transactional(group);
+    const { COORDINATOR_LOAD_IN_PROGRESS } = protocolErrorCodes;
+    group.cluster.faults.answerWith(COORDINATOR_LOAD_IN_PROGRESS, { api: 'offsetCommit', times: 3 });
+    const committedThen: (number | null)[] = [];
+    const consumer = await group.consume({
+      from: 'latest',
+      transactions: producer,
+      handle: () => void committedThen.push(group.committed()),
+    });
+    await consumer.ready();
+    await group.send(['new']);
+    await group.until(() => group.committed() === 4);
+    expect(committedThen).toEqual([3]);
+    await producer.close();
+  });
+});

@@ -1,0 +1,116 @@
+import { expect, test } from 'vitest';
+import type { ConsumerMessage, MessageContext } from '../index.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const textOf = ({ value }: ConsumerMessage): string => String(value);
+
+test('H2: with concurrency a partition’s messages run at once, and those of one key in order', async () => {
+  const group = new SimulatedGroup(1);
+  const ended: string[] = [];
+  let running = 0;
+  let most = 0;
+  await group.play(async () => {
+    for (const value of numbers(60)) await group.send([value], 0, { key: `k${Number(value) % 7}` });
+    await group.consume({
+      concurrency: 4,
+      handle: async (message) => {
+        most = Math.max(most, ++running);
+        await group.pause(1 + group.runtime.random() * 50);
+        running--;
+        ended.push(textOf(message));
+      },
+    });
+    await group.until(() => group.committed() === 60);
+  });
+  expect(most).toBe(4);
+  expect(ended).toHaveLength(60);
+  expect(ended).not.toEqual(numbers(60));
+  for (let key = 0; key < 7; key++) {
+    const ofKey = ended.filter((value) => Number(value) % 7 === key).map(Number);
+    expect(ofKey).toEqual(ofKey.toSorted((one, other) => one - other));
+  }
+});
+
+test('H2: nothing is committed past the oldest message that is not done, however many later ones are', async () => {
+  const group = new SimulatedGroup(1);
+  let isBroken = true;
+  const handled = new Set<string>();
+  await group.play(async () => {
+    for (const value of numbers(200)) await group.send([value], 0, { key: `k${Number(value) % 5}` });
+    await group.consume({
+      concurrency: 2,
+      handle: async (message) => {
+        await group.pause(1);
+        if (isBroken && textOf(message) === '3') throw new Error('not yet');
+        handled.add(textOf(message));
+      },
+    });
+    await group.pause(60_000);
+    expect(group.committed()).toBe(3);
+    expect([handled.has('8'), handled.has('4')]).toEqual([false, true]);
+    // It doesn't run ahead without end.
+    expect(handled.size).toBeLessThan(2 * 32);
+    isBroken = false;
+    await group.until(() => group.committed() === 200);
+  });
+  expect(handled.size).toBe(200);
+});
+
+test('H3: a batch that fails is cut until one message is alone with its failure', async () => {
+  const group = new SimulatedGroup(1);
+  const calls: string[][] = [];
+  const done: string[] = [];
+  await group.play(async () => {
+    for (const value of numbers(8)) await group.send([value]);
+    await group.consume({
+      maxBatchMessages: 8,
+      handleBatch: async (messages: readonly ConsumerMessage[], { attempt }: MessageContext) => {
+        const values = messages.map(textOf);
+        calls.push(values);
+        await group.pause(1);
+        if (values.includes('5') && attempt < 3) throw new Error('not yet');
+        done.push(...values);
+      },
+    });
+    await group.until(() => group.committed() === 8);
+  });
+  expect(done).toEqual(numbers(8));
+  expect(calls.map((each) => each.join(''))).toEqual(['01234567', '0123', '4567', '45', '4', '5', '5', '5', '67']);
+});
+
+test('H5: with concurrency, what is done in time is committed as far as nothing is missing before it', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    for (const value of numbers(20)) await group.send([value], 0, { key: value });
+    let begun = 0;
+    const consumer = await group.consume({
+      concurrency: 5,
+      handle: async (message) => {
+        begun++;
+        await group.pause(textOf(message) === '2' ? 100_000 : 10);
+      },
+    });
+    await group.until(() => begun === 5);
+    await consumer.close({ timeoutMs: 1_000 });
+    expect(group.committed()).toBe(2);
+  });
+});
+
+test('H1: with concurrency, too, a handler that does not return is told', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    for (const value of numbers(10)) await group.send([value], 0, { key: value });
+    const stuck = Promise.withResolvers<void>();
+    const consumer = await group.consume({
+      concurrency: 3,
+      handle: (message) => (textOf(message) === '4' ? stuck.promise : undefined),
+    });
+    await group.pause(90_000);
+    expect(group.committed()).toBe(4);
+    const { blocked, partitions } = consumer.health();
+    expect(partitions).toMatchObject([{ state: 'blocked', offset: '4' }]);
+    expect(blocked[0]?.reason).toContain('has not returned');
+    stuck.resolve();
+    await group.until(() => group.committed() === 10 && consumer.health().blocked.length === 0);
+  });
+});

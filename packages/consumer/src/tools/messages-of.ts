@@ -1,0 +1,61 @@
+import { platformRuntime } from '@sendonce/producer-core/transport';
+import { createConsumer } from '../consumer.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import type { ConsumerOptions } from '../options.ts';
+import { Alarm } from '../time/alarm.ts';
+import { hasReached } from './reading-to-end.ts';
+
+export interface MessagesOfOptions
+  extends Omit<
+    ConsumerOptions,
+    'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'dedup' | 'transactions' | 'onFailure'
+  > {
+  /** End after the last message that was there when the loop began, instead of waiting for more. Default false. */
+  readonly untilEnd?: boolean | undefined;
+}
+
+/** A message that the loop has not got yet, or works on. */
+interface Offered {
+  readonly message: ConsumerMessage;
+  readonly handled: () => void;
+}
+
+const lookEveryMs = 100;
+
+/**
+ * Messages one by one, for scripts: `for await (const message of messagesOf({ … }))`. A message counts as handled when the loop asks for the
+ * next one. Leaving the loop closes the consumer; the message at which it was left comes again.
+ */
+export async function* messagesOf({
+  untilEnd = false,
+  ...options
+}: MessagesOfOptions): AsyncGenerator<ConsumerMessage, void, undefined> {
+  const alarm = new Alarm(options.runtime ?? platformRuntime);
+  const offered: Offered[] = [];
+  const consumer = await createConsumer({
+    ...options,
+    handle: (message) =>
+      new Promise<void>((resolve) => {
+        offered.push({ message, handled: resolve });
+        alarm.ring();
+      }),
+  });
+  try {
+    const ends = new Map<string, number>();
+    if (untilEnd) {
+      await consumer.ready();
+      for (const partition of await consumer.lag()) ends.set(nameOf(partition), Number(partition.end));
+    }
+    for (;;) {
+      const next = offered.shift();
+      if (next !== undefined) {
+        yield next.message;
+        next.handled();
+      } else if (untilEnd && hasReached(ends, consumer.health())) return;
+      else await alarm.wait(untilEnd ? lookEveryMs : undefined);
+    }
+  } finally {
+    await consumer.close({ timeoutMs: 0 });
+  }
+}

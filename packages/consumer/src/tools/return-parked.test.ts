@@ -1,0 +1,196 @@
+import { createProducer, type ProducerOptions, type TransactionalProducer } from '@sendonce/producer-core';
+import { expect, test } from 'vitest';
+import {
+  type ConsumerMessage,
+  messagesOf,
+  type ReturnedCounts,
+  type ReturnParkedOptions,
+  retryThenPark,
+  returnParked,
+} from '../index.ts';
+import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const topic = 'payments.failed';
+const logger = { info: () => {}, warn: () => {} };
+
+function createGroup(): SimulatedGroup {
+  return new SimulatedGroup(3, { topics: { payments: { partitions: 3 }, [topic]: { partitions: 2 } } });
+}
+
+function createReturner(group: SimulatedGroup, options: Partial<ProducerOptions> = {}): Promise<TransactionalProducer> {
+  const transport = group.cluster.transport();
+  return createProducer({ transport, runtime: group.runtime, transactionalId: 'returner', logger, ...options });
+}
+
+/** One run with a producer of its own, as a script has it. */
+async function runOnce(
+  group: SimulatedGroup,
+  options: Partial<ReturnParkedOptions> = {},
+  producerOptions: Partial<ProducerOptions> = {},
+): Promise<ReturnedCounts> {
+  await using producer = await createReturner(group, producerOptions);
+  const { runtime } = group;
+  return await returnParked({ transport: group.cluster.transport(), producer, topic, runtime, logger, ...options });
+}
+
+/** As `retryThenPark` writes them. */
+async function park(group: SimulatedGroup, values: readonly string[], partition = 0, more = {}): Promise<void> {
+  const headers = { 'parked-topic': 'payments', 'parked-partition': String(partition + 1), ...more };
+  await group.send(values, partition, { topic, headers });
+}
+
+/** What a reader of committed messages finds in a topic, in the order of each partition. */
+async function readAll(group: SimulatedGroup, read = 'payments'): Promise<ConsumerMessage[]> {
+  const found: ConsumerMessage[] = [];
+  const { runtime } = group;
+  const transport = group.cluster.transport();
+  const groupId = `reader ${runtime.monotonicMs()}`;
+  for await (const message of messagesOf({ transport, groupId, topics: [read], runtime, untilEnd: true }))
+    found.push(message);
+  return found.toSorted((a, b) => a.partition - b.partition);
+}
+
+const valuesOf = (messages: readonly ConsumerMessage[]): string[] => messages.map(({ value }) => String(value));
+
+test('H3: parked messages go back to where they came from, as they were, and say how often they did', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await group.send(numbers(3), 2, { key: 'k', headers: { trace: 't' } });
+    const producer = await group.producer();
+    await group.consume({
+      handle: () => Promise.reject(new Error('no such account')),
+      onFailure: retryThenPark({ attempts: 1, producer, topic }),
+    });
+    await group.until(() => group.committed(2) === 3);
+    expect(await runOnce(group)).toEqual({ returned: 3, left: 0, withoutOrigin: 0 });
+    // They fail again.
+    await group.until(() => group.eventsOf('message-parked').length === 6);
+    expect(await runOnce(group)).toEqual({ returned: 3, left: 0, withoutOrigin: 0 });
+    const all = await readAll(group);
+    expect(valuesOf(all)).toEqual([...numbers(3), ...numbers(3), ...numbers(3)]);
+    expect(all.every(({ key, partition }) => String(key) === 'k' && partition === 2)).toBe(true);
+    expect(all.map(({ headers }) => headers.map(([name, value]) => `${name} ${value}`).join())).toEqual([
+      ...Array(3).fill('trace t'),
+      ...Array(3).fill('trace t,returned-times 1'),
+      ...Array(3).fill('trace t,returned-times 2'),
+    ]);
+  });
+});
+
+test('what select passes over, and what has no way back, stays parked and is offered again', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await park(group, ['a', 'b'], 0, { 'parked-error-code': 'E_ACCOUNT' });
+    await park(group, ['c', 'd']);
+    await park(group, ['gone'], 0, { 'parked-topic': 'refunds' });
+    await park(group, ['grown'], 0, { 'parked-partition': '7' });
+    await group.send(['stranger'], 1, { topic });
+    const select = ({ headers }: ConsumerMessage) => String(headers.get('parked-error-code')) !== 'E_ACCOUNT';
+    expect(await runOnce(group, { select })).toEqual({ returned: 3, left: 2, withoutOrigin: 2 });
+    expect(valuesOf(await readAll(group)).toSorted()).toEqual(['c', 'd', 'grown']);
+    group.cluster.createTopic('refunds', {});
+    expect(await runOnce(group)).toEqual({ returned: 3, left: 0, withoutOrigin: 1 });
+    expect(valuesOf(await readAll(group)).filter((value) => value < 'c')).toEqual(['a', 'b']);
+    expect(valuesOf(await readAll(group, 'refunds'))).toEqual(['gone']);
+  });
+});
+
+test('X1, H3: killed between any two requests, it loses nothing, and the next run returns nothing twice', async () => {
+  const outcomes: string[] = [];
+  while (outcomes.at(-1) !== 'lived') {
+    const group = createGroup();
+    const mortal = new MortalProcess(outcomes.length + 1);
+    const run = async (): Promise<'lived'> => {
+      const producer = await createReturner(group, { transport: mortal.transport(group.cluster.transport()) });
+      const transport = mortal.transport(group.cluster.transport());
+      await returnParked({ transport, producer, topic, runtime: group.runtime, logger });
+      await producer.close();
+      return 'lived';
+    };
+    await group.play(async () => {
+      // Two transactions of one partition, and one of another. They take long enough for a consumer to commit by itself meanwhile.
+      await park(group, numbers(502));
+      await park(group, ['a', 'b'], 1);
+      group.cluster.faults.delay({ api: 'endTxn', times: 10 }, { replyMs: 700 });
+      outcomes.push(await Promise.race([run(), mortal.death]));
+      await runOnce(group);
+      expect(valuesOf(await readAll(group)), `killed at request ${outcomes.length}`).toEqual([
+        ...numbers(502),
+        'a',
+        'b',
+      ]);
+    });
+  }
+  expect(outcomes.length).toBeGreaterThan(20);
+}, 120_000);
+
+test('a run that is aborted ends at once, and the next one goes on', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await park(group, numbers(600));
+    const abort = new AbortController();
+    const select = ({ value }: ConsumerMessage): boolean => {
+      if (String(value) === '550') abort.abort(new Error('enough'));
+      return true;
+    };
+    await expect(runOnce(group, { select, signal: abort.signal })).rejects.toThrow('enough');
+    await expect(runOnce(group, { signal: abort.signal })).rejects.toThrow('enough');
+    expect(valuesOf(await readAll(group))).toEqual(numbers(500));
+    expect(await runOnce(group)).toMatchObject({ returned: 100 });
+    expect(valuesOf(await readAll(group))).toEqual(numbers(600));
+  });
+});
+
+test('a message that its topic refuses ends the run, and those before it are back', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await park(group, ['a', 'b', 'x'.repeat(5_000), 'c']);
+    await expect(runOnce(group, {}, { maxRequestSize: 1_000 })).rejects.toMatchObject({
+      code: 'NOT_RETURNED',
+      message: expect.stringContaining('offset 2 of payments.failed-0'),
+    });
+    expect(valuesOf(await readAll(group))).toEqual(['a', 'b']);
+    const select = ({ value }: ConsumerMessage) => value!.length < 1_000;
+    expect(await runOnce(group, { select })).toEqual({ returned: 1, left: 1, withoutOrigin: 0 });
+    expect(valuesOf(await readAll(group))).toEqual(['a', 'b', 'c']);
+  });
+});
+
+test('what can’t work is told at once', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await park(group, ['a']);
+    await expect(runOnce(group, { topic: 'payment.failed' })).rejects.toMatchObject({ code: 'TOPIC_UNKNOWN' });
+    const producer = (await group.producer()) as never;
+    await expect(runOnce(group, { producer })).rejects.toThrow('transactionalId');
+    const select = () => Promise.reject(new Error('cannot tell'));
+    await expect(runOnce(group, { select })).rejects.toThrow('cannot tell');
+    expect(await readAll(group)).toEqual([]);
+  });
+});
+
+test('two runs at once return everything, and nothing twice', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await park(group, numbers(700));
+    await park(group, numbers(700, 700), 1);
+    const runs = ['one', 'other'].map((transactionalId) => runOnce(group, {}, { transactionalId } as never));
+    const [one, other] = await Promise.all(runs);
+    expect(one!.returned + other!.returned).toBe(1_400);
+    expect(valuesOf(await readAll(group))).toEqual(numbers(1_400));
+  });
+});
+
+test('a run whose transactional id another one takes ends with that', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await park(group, ['a']);
+    const select = async (): Promise<boolean> => {
+      await (await createReturner(group)).close();
+      return true;
+    };
+    await expect(runOnce(group, { select })).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
+    expect(await runOnce(group)).toMatchObject({ returned: 1 });
+  });
+});

@@ -1,0 +1,150 @@
+import { createProducer, type Transaction, type TransactionalProducer } from '@sendonce/producer-core';
+import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
+import type { Telemetry } from '../telemetry.ts';
+
+type Hooks = Pick<Telemetry, 'producerHooks'>;
+
+/** What a cause plays on. */
+interface Stage {
+  readonly cluster: MemoryCluster;
+  readonly producer: TransactionalProducer;
+  /** Runs a transaction, however it ends. */
+  readonly transact: (work: (tx: Transaction) => unknown) => Promise<void>;
+  readonly wait: (ms: number) => Promise<void>;
+  /** Starts another producer with the same transactional id. */
+  readonly another: () => Promise<TransactionalProducer>;
+}
+
+const payment = { topic: 'payments', value: '20.00 EUR' };
+const always = { times: Number.POSITIVE_INFINITY };
+
+/** A transactional producer before a cluster of its own, on virtual time; closed at the end. */
+const onStage =
+  (play: (stage: Stage) => Promise<unknown>) =>
+  async ({ producerHooks }: Hooks): Promise<void> => {
+    const runtime = createSimulatedRuntime({ seed: 5 });
+    const cluster = createMemoryCluster({ runtime, brokers: 3, topics: { payments: { minInsyncReplicas: 1 } } });
+    const start = (): Promise<TransactionalProducer> =>
+      createProducer({
+        transport: cluster.transport(),
+        runtime,
+        transactionalId: 'billing-1',
+        clientId: 'billing',
+        requestTimeoutMs: 1_000,
+        deliveryTimeoutMs: 5_000,
+        maxBlockMs: 1_000,
+        transactionTimeoutMs: 10_000,
+        logger: { info: () => {}, warn: () => {} },
+        hooks: producerHooks,
+      });
+    await runtime.runUntilSettled(
+      (async () => {
+        const producer = await start();
+        await play({
+          cluster,
+          producer,
+          transact: (work) =>
+            producer.transaction(work).then(
+              () => {},
+              () => {},
+            ),
+          wait: (ms) => new Promise((resolve) => void runtime.schedule(ms, resolve)),
+          another: start,
+        });
+        await producer.close();
+      })(),
+    );
+  };
+
+/** By the names that docs/reading-retries.md has for them. */
+export const transactionCauses = {
+  'The work threw': onStage(({ transact }) =>
+    transact(async (tx) => {
+      await tx.send(payment);
+      throw new TypeError('no such account');
+    }),
+  ),
+  'One of its sends failed': onStage(async ({ cluster, transact }) => {
+    cluster.faults.loseRequest(always);
+    await transact((tx) => void tx.send(payment));
+  }),
+  'It was open for too long': onStage(({ transact, wait }) =>
+    transact(async (tx) => {
+      await tx.send(payment);
+      await wait(20_000);
+    }),
+  ),
+  'No answer to the commit': onStage(async ({ cluster, transact }) => {
+    cluster.faults.loseReply({ api: 'endTxn', ...always });
+    await transact((tx) => tx.send(payment));
+  }),
+  'Another process has its transactional id': onStage(({ another, transact }) =>
+    transact(async (tx) => {
+      await tx.send(payment);
+      await (await another()).close();
+    }),
+  ),
+  'The consumer has lost its partitions': onStage(({ transact }) =>
+    transact((tx) =>
+      tx.consumed({ groupId: 'ledger', memberId: 'billing-7', generationId: 3 }, [
+        { topic: 'payments', partition: 0, offset: 7n },
+      ]),
+    ),
+  ),
+  'No permission for the group': onStage(async ({ cluster, transact }) => {
+    cluster.faults.answerWith(30, { api: 'txnOffsetCommit' });
+    await transact((tx) =>
+      tx.consumed({ groupId: 'ledger', memberId: '', generationId: -1 }, [
+        { topic: 'payments', partition: 0, offset: 7n },
+      ]),
+    );
+  }),
+  'The brokers ask for an abort': onStage(async ({ cluster, transact }) => {
+    cluster.faults.answerWith(120, { api: 'endTxn' });
+    await transact((tx) => tx.send(payment));
+  }),
+  'The transactional id was forgotten': onStage(async ({ cluster, transact }) => {
+    cluster.faults.answerWith(49, {});
+    await transact((tx) => tx.send(payment));
+  }),
+  'Closed in the middle of it': onStage(async ({ producer }) => {
+    const tx = await producer.begin();
+    await tx.send(payment);
+    await producer.close();
+  }),
+  'Whoever began it did not commit': onStage(async ({ producer }) => {
+    await using tx = await producer.begin();
+    await tx.send(payment);
+  }),
+  'No permission for the transactional id': onStage(async ({ another, cluster }) => {
+    cluster.faults.answerWith(53, { api: 'initProducerId' });
+    await another().catch(() => undefined);
+  }),
+  'Its transaction was aborted': onStage(({ transact }) =>
+    transact((tx) => {
+      tx.send(payment);
+      throw new TypeError('no such account');
+    }),
+  ),
+  'The leader lost a part of it': onStage(({ cluster, transact, wait }) =>
+    transact(async (tx) => {
+      await tx.send(payment);
+      const { leader } = cluster.partition('payments', 0);
+      const others = [1, 2, 3].filter((id) => id !== leader);
+      for (const id of others) cluster.broker(id).kill();
+      await wait(100);
+      for (let index = 0; index < 3; index++) await tx.send(payment);
+      cluster.broker(leader).kill();
+      cluster.broker(others[0]!).restart();
+      await wait(100);
+      cluster.partition('payments', 0).uncleanElection(others[0]);
+      await tx.send(payment);
+    }),
+  ),
+};
+
+/** Two that commit. */
+export const transactionsAreWell = onStage(async ({ transact }) => {
+  for (let index = 0; index < 2; index++) await transact((tx) => tx.send(payment));
+});

@@ -1,0 +1,401 @@
+import {
+  type ClusterMetadata,
+  type PartitionResult,
+  type ProducerIdentity,
+  protocolErrorCodes,
+  type Runtime,
+} from '@sendonce/producer-core/transport';
+import type { Codecs } from '../config/codecs.ts';
+import type { EventLog } from '../config/events.ts';
+import type { FaultPlan, InjectedAnswer } from '../config/fault-plan.ts';
+import { isInternal } from '../config/internal-topics.ts';
+import type { GroupCoordinator } from '../group/coordinator.ts';
+import type { GroupCoordinators } from '../group/coordinators.ts';
+import { handleGroupRequests } from '../group/handle-requests.ts';
+import type { Controller } from '../replication/controller.ts';
+import type { BrokerProcess } from '../replication/partition-member.ts';
+import { ProducerIdAllocator } from '../replication/producer-ids.ts';
+import { TransactionAdmission } from '../transaction/admission.ts';
+import type { CoordinatorProcess, TransactionCoordinator } from '../transaction/coordinator.ts';
+import type { TransactionCoordinators } from '../transaction/coordinators.ts';
+import { handleTransactionRequest } from '../transaction/handle-request.ts';
+import { describeProducers, writeMarkers } from '../transaction/partition-requests.ts';
+import { BrokerSocket, type Envelope, type SocketBroker, type SocketClient } from './broker-socket.ts';
+import { findOffset, WaitingFetches } from './fetching.ts';
+import { findEpochEnd } from './leader-epochs.ts';
+import { electLeader, movePartition, movingPartitions } from './placement-requests.ts';
+import type { ClusterReply, ClusterRequest, ConnectionApiName, NewPlace, PartitionName } from './requests.ts';
+import { requestFields } from './requests.ts';
+import { createTopics, deleteTopic } from './topic-requests.ts';
+
+export type BrokerState = 'running' | 'paused' | 'killed';
+
+const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
+
+export interface BrokerSurroundings {
+  readonly controller: Controller;
+  readonly groups: GroupCoordinators;
+  readonly transactions: TransactionCoordinators;
+  readonly codecs: Codecs;
+  readonly events: EventLog;
+  readonly runtime: Runtime;
+}
+
+/** One broker: a process that can be killed, frozen and started again, its connections, and what it answers. */
+export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
+  readonly brokerId: number;
+  readonly events: EventLog;
+  readonly codecs: Codecs;
+  readonly #controller: Controller;
+  readonly #producerIds: ProducerIdAllocator;
+  readonly #sockets = new Set<BrokerSocket>();
+  /** Clients that connect to a frozen broker: the kernel lets them in, and nobody speaks to them. */
+  readonly #knocking = new Map<SocketClient, () => void>();
+  readonly #findPartition = (topic: string, partition: number) => this.#controller.partition(topic, partition);
+  readonly #fetches: WaitingFetches;
+  readonly #groups: GroupCoordinators;
+  readonly #groupCoordinator: GroupCoordinator;
+  readonly #transactions: TransactionCoordinators;
+  readonly #transactionCoordinator: TransactionCoordinator;
+  readonly #admission: TransactionAdmission;
+  /** What a frozen process does when it goes on. */
+  #postponed: (() => void)[] = [];
+  #state: BrokerState = 'running';
+  #life = 0;
+
+  constructor(brokerId: number, surroundings: BrokerSurroundings) {
+    const { controller, groups, transactions, codecs, events, runtime } = surroundings;
+    this.#fetches = new WaitingFetches(brokerId, this.#findPartition, runtime);
+    this.#groups = groups;
+    this.brokerId = brokerId;
+    this.codecs = codecs;
+    this.events = events;
+    this.#controller = controller;
+    this.#producerIds = new ProducerIdAllocator(brokerId, controller.producerIds);
+    this.#transactions = transactions;
+    this.#transactionCoordinator = transactions.join(this);
+    this.#groupCoordinator = groups.join(this);
+    this.#admission = new TransactionAdmission(this, transactions, runtime);
+  }
+
+  readonly nextProducerId = (): bigint | null => this.#producerIds.next();
+
+  /** Calls `work` now, or when this process goes on; never when it died. */
+  whenRunning(work: () => void): void {
+    if (this.#state === 'running') work();
+    else if (this.#state === 'paused') this.#postponed.push(work);
+  }
+
+  get state(): BrokerState {
+    return this.#state;
+  }
+
+  get isRunning(): boolean {
+    return this.#state === 'running';
+  }
+
+  /** Counts the processes that this broker has been. */
+  get life(): number {
+    return this.#life;
+  }
+
+  // ---- the process
+
+  /** SIGKILL: its connections break, what it had not worked on is gone, its logs stay. */
+  kill(): void {
+    if (this.#state === 'killed') return;
+    this.events.record({ type: 'broker-killed', brokerId: this.brokerId });
+    this.#end('was killed');
+    this.#controller.brokerKilled(this.brokerId);
+  }
+
+  /** Starts a killed broker; stops a running one cleanly first, its partitions moving to other leaders before. */
+  restart(): void {
+    const cleanStop = this.#state === 'running';
+    if (cleanStop) {
+      this.#controller.brokerStopping(this.brokerId);
+      this.events.record({ type: 'broker-stopped', brokerId: this.brokerId });
+    }
+    if (this.#state !== 'killed') this.#end('was stopped');
+    for (const member of this.#controller.membersOf(this.brokerId)) member.replica.restart({ cleanStop });
+    this.#producerIds.restart();
+    this.#state = 'running';
+    this.events.record({ type: 'broker-started', brokerId: this.brokerId });
+    this.#controller.brokerStarted(this.brokerId);
+  }
+
+  /** SIGSTOP: nothing breaks, nothing is answered, and what clients write waits in the sockets. */
+  pause(): void {
+    if (this.#state !== 'running') return;
+    this.#state = 'paused';
+    this.events.record({ type: 'broker-paused', brokerId: this.brokerId });
+    this.#controller.brokerPaused(this.brokerId);
+  }
+
+  /**
+   * SIGCONT. It first works through what waits in its sockets, believing what it believed when it was frozen, and hears of
+   * other leaders only then.
+   */
+  resume(): void {
+    if (this.#state !== 'paused') return;
+    this.#state = 'running';
+    this.events.record({ type: 'broker-resumed', brokerId: this.brokerId });
+    this.#fetches.lookAgain();
+    for (const work of this.#postponed.splice(0)) work();
+    for (const socket of [...this.#sockets]) socket.work();
+    this.#controller.brokerResumed(this.brokerId);
+    const knocking = [...this.#knocking.values()];
+    this.#knocking.clear();
+    for (const knock of knocking) knock();
+  }
+
+  /** Its clients have gone for good: no fetch needs to wait for records any more. */
+  answerWaitingFetches(): void {
+    this.#fetches.answerAll();
+  }
+
+  #end(how: string): void {
+    this.#state = 'killed';
+    this.#life++;
+    this.#fetches.die();
+    this.#postponed = [];
+    this.#transactionCoordinator.die();
+    this.#groupCoordinator.die();
+    for (const member of this.#controller.membersOf(this.brokerId)) member.die();
+    const sockets = [...this.#sockets];
+    this.#sockets.clear();
+    for (const socket of sockets) socket.die(`the broker ${how}`);
+    const knocking = [...this.#knocking.values()];
+    this.#knocking.clear();
+    for (const knock of knocking) knock();
+  }
+
+  // ---- connections
+
+  /** `hangs`: `knock` is called when asking again makes sense. */
+  accept(client: SocketClient, knock: () => void): BrokerSocket | 'refused' | 'hangs' {
+    if (this.#state === 'killed') return 'refused';
+    if (this.#state === 'paused') {
+      this.#knocking.set(client, knock);
+      return 'hangs';
+    }
+    const socket = new BrokerSocket(this, client);
+    this.#sockets.add(socket);
+    return socket;
+  }
+
+  stopKnocking(client: SocketClient): void {
+    this.#knocking.delete(client);
+  }
+
+  /** A request that arrives by itself, on no client's connection: a copy that the network made. */
+  receiveStray(envelope: Envelope): void {
+    if (this.#state === 'killed') return;
+    new BrokerSocket(this, null).receive(envelope);
+  }
+
+  /** Only sockets that it knows are worked through when it wakes up. */
+  remember(socket: BrokerSocket): void {
+    this.#sockets.add(socket);
+  }
+
+  forget(socket: BrokerSocket): void {
+    this.#sockets.delete(socket);
+  }
+
+  // ---- requests
+
+  /** Works on one request. `done` is called once; never when the process dies over it. */
+  handle({ request, plan }: Envelope, done: (reply: ClusterReply) => void): void {
+    if (plan?.kill === 'before') {
+      this.kill();
+      return;
+    }
+    const failure = request.api === 'produce' ? undefined : plan?.answers.find(({ where }) => where === null);
+    const fail = (injected: InjectedAnswer): ClusterReply => {
+      this.#reportInjected(injected, request);
+      return { api: 'error', errorCode: injected.errorCode };
+    };
+    const finish = (reply: ClusterReply): void => {
+      if (plan?.kill === 'after') this.kill();
+      else done(failure?.when === 'after' && reply.api !== 'error' ? fail(failure) : reply);
+    };
+    if (failure?.when === 'before') {
+      finish(fail(failure));
+    } else if (request.api === 'produce') {
+      this.#produce(request, plan, (results) => finish({ api: 'produce', results }));
+    } else if (request.api === 'initProducerId') {
+      this.#initProducerId(request, finish);
+    } else if (request.api === 'metadata') {
+      finish({ api: 'metadata', metadata: this.#metadata(request, plan) });
+    } else if (request.api === 'fetch') {
+      const isRunning = () => this.isRunning;
+      this.#fetches.fetch(request.fetch, isRunning, (partitions) => finish({ api: 'fetch', partitions }));
+    } else if ('groups' in request) {
+      const { api, groups } = request;
+      const partitionOf = (groupId: string) => this.#groups.partitionOf(groupId);
+      handleGroupRequests(groups, this.#groupCoordinator, partitionOf, this.#admission, (replies) =>
+        finish({ api, groups: replies }),
+      );
+    } else if ('transaction' in request) {
+      const { api, transaction } = request;
+      const exists = ({ topic, partition }: PartitionName) => this.#findPartition(topic, partition) !== undefined;
+      handleTransactionRequest(this.#transactionCoordinator, exists, transaction, (reply) =>
+        finish({ api, transaction: reply }),
+      );
+    } else {
+      finish(this.#answerAtOnce(request));
+    }
+  }
+
+  #answerAtOnce(
+    request: Extract<
+      ClusterRequest,
+      {
+        api:
+          | ConnectionApiName
+          | 'offsetForLeaderEpoch'
+          | 'listOffsets'
+          | 'createTopics'
+          | 'deleteTopics'
+          | 'electLeaders'
+          | 'alterPartitionReassignments'
+          | 'listPartitionReassignments'
+          | 'findCoordinator'
+          | 'listGroups'
+          | 'describeProducers'
+          | 'writeTxnMarkers';
+      }
+    >,
+  ): ClusterReply {
+    const { api } = request;
+    const { brokerId } = this;
+    const find = this.#findPartition;
+    if (api === 'apiVersions' || api === 'saslHandshake' || api === 'saslAuthenticate') return { api };
+    if (api === 'listGroups') return { api, groups: this.#groupCoordinator.list() };
+    if (api === 'findCoordinator') {
+      const brokerOf = (id: string): number =>
+        request.of === 'group' ? this.#groups.brokerOf(id) : this.#transactions.brokerOf(id);
+      return { api, brokerIds: request.ids.map(brokerOf) };
+    }
+    if (api === 'listOffsets') {
+      return {
+        api,
+        partitions: request.partitions.map((query) =>
+          findOffset(brokerId, find, this.codecs, query, request.isReadCommitted),
+        ),
+      };
+    }
+    if (api === 'offsetForLeaderEpoch')
+      return {
+        api,
+        partitions: request.partitions.map((query) => findEpochEnd(brokerId, find, query)),
+      };
+    if (api === 'describeProducers')
+      return { api, partitions: request.partitions.map((name) => describeProducers(brokerId, find, name)) };
+    if (api === 'writeTxnMarkers')
+      return { api, errorCodes: request.markers.map((each) => writeMarkers(brokerId, find, each)) };
+    if (api === 'electLeaders') {
+      const judge = (name: PartitionName) => ({ ...name, ...electLeader(this.#controller, name, request.isUnclean) });
+      return { api, partitions: request.partitions.map(judge) };
+    }
+    if (api === 'alterPartitionReassignments') {
+      const judge = (place: NewPlace) => ({ ...place, ...movePartition(this.#controller, place, request.mayResize) });
+      return { api, partitions: request.partitions.map(judge) };
+    }
+    if (api === 'listPartitionReassignments')
+      return { api, partitions: movingPartitions(this.#controller, request.partitions) };
+    if (api === 'deleteTopics')
+      return { api, topics: request.topics.map((topic) => deleteTopic(this.#controller, topic)) };
+    return { api, topics: createTopics(this.#controller, request.topics, request.validateOnly) };
+  }
+
+  #initProducerId(
+    { transactional }: Extract<ClusterRequest, { api: 'initProducerId' }>,
+    done: (reply: ClusterReply) => void,
+  ): void {
+    const answer = (errorCode: number, identity: ProducerIdentity | null): void =>
+      done(identity === null ? { api: 'error', errorCode } : { api: 'initProducerId', identity });
+    if (transactional !== undefined) {
+      this.#transactionCoordinator.initialise(transactional.transactionalId, transactional, answer);
+      return;
+    }
+    const producerId = this.#producerIds.next();
+    answer(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, producerId === null ? null : { producerId, epoch: 0 });
+  }
+
+  #metadata(request: Extract<ClusterRequest, { api: 'metadata' }>, plan: FaultPlan | null): ClusterMetadata {
+    if (request.mayCreate) this.#controller.createMissing(request.topics);
+    const { brokers, topics } = this.#controller.metadata(request.topics);
+    return {
+      brokers,
+      topics: topics.map((found) => {
+        const injected = plan === null ? undefined : answerFor(plan, found.topic, null);
+        if (injected === undefined) return found;
+        this.#reportInjected(injected, request);
+        return { topic: found.topic, errorCode: injected.errorCode, partitions: [] };
+      }),
+    };
+  }
+
+  #produce(
+    { produce, isOwned }: Extract<ClusterRequest, { api: 'produce' }>,
+    plan: FaultPlan | null,
+    done: (results: PartitionResult[]) => void,
+  ): void {
+    const { partitions, acks, timeoutMs, transaction } = produce;
+    const terms = { acks, timeoutMs, transaction, isOwned };
+    const results: PartitionResult[] = new Array(partitions.length);
+    let left = partitions.length;
+    if (left === 0) done(results);
+    for (let index = 0; index < partitions.length; index++) {
+      const { topic, topicId, partition, batch } = partitions[index]!;
+      const settle = (result: PartitionResult): void => {
+        results[index] = result;
+        if (--left === 0) done(results);
+      };
+      const injected = plan === null ? undefined : answerFor(plan, topic, partition);
+      if (injected?.when === 'before') {
+        settle(this.#inject(injected, { topic, partition }));
+        continue;
+      }
+      const answer =
+        injected === undefined
+          ? settle
+          : // What was refused was not stored: saying that it was, would be a lie that no client can see through.
+            (result: PartitionResult) =>
+              settle(result.errorCode === 0 ? this.#inject(injected, { topic, partition }) : result);
+      const found = this.#controller.partition(topic, partition);
+      if (this.#controller.isOtherTopic(topic, topicId)) {
+        answer(refusedResult({ topic, partition }, UNKNOWN_TOPIC_ID));
+      } else if (found === undefined) answer(refusedResult({ topic, partition }, UNKNOWN_TOPIC_OR_PARTITION));
+      else if (isInternal(topic)) answer(refusedResult({ topic, partition }, INVALID_TOPIC_EXCEPTION));
+      else this.#admission.append(found, batch, terms, answer);
+    }
+  }
+
+  #inject(injected: InjectedAnswer, where: PartitionName): PartitionResult {
+    const { errorCode, when } = injected;
+    this.events.record({
+      type: 'error-injected',
+      errorCode,
+      when,
+      brokerId: this.brokerId,
+      api: 'produce',
+      partitions: [where],
+    });
+    return { ...refusedResult(where, errorCode), logStartOffset: injected.logStartOffset };
+  }
+
+  #reportInjected({ errorCode, when }: InjectedAnswer, request: Envelope['request']): void {
+    this.events.record({ type: 'error-injected', errorCode, when, ...requestFields(this.brokerId, request) });
+  }
+}
+
+function answerFor(plan: FaultPlan, topic: string, partition: number | null): InjectedAnswer | undefined {
+  return plan.answers.find(({ where }) => where?.topic === topic && where.partition === partition);
+}
+
+function refusedResult({ topic, partition }: PartitionName, errorCode: number): PartitionResult {
+  return { topic, partition, errorCode, baseOffset: -1n, logAppendTimeMs: -1, logStartOffset: -1n };
+}

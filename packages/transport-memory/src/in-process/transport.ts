@@ -1,0 +1,234 @@
+import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
+import { type Resolved, readOptions, wholeNumber } from '@sendonce/producer-core/option-reader';
+import {
+  type ClusterMetadata,
+  type MetadataOptions,
+  type PartitionResult,
+  type ProduceRequest,
+  type ProducerIdentity,
+  type ProtocolAnswer,
+  ProtocolError,
+  type ProtocolRequestOptions,
+  type ProtocolTransport,
+  protocolErrorCodes,
+  protocolErrorName,
+  type Runtime,
+  TransportError,
+} from '@sendonce/producer-core/transport';
+import type { Broker } from '../broker/broker.ts';
+import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';
+import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
+import type { ApiName } from '../config/api-names.ts';
+import type { WireContext } from '../wire/served/served-api.ts';
+import { servedApis } from '../wire/served-apis.ts';
+import { understand } from '../wire/understand.ts';
+
+export interface MemoryTransportOptions {
+  /** Time until a broker that does not answer a connection is given up. Default 10 s. */
+  readonly connectTimeoutMs?: number | undefined;
+  /** Time until an unanswered `metadata` or `initProducerId` request costs its connection. Default 30 s. */
+  readonly requestTimeoutMs?: number | undefined;
+}
+
+type Connect = Pick<ClientConnectionOptions, 'latency' | 'events' | 'planFaults'> & {
+  readonly runtime: Runtime;
+  readonly brokers: ReadonlyMap<number, Broker>;
+  readonly context: WireContext;
+};
+
+/** Each frame begins with its size. */
+const frameSizeBytes = 4;
+/** The connection for the contract's own requests. */
+const mainConnection = '';
+
+/** Errors of a whole request after which the same request may succeed. */
+const retriableErrors: readonly number[] = [
+  protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS,
+  protocolErrorCodes.COORDINATOR_NOT_AVAILABLE,
+  protocolErrorCodes.NOT_COORDINATOR,
+  protocolErrorCodes.REQUEST_TIMED_OUT,
+  protocolErrorCodes.NETWORK_EXCEPTION,
+];
+
+/** {@link ProtocolTransport} over the memory cluster, with connections as a transport over sockets has them. */
+export class MemoryTransport implements ProtocolTransport {
+  readonly #connect: Connect;
+  readonly #connectTimeoutMs: number;
+  readonly #requestTimeoutMs: number;
+  /** By broker and name. */
+  readonly #connections = new Map<string, ClientConnection>();
+  /** The broker that is asked first by requests that any broker can answer. */
+  #contact: number;
+  #isClosed = false;
+
+  constructor(connect: Connect, options: MemoryTransportOptions) {
+    this.#connect = connect;
+    const { connectTimeoutMs, requestTimeoutMs } = readOptions<Resolved<MemoryTransportOptions>>('transport', options, {
+      connectTimeoutMs: wholeNumber(10_000, { min: 1 }),
+      requestTimeoutMs: wholeNumber(30_000, { min: 1 }),
+    });
+    this.#connectTimeoutMs = connectTimeoutMs;
+    this.#requestTimeoutMs = requestTimeoutMs;
+    this.#contact = [...connect.brokers.keys()][0]!;
+  }
+
+  async connect(signal?: AbortSignal): Promise<void> {
+    if (signal === undefined) {
+      await this.#anyConnection();
+      return;
+    }
+    if (signal.aborted) throw aborted(signal);
+    let stop = (): void => {};
+    const abort = new Promise<never>((_, reject) => {
+      stop = () => reject(aborted(signal));
+      signal.addEventListener('abort', stop, { once: true });
+    });
+    try {
+      await Promise.race([this.#anyConnection(), abort]);
+    } finally {
+      signal.removeEventListener('abort', stop);
+    }
+  }
+
+  async close(): Promise<void> {
+    this.#isClosed = true;
+    for (const connection of [...this.#connections.values()]) connection.close('the transport was closed', 'CLOSED');
+  }
+
+  async metadata(
+    topics: readonly string[],
+    { allowAutoTopicCreation = true }: MetadataOptions = {},
+  ): Promise<ClusterMetadata> {
+    const reply = await this.#askAny({ api: 'metadata', topics, mayCreate: allowAutoTopicCreation });
+    return reply.api === 'metadata' ? reply.metadata : failed('metadata', reply);
+  }
+
+  async initProducerId(): Promise<ProducerIdentity> {
+    const reply = await this.#askAny({ api: 'initProducerId' });
+    return reply.api === 'initProducerId' ? reply.identity : failed('initProducerId', reply);
+  }
+
+  produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
+    return new Promise((resolve, reject) => {
+      const connection = this.#connection(brokerId);
+      connection.send(
+        { api: 'produce', produce: request },
+        request.timeoutMs,
+        (reply) => (reply.api === 'produce' ? resolve(reply.results) : reject(protocolError('produce', reply))),
+        reject,
+      );
+    });
+  }
+
+  async request<Q extends Fields, R extends Fields>(
+    brokerId: number | null,
+    api: Api<Q, R>,
+    body: Given<ValueOf<Q>>,
+    { timeoutMs, connection, versions }: ProtocolRequestOptions,
+  ): Promise<ProtocolAnswer<R>> {
+    const version = agreedVersion(api, versions);
+    const frame = Buffer.concat(api.encodeRequest(version, { correlationId: 0, clientId: 'memory' }, body));
+    const { request, encode } = understand(frame.subarray(frameSizeBytes), this.#connect.context);
+    const to = brokerId ?? (await this.#anyConnection()).brokerId;
+    const way = this.#connection(to, connection);
+    try {
+      const reply = await new Promise<ClusterReply>((resolve, reject) => way.send(request, timeoutMs, resolve, reject));
+      const answer = Buffer.concat(encode(reply) ?? api.encodeResponse(version, 0, {} as Given<ValueOf<R>>));
+      return { version, body: api.decodeResponse(version, answer.subarray(frameSizeBytes)).body };
+    } catch (error) {
+      if (brokerId === null) this.#turnFrom(to);
+      throw error;
+    }
+  }
+
+  /**
+   * Finds a broker that lets us in, beginning with the one that did last. That is not a retry: nothing was asked yet.
+   */
+  async #anyConnection(): Promise<ClientConnection> {
+    const brokerIds = [...this.#connect.brokers.keys()];
+    const first = brokerIds.indexOf(this.#contact);
+    let refused: unknown;
+    for (const brokerId of [...brokerIds.slice(first), ...brokerIds.slice(0, first)]) {
+      try {
+        const connection = this.#connection(brokerId);
+        await connection.opened();
+        this.#contact = brokerId;
+        return connection;
+      } catch (error) {
+        if (this.#isClosed) throw error;
+        refused = error;
+      }
+    }
+    throw new TransportError('No broker of the cluster can be reached.', {
+      sent: 'no',
+      code: 'NO_BROKER',
+      cause: refused,
+    });
+  }
+
+  async #askAny(request: ClusterRequest): Promise<ClusterReply> {
+    const connection = await this.#anyConnection();
+    try {
+      return await new Promise((resolve, reject) => connection.send(request, this.#requestTimeoutMs, resolve, reject));
+    } catch (error) {
+      this.#turnFrom(connection.brokerId);
+      throw error;
+    }
+  }
+
+  /** The next request that any broker can answer goes to another one. */
+  #turnFrom(brokerId: number): void {
+    const brokerIds = [...this.#connect.brokers.keys()];
+    this.#contact = brokerIds[(brokerIds.indexOf(brokerId) + 1) % brokerIds.length]!;
+  }
+
+  #connection(brokerId: number, name = mainConnection): ClientConnection {
+    if (this.#isClosed) throw new TransportError('The transport is closed.', { sent: 'no', code: 'CLOSED' });
+    const id = `${brokerId} ${name}`;
+    const known = this.#connections.get(id);
+    if (known !== undefined) return known;
+    const { brokers, ...options } = this.#connect;
+    const broker = brokers.get(brokerId);
+    if (broker === undefined) {
+      throw new TransportError(`There is no broker ${brokerId}.`, { sent: 'no', code: 'UNKNOWN_BROKER' });
+    }
+    const connection = new ClientConnection(broker, {
+      ...options,
+      connectTimeoutMs: this.#connectTimeoutMs,
+      silentEnds: 'when-written',
+      onClosed: (closed) => {
+        if (this.#connections.get(id) === closed) this.#connections.delete(id);
+      },
+    });
+    this.#connections.set(id, connection);
+    return connection;
+  }
+}
+
+/** @throws {ProtocolError} when there is none. */
+function agreedVersion(api: Api, wanted: VersionRange = api.versions): number {
+  const announced = servedApis.get(api.key)?.announced;
+  const version = announced === undefined ? null : api.commonVersion(wanted, announced);
+  if (version !== null) return version;
+  throw new ProtocolError(
+    `The broker answers no version of ${api.name} that is asked for here.`,
+    protocolErrorCodes.UNSUPPORTED_VERSION,
+  );
+}
+
+function aborted(signal: AbortSignal): TransportError {
+  return new TransportError('connect was aborted by its signal', { sent: 'no', code: 'ABORTED', cause: signal.reason });
+}
+
+function protocolError(api: ApiName, reply: ClusterReply): ProtocolError {
+  const errorCode = reply.api === 'error' ? reply.errorCode : protocolErrorCodes.UNKNOWN_SERVER_ERROR;
+  const retriable = retriableErrors.includes(errorCode);
+  const advice = retriable ? 'Try again.' : 'Trying again will not help.';
+  return new ProtocolError(`${api}: the broker answered ${protocolErrorName(errorCode)}. ${advice}`, errorCode, {
+    retriable,
+  });
+}
+
+function failed(api: ApiName, reply: ClusterReply): never {
+  throw protocolError(api, reply);
+}

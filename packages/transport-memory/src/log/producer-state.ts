@@ -1,0 +1,257 @@
+import type { ProfileRules } from '../config/profile.ts';
+import { hasProducerId, type LogBatch } from './log-batch.ts';
+import { decodeMarker, type TransactionMarker } from './marker.ts';
+
+/** Batches of each producer that a partition remembers: what a producer may have in flight (rule C5). */
+export const rememberedBatches = 5;
+
+/** One remembered batch of a producer. */
+export interface NotebookBatch {
+  readonly baseSequence: number;
+  readonly lastSequence: number;
+  readonly baseOffset: number;
+  readonly lastOffset: number;
+  /** Timestamp of its newest record, in milliseconds since 1970. */
+  readonly timestampMs: number;
+}
+
+/** A transaction that has its marker in the log. */
+export interface EndedTransaction {
+  readonly producerId: bigint;
+  readonly isCommit: boolean;
+  readonly firstOffset: number;
+  /** Where the marker is. */
+  readonly markerOffset: number;
+}
+
+/** What a partition remembers of one producer id: its epoch and its last batches, oldest first, and whether a transaction is open. */
+export class ProducerEntry {
+  #epoch: number;
+  #batches: NotebookBatch[] = [];
+  #lastWriteMs: number;
+  #lastTimestampMs = 0;
+  #lastOffset = -1;
+  #coordinatorEpoch = -1;
+  /** Where its open transaction begins; null without one. */
+  transactionOffset: number | null = null;
+
+  constructor(epoch: number, lastWriteMs: number) {
+    this.#epoch = epoch;
+    this.#lastWriteMs = lastWriteMs;
+  }
+
+  get epoch(): number {
+    return this.#epoch;
+  }
+
+  get batches(): readonly NotebookBatch[] {
+    return this.#batches;
+  }
+
+  /** When the broker stored the last batch, in milliseconds since 1970. */
+  get lastWriteMs(): number {
+    return this.#lastWriteMs;
+  }
+
+  /** Timestamp of the newest record, or of a marker after it; milliseconds since 1970. */
+  get lastTimestampMs(): number {
+    return this.#lastTimestampMs;
+  }
+
+  /** Of the newest marker: an older coordinator may not end a transaction any more. -1 without one. */
+  get coordinatorEpoch(): number {
+    return this.#coordinatorEpoch;
+  }
+
+  /** Offset of its newest record or marker. */
+  get lastOffset(): number {
+    return this.#lastOffset;
+  }
+
+  /** -1 where the epoch has no batch yet: a marker has begun it. */
+  get lastSequence(): number {
+    return this.#batches[this.#batches.length - 1]?.lastSequence ?? -1;
+  }
+
+  /** The remembered batch with exactly this range; a part of one, or more than one, is no repeat. */
+  find(baseSequence: number, lastSequence: number): NotebookBatch | undefined {
+    for (let index = this.#batches.length - 1; index >= 0; index--) {
+      const batch = this.#batches[index]!;
+      if (batch.baseSequence === baseSequence && batch.lastSequence === lastSequence) return batch;
+    }
+    return undefined;
+  }
+
+  add(epoch: number, batch: NotebookBatch, writtenMs: number): void {
+    this.#touch(epoch, batch.lastOffset, batch.timestampMs, writtenMs);
+    this.#batches.push(batch);
+    if (this.#batches.length > rememberedBatches) this.#batches.shift();
+  }
+
+  /** Its transaction has ended, if it had one. With another epoch than before its sequences start anew. */
+  mark(epoch: number, coordinatorEpoch: number, offset: number, timestampMs: number, writtenMs: number): void {
+    this.#touch(epoch, offset, timestampMs, writtenMs);
+    this.#coordinatorEpoch = coordinatorEpoch;
+    this.transactionOffset = null;
+  }
+
+  #touch(epoch: number, lastOffset: number, timestampMs: number, writtenMs: number): void {
+    if (epoch !== this.#epoch) {
+      this.#epoch = epoch;
+      this.#batches = [];
+    }
+    this.#lastOffset = lastOffset;
+    this.#lastTimestampMs = timestampMs;
+    this.#lastWriteMs = writtenMs;
+  }
+
+  /** Forgets all but the newest `count` batches. */
+  narrow(count: number): void {
+    if (this.#batches.length > count) this.#batches = this.#batches.slice(-count);
+  }
+
+  /** Forgets batches that end before `offset`; false when nothing of the producer is left there. */
+  forgetBefore(offset: number): boolean {
+    if (this.#batches.length > 0 && this.#batches[0]!.lastOffset < offset) {
+      this.#batches = this.#batches.filter((batch) => batch.lastOffset >= offset);
+    }
+    return this.#lastOffset >= offset;
+  }
+
+  copy(): ProducerEntry {
+    const copy = new ProducerEntry(this.#epoch, this.#lastWriteMs);
+    copy.#batches = [...this.#batches];
+    copy.#lastTimestampMs = this.#lastTimestampMs;
+    copy.#lastOffset = this.#lastOffset;
+    copy.#coordinatorEpoch = this.#coordinatorEpoch;
+    copy.transactionOffset = this.transactionOffset;
+    return copy;
+  }
+}
+
+export interface ProducerStateOptions {
+  readonly rules: ProfileRules;
+  /** Idle time after which an entry goes (M5). */
+  readonly producerIdExpirationMs: number;
+}
+
+/** A partition's memory of its producers: the tutorial's notebook. One for each replica. */
+export class ProducerState {
+  readonly #options: ProducerStateOptions;
+  readonly #entries = new Map<bigint, ProducerEntry>();
+  /** Producers with an open transaction. */
+  readonly #open = new Set<bigint>();
+  /** Those whose marker may not be replicated yet, oldest first. */
+  #ended: EndedTransaction[] = [];
+
+  constructor(options: ProducerStateOptions) {
+    this.#options = options;
+  }
+
+  get size(): number {
+    return this.#entries.size;
+  }
+
+  entries(): IterableIterator<[bigint, ProducerEntry]> {
+    return this.#entries.entries();
+  }
+
+  find(producerId: bigint): ProducerEntry | undefined {
+    return this.#entries.get(producerId);
+  }
+
+  /** Where the first transaction begins that is open, or that ended in a marker at or after `highWatermark`; Infinity without one. */
+  firstUnstableOffset(highWatermark: number): number {
+    this.forgetEnded(highWatermark);
+    let first = Number.POSITIVE_INFINITY;
+    for (const { firstOffset } of this.#ended) first = Math.min(first, firstOffset);
+    for (const producerId of this.#open) first = Math.min(first, this.#entries.get(producerId)!.transactionOffset!);
+    return first;
+  }
+
+  /** Ends before `highWatermark` are replicated: nobody can be told otherwise any more. */
+  forgetEnded(highWatermark: number): void {
+    while (this.#ended.length > 0 && this.#ended[0]!.markerOffset < highWatermark) this.#ended.shift();
+  }
+
+  /**
+   * Takes note of a batch that is in the log now. Replaying the log calls this with the same batches and the same times,
+   * so that it comes to the same state. Returns the transaction that the batch ended.
+   */
+  note(batch: LogBatch): EndedTransaction | null {
+    const { header } = batch;
+    if (!hasProducerId(header)) return null;
+    if (this.#options.rules.expiry === 'exact') this.expireOne(header.producerId, batch.appendedMs);
+    let entry = this.#entries.get(header.producerId);
+    if (entry === undefined) {
+      entry = new ProducerEntry(header.producerEpoch, batch.appendedMs);
+      this.#entries.set(header.producerId, entry);
+    }
+    if (header.isControl) return this.#end(entry, batch, decodeMarker(batch.bytes, header));
+    if (header.isTransactional && entry.transactionOffset === null) {
+      entry.transactionOffset = batch.baseOffset;
+      this.#open.add(header.producerId);
+    }
+    const noted = {
+      baseSequence: header.baseSequence,
+      lastSequence: batch.lastSequence,
+      baseOffset: batch.baseOffset,
+      lastOffset: batch.lastOffset,
+      timestampMs: header.maxTimestampMs,
+    };
+    entry.add(header.producerEpoch, noted, batch.appendedMs);
+    return null;
+  }
+
+  #end(entry: ProducerEntry, batch: LogBatch, marker: TransactionMarker): EndedTransaction | null {
+    const { producerId, epoch, isCommit, coordinatorEpoch } = marker;
+    const firstOffset = entry.transactionOffset;
+    entry.mark(epoch, coordinatorEpoch, batch.baseOffset, batch.header.maxTimestampMs, batch.appendedMs);
+    this.#open.delete(producerId);
+    if (firstOffset === null) return null;
+    const ended = { producerId, isCommit, firstOffset, markerOffset: batch.baseOffset };
+    this.#ended.push(ended);
+    return ended;
+  }
+
+  /** Puts back an entry from a snapshot. */
+  restore(producerId: bigint, entry: ProducerEntry): void {
+    this.#entries.set(producerId, entry);
+    if (entry.transactionOffset !== null) this.#open.add(producerId);
+  }
+
+  /** Removes entries that are idle at `nowMs` (M5), and returns whose. */
+  expire(nowMs: number): bigint[] {
+    return this.#removeWhere((entry) => this.#isIdle(entry, nowMs));
+  }
+
+  /** Removes one entry if it is idle at `nowMs`. */
+  expireOne(producerId: bigint, nowMs: number): boolean {
+    const entry = this.#entries.get(producerId);
+    return entry !== undefined && this.#isIdle(entry, nowMs) && this.#entries.delete(producerId);
+  }
+
+  /** Retention removed everything before `logStartOffset`: what the profile forgets with it goes. */
+  forgetBefore(logStartOffset: number): bigint[] {
+    if (!this.#options.rules.retentionForgets) return [];
+    return this.#removeWhere((entry) => !entry.forgetBefore(logStartOffset) && entry.transactionOffset === null);
+  }
+
+  narrow(count: number): void {
+    for (const entry of this.#entries.values()) entry.narrow(count);
+  }
+
+  #isIdle(entry: ProducerEntry, nowMs: number): boolean {
+    const since = this.#options.rules.idleSince === 'write' ? entry.lastWriteMs : entry.lastTimestampMs;
+    return entry.transactionOffset === null && nowMs - since >= this.#options.producerIdExpirationMs;
+  }
+
+  #removeWhere(goes: (entry: ProducerEntry) => boolean): bigint[] {
+    const gone: bigint[] = [];
+    for (const [producerId, entry] of this.#entries) {
+      if (goes(entry)) gone.push(producerId);
+    }
+    for (const producerId of gone) this.#entries.delete(producerId);
+    return gone;
+  }
+}

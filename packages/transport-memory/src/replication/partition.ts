@@ -1,0 +1,503 @@
+import {
+  batchHeaderBytes,
+  placeBatch,
+  type RecordBatchHeader,
+  readBatchHeader,
+} from '@sendonce/producer-core/record-batch';
+import {
+  type PartitionResult,
+  type ProduceRequest,
+  type ProducerIdentity,
+  protocolErrorCodes,
+  type Runtime,
+} from '@sendonce/producer-core/transport';
+import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
+import type { EventLog } from '../config/events.ts';
+import { hasProducerId, LogBatch } from '../log/log-batch.ts';
+import { encodeMarker, type TransactionMarker } from '../log/marker.ts';
+import type { RetentionLimits } from '../log/partition-log.ts';
+import { isInOpenTransaction } from '../log/verification.ts';
+import { type AppendOutcome, appendAsLeader, type LeaderAppendOptions } from './leader-append.ts';
+import { elect, firstAvailable, type Leadership, noLeader } from './leadership.ts';
+import type { AckEnd, PartitionMember } from './partition-member.ts';
+import {
+  completed,
+  isMoving,
+  movedTo,
+  type Placement,
+  reverted,
+  type SettledPlacement,
+  settledOn,
+} from './placement.ts';
+import { copyFromLeader, truncateToLeader } from './replication.ts';
+
+export interface PartitionOptions
+  extends Pick<LeaderAppendOptions, 'rules' | 'timestampType' | 'maxMessageBytes' | 'decompress'>,
+    RetentionLimits {
+  readonly topic: string;
+  readonly index: number;
+  readonly minInsyncReplicas: number;
+  readonly replicationDelay: DelayRange;
+  /** How long a broker takes to hear of a new leader. */
+  readonly metadataDelay: DelayRange;
+  readonly runtime: Runtime;
+  readonly events: EventLog;
+  /** Whether the controller counts the broker as up. */
+  readonly isAvailable: (brokerId: number) => boolean;
+}
+
+/** What a produce request says about all of its batches. */
+export interface ProduceTerms extends Pick<ProduceRequest, 'acks' | 'timeoutMs' | 'transaction'> {
+  /** Whether the log may keep the batch's bytes as they are. Left out: it copies them. */
+  readonly isOwned?: boolean | undefined;
+}
+
+/** Answers one partition of a produce request. Called once, at once or later; never when the broker died. */
+export type ProduceDone = (result: PartitionResult) => void;
+
+const { NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT } =
+  protocolErrorCodes;
+
+/** A partition: its members, who leads them, and how records get from the leader to the others (M6). */
+export class Partition {
+  readonly topic: string;
+  readonly index: number;
+  readonly #options: PartitionOptions;
+  readonly #where: { readonly topic: string; readonly partition: number };
+  readonly #watchers = new Set<() => void>();
+  #members: readonly PartitionMember[];
+  #placement: Placement;
+  #leadership: Leadership;
+  #hasEnded = false;
+
+  constructor(members: readonly PartitionMember[], leadership: Leadership, options: PartitionOptions) {
+    this.topic = options.topic;
+    this.index = options.index;
+    this.#members = members;
+    this.#placement = settledOn(members.map(({ brokerId }) => brokerId));
+    this.#where = { topic: options.topic, partition: options.index };
+    this.#leadership = leadership;
+    this.#options = options;
+  }
+
+  /** What the controller decided. Brokers may not have heard of it yet. */
+  get leadership(): Leadership {
+    return this.#leadership;
+  }
+
+  get members(): readonly PartitionMember[] {
+    return this.#members;
+  }
+
+  /** Which brokers have it, and which of them come or go. */
+  get placement(): Placement {
+    return this.#placement;
+  }
+
+  get assigned(): readonly number[] {
+    return this.#placement.replicas;
+  }
+
+  member(brokerId: number): PartitionMember | undefined {
+    return this.members.find((member) => member.brokerId === brokerId);
+  }
+
+  /** The member that leads, while it is running and knows. */
+  get leader(): PartitionMember | undefined {
+    const leader = this.member(this.#leadership.leader);
+    return leader?.process.isRunning && leader.believesItLeads ? leader : undefined;
+  }
+
+  /** Who leads, as a broker has heard it, or one without a replica from the controller (KIP-951). Undefined: nobody. */
+  leaderKnownTo(member: PartitionMember | undefined): PartitionResult['currentLeader'] {
+    const { leader, leaderEpoch } = member?.view ?? this.#leadership;
+    return leader === noLeader ? undefined : { brokerId: leader, leaderEpoch };
+  }
+
+  /** The member whose log stands for the partition's: the leader, or without one the longest. */
+  get shown(): PartitionMember {
+    const leader = this.member(this.#leadership.leader);
+    if (leader !== undefined) return leader;
+    return this.members.reduce((longest, member) =>
+      member.replica.log.logEndOffset > longest.replica.log.logEndOffset ? member : longest,
+    );
+  }
+
+  /** Calls `watcher` whenever more can be read, or somebody else leads. Returns how to stop. */
+  watch(watcher: () => void): () => void {
+    this.#watchers.add(watcher);
+    return () => void this.#watchers.delete(watcher);
+  }
+
+  // ---- the leader's part of a produce request
+
+  produce(brokerId: number, sent: Uint8Array, terms: ProduceTerms, done: ProduceDone): void {
+    const { acks, timeoutMs, transaction, isOwned = false } = terms;
+    const member = this.member(brokerId);
+    if (member === undefined || !member.believesItLeads) {
+      done(this.#notLeader(member));
+      return;
+    }
+    const { minInsyncReplicas } = this.#options;
+    if (acks === 'all' && member.view.isr.length < minInsyncReplicas) {
+      done(
+        this.#refused(member, NOT_ENOUGH_REPLICAS, `${member.view.isr.length} in sync, ${minInsyncReplicas} needed`),
+      );
+      return;
+    }
+    const nowMs = this.#options.runtime.wallClockMs();
+    const place = { leaderEpoch: member.view.leaderEpoch, nowMs, isInTransaction: transaction !== undefined, isOwned };
+    const outcome = appendAsLeader(member, sent, place, this.#options);
+    this.#report(member, outcome);
+    if (outcome.kind === 'refused') {
+      done(this.#refused(member, outcome.errorCode, outcome.reason));
+      return;
+    }
+    const { baseOffset, lastOffset } = outcome.kind === 'stored' ? outcome.batch : outcome;
+    if (outcome.kind === 'stored') {
+      this.#replicate(member);
+      if (outcome.rolled) this.enforceRetention();
+    }
+    const appendedMs = outcome.kind === 'stored' ? nowMs : outcome.timestampMs;
+    const answer = (errorCode: number): void => done(this.#stored(member, errorCode, baseOffset, appendedMs));
+    if (acks === 'all')
+      member.awaitReplication(lastOffset + 1, timeoutMs, (end) => answer(this.#ackError(member, end)));
+    else answer(protocolErrorCodes.NONE);
+  }
+
+  /**
+   * Before the first batch of a transaction is stored, its coordinator has to be asked whether the partition belongs to it. Returns who asks; null
+   * when nobody needs to.
+   */
+  beginVerification(brokerId: number, batch: Uint8Array, version: 1 | 2): ProducerIdentity | null {
+    const member = this.member(brokerId);
+    if (!member?.believesItLeads || batch.length < batchHeaderBytes) return null;
+    const header = readBatchHeader(batch);
+    if (!header.isTransactional || !hasProducerId(header)) return null;
+    if (isInOpenTransaction(member.replica.findProducer(header.producerId), header)) return null;
+    member.verifications.begin(header, version === 2);
+    return { producerId: header.producerId, epoch: header.producerEpoch };
+  }
+
+  /**
+   * Writes the end of a transaction into the leader's log, and returns its offset; null when the producer or the coordinator is an old one,
+   * whose marker would end another's transaction.
+   */
+  appendMarker(leader: PartitionMember, marker: TransactionMarker): number | null {
+    const { replica, verifications, view } = leader;
+    const entry = replica.findProducer(marker.producerId);
+    if (entry !== undefined && (entry.epoch > marker.epoch || entry.coordinatorEpoch > marker.coordinatorEpoch))
+      return null;
+    const nowMs = this.#options.runtime.wallClockMs();
+    const offset = replica.log.logEndOffset;
+    const bytes = encodeMarker(marker, nowMs);
+    placeBatch(bytes, BigInt(offset), view.leaderEpoch);
+    replica.append(new LogBatch(bytes, nowMs));
+    verifications.forget(marker.producerId);
+    this.#replicate(leader);
+    return offset;
+  }
+
+  // ---- replication
+
+  #replicate(leader: PartitionMember): void {
+    for (const follower of this.members) this.#fetchFrom(leader, follower);
+    this.#advanceHighWatermark(leader);
+  }
+
+  #fetchFrom(leader: PartitionMember, follower: PartitionMember): void {
+    if (!follower.follows(leader) || follower.isFetching) return;
+    this.#truncate(leader, follower);
+    const { replicationDelay, runtime } = this.#options;
+    const delayMs = drawDelayMs(replicationDelay, runtime);
+    if (delayMs <= 0) {
+      this.#copy(leader, follower);
+      return;
+    }
+    follower.isFetching = true;
+    runtime.schedule(delayMs, () => {
+      follower.isFetching = false;
+      if (!this.#members.includes(follower)) return;
+      // Another may lead by now. Its fetch was not begun because this one was under way.
+      const current = this.members.find((member) => follower.follows(member));
+      if (current === undefined) return;
+      this.#copy(current, follower);
+      this.#advanceHighWatermark(current);
+    });
+  }
+
+  #copy(leader: PartitionMember, follower: PartitionMember): void {
+    copyFromLeader(follower, leader);
+    leader.noteFollowerEnd(follower.brokerId, follower.replica.log.logEndOffset);
+    this.#expandIsr(leader, follower);
+  }
+
+  /** A follower that has just copied has everything. */
+  #expandIsr(leader: PartitionMember, follower: PartitionMember): void {
+    const { brokerId } = follower;
+    const isCurrent = leader.view.leaderEpoch === this.#leadership.leaderEpoch;
+    if (!isCurrent || this.#leadership.isr.includes(brokerId) || !this.#options.isAvailable(brokerId)) return;
+    const isr = this.assigned.filter((id) => id === brokerId || this.#leadership.isr.includes(id));
+    this.#leadership = { ...this.#leadership, isr };
+    leader.view = this.#leadership;
+    this.#options.events.record({ type: 'isr-expanded', ...this.#where, brokerId, isr });
+    // Not now: the leader, which may have to go, is in the middle of something.
+    if (isMoving(this.#placement)) this.#options.runtime.endOfTurn(() => this.#completeMove());
+  }
+
+  /** Everything that each in-sync replica has is committed: it can be read, and acks=all answers. */
+  #advanceHighWatermark(leader: PartitionMember): void {
+    let committed = leader.replica.log.logEndOffset;
+    for (const brokerId of leader.view.isr) {
+      if (brokerId !== leader.brokerId) committed = Math.min(committed, leader.followerEnd(brokerId));
+    }
+    if (committed <= leader.replica.highWatermark) return;
+    leader.replica.highWatermark = committed;
+    for (const follower of this.members) {
+      if (!follower.follows(leader)) continue;
+      const { replica } = follower;
+      replica.highWatermark = Math.min(replica.log.logEndOffset, committed);
+    }
+    this.#notifyWatchers();
+    leader.settleReplicated();
+  }
+
+  // ---- changes of leadership
+
+  /** The controller's decision. Each running broker hears of it after its delay. */
+  decide(next: Leadership): void {
+    const before = this.#leadership;
+    if (next === before) return;
+    this.#leadership = next;
+    const removed = before.isr.filter((brokerId) => !next.isr.includes(brokerId));
+    for (const brokerId of removed)
+      this.#options.events.record({ type: 'isr-shrunk', ...this.#where, brokerId, isr: next.isr });
+    if (next.leaderEpoch === before.leaderEpoch) {
+      const leader = this.member(next.leader);
+      if (leader?.process.isRunning) this.learn(leader);
+      return;
+    }
+    if (this.member(next.leader) === undefined)
+      this.#options.events.record({ type: 'partition-offline', ...this.#where });
+    else
+      this.#options.events.record({
+        type: 'leader-elected',
+        ...this.#where,
+        leader: next.leader,
+        leaderEpoch: next.leaderEpoch,
+      });
+    for (const member of this.members) this.inform(member);
+  }
+
+  /** Tells a member what was decided, once its delay is over. */
+  inform(member: PartitionMember): void {
+    const { metadataDelay, runtime } = this.#options;
+    const delayMs = drawDelayMs(metadataDelay, runtime);
+    if (delayMs <= 0) this.learn(member);
+    else runtime.schedule(delayMs, () => this.learn(member));
+  }
+
+  /** A running member takes note of the latest decision, and does its part. */
+  learn(member: PartitionMember): void {
+    // One that was removed since has nothing more to do here.
+    if (!member.process.isRunning || !this.#members.includes(member)) return;
+    member.view = this.#leadership;
+    if (member.believesItLeads) {
+      for (const follower of this.members) this.#follow(follower, member);
+      this.#advanceHighWatermark(member);
+      this.#notifyWatchers();
+      return;
+    }
+    member.loseLeadership();
+    const leader = this.leader;
+    if (leader === undefined) return;
+    this.#follow(member, leader);
+    this.#advanceHighWatermark(leader);
+  }
+
+  #follow(follower: PartitionMember, leader: PartitionMember): void {
+    if (!follower.follows(leader)) return;
+    this.#truncate(leader, follower);
+    this.#fetchFrom(leader, follower);
+  }
+
+  // Not only when one of them hears of the other: the leader may have been frozen then, and be back before it is told anything.
+  #truncate(leader: PartitionMember, follower: PartitionMember): void {
+    if (follower.truncatedInEpoch === leader.view.leaderEpoch) return;
+    follower.truncatedInEpoch = leader.view.leaderEpoch;
+    const recordsRemoved = truncateToLeader(follower, leader);
+    if (recordsRemoved > 0) {
+      const toOffset = follower.replica.log.logEndOffset;
+      this.#options.events.record({
+        type: 'log-truncated',
+        ...this.#where,
+        brokerId: follower.brokerId,
+        toOffset,
+        recordsRemoved,
+      });
+    }
+  }
+
+  /** Records that acks=all promised to keep, and that this member does not have: what it would lose as the leader. */
+  committedRecordsMissingFrom(member: PartitionMember): number {
+    const [best] = [...this.members].sort((one, other) => other.replica.highWatermark - one.replica.highWatermark);
+    const { log, highWatermark } = best!.replica;
+    const kept = new Set(member.replica.log.batches());
+    let missing = 0;
+    for (const batch of log.batches()) {
+      if (batch.lastOffset < highWatermark && !kept.has(batch)) missing += batch.header.recordCount;
+    }
+    return missing;
+  }
+
+  // ---- other brokers
+
+  /**
+   * Has these brokers hold the partition, the preferred leader first. Those that it had stay until the new ones have everything. `join` makes the
+   * replica of a broker that has none.
+   */
+  moveTo(target: readonly number[], join: (brokerId: number) => PartitionMember): void {
+    this.#placement = movedTo(target, this.#placement);
+    this.#members = this.assigned.map((brokerId) => this.member(brokerId) ?? join(brokerId));
+    const joined = this.#placement.adding.map((brokerId) => this.member(brokerId)!);
+    this.#completeMove();
+    for (const member of joined) this.inform(member);
+  }
+
+  /** Leaves the partition where it was before it began to move. Returns whether that is possible without losing records. */
+  cancelMove(): boolean {
+    const settled = reverted(this.#placement, this.#leadership.isr);
+    if (settled !== null) this.#settle(settled);
+    return settled !== null;
+  }
+
+  #completeMove(): void {
+    const settled =
+      isMoving(this.#placement) && !this.#hasEnded ? completed(this.#placement, this.#leadership.isr) : null;
+    if (settled !== null) this.#settle(settled);
+  }
+
+  #settle({ replicas, isr }: SettledPlacement): void {
+    const removed = this.#members.filter(({ brokerId }) => !replicas.includes(brokerId));
+    this.#placement = settledOn(replicas);
+    this.#members = replicas.map((brokerId) => this.member(brokerId)!);
+    const { leader } = this.#leadership;
+    const next = replicas.includes(leader) ? leader : firstAvailable(isr, replicas, this.#options.isAvailable);
+    // The epoch grows when a replica goes although the leader may be the same: that is how brokers and clients notice.
+    const isSame = removed.length === 0 && next === leader;
+    this.decide({ ...(isSame ? this.#leadership : elect(this.#leadership, next)), isr });
+    for (const member of removed) this.#dismiss(member);
+  }
+
+  #dismiss(member: PartitionMember): void {
+    member.view = this.#leadership;
+    if (member.process.isRunning) member.loseLeadership();
+  }
+
+  /** The topic was deleted: from now on nothing is stored, copied or acknowledged. A frozen broker can't answer who waits for it. */
+  end(): void {
+    this.#leadership = elect(this.#leadership, noLeader);
+    this.#hasEnded = true;
+    for (const member of this.members) this.#dismiss(member);
+    this.#notifyWatchers();
+  }
+
+  /** Whether the topic was deleted. */
+  get hasEnded(): boolean {
+    return this.#hasEnded;
+  }
+
+  // ---- records that go
+
+  /** Moves the log start on every running replica; at most to the high watermark. */
+  deleteRecordsBefore(offset: number): void {
+    const leader = this.leader;
+    if (leader === undefined) return;
+    const upTo = Math.min(offset, leader.replica.highWatermark);
+    if (upTo <= leader.replica.log.logStartOffset) return;
+    for (const member of this.members) {
+      if (member === leader || member.follows(leader)) member.replica.deleteBefore(upTo);
+    }
+    this.#options.events.record({ type: 'records-deleted', ...this.#where, logStartOffset: upTo });
+  }
+
+  enforceRetention(): void {
+    const replica = this.leader?.replica;
+    if (replica === undefined) return;
+    const nowMs = this.#options.runtime.wallClockMs();
+    this.deleteRecordsBefore(replica.log.retainedFrom(this.#options, nowMs, replica.highWatermark));
+  }
+
+  // ---- answers
+
+  #ackError(leader: PartitionMember, end: AckEnd): number {
+    if (end === 'timed-out') return REQUEST_TIMED_OUT;
+    if (end === 'not-leader') return NOT_LEADER_OR_FOLLOWER;
+    const enough = leader.view.isr.length >= this.#options.minInsyncReplicas;
+    return enough ? protocolErrorCodes.NONE : NOT_ENOUGH_REPLICAS_AFTER_APPEND;
+  }
+
+  #stored(member: PartitionMember, errorCode: number, baseOffset: number, appendedMs: number): PartitionResult {
+    if (errorCode !== protocolErrorCodes.NONE) {
+      return errorCode === NOT_LEADER_OR_FOLLOWER
+        ? this.#notLeader(member)
+        : this.#refused(member, errorCode, 'stored by the leader, but not replicated as it should be');
+    }
+    return {
+      topic: this.topic,
+      partition: this.index,
+      errorCode,
+      baseOffset: BigInt(baseOffset),
+      logAppendTimeMs: this.#options.timestampType === 'LogAppendTime' ? appendedMs : -1,
+      logStartOffset: BigInt(member.replica.log.logStartOffset),
+    };
+  }
+
+  #notLeader(member: PartitionMember | undefined): PartitionResult {
+    const result = this.#refused(member, NOT_LEADER_OR_FOLLOWER, 'this broker does not lead the partition');
+    const currentLeader = this.leaderKnownTo(member);
+    return currentLeader === undefined ? result : { ...result, currentLeader };
+  }
+
+  #refused(member: PartitionMember | undefined, errorCode: number, errorMessage: string): PartitionResult {
+    return {
+      topic: this.topic,
+      partition: this.index,
+      errorCode,
+      errorMessage,
+      baseOffset: -1n,
+      logAppendTimeMs: -1,
+      logStartOffset: member === undefined ? -1n : BigInt(member.replica.log.logStartOffset),
+    };
+  }
+
+  #report({ brokerId }: PartitionMember, outcome: AppendOutcome): void {
+    const { events } = this.#options;
+    if (outcome.kind === 'stored' && !events.isHeard('batch-stored')) {
+      events.count('batch-stored');
+      return;
+    }
+    const where = { ...this.#where, brokerId };
+    if (outcome.kind === 'refused') {
+      const { header, errorCode, reason, expectedSequence } = outcome;
+      if (header === null) events.record({ type: 'batch-damaged', ...where, errorCode, reason });
+      else
+        events.record({ type: 'batch-refused', ...where, ...numbersOf(header), errorCode, reason, expectedSequence });
+      return;
+    }
+    const numbers = numbersOf(outcome.header);
+    if (outcome.kind === 'recognised') {
+      events.record({ type: 'batch-recognised', ...where, ...numbers, baseOffset: outcome.baseOffset });
+    } else {
+      events.tell({ type: 'batch-stored', ...where, ...numbers, baseOffset: outcome.batch.baseOffset });
+    }
+  }
+
+  #notifyWatchers(): void {
+    for (const watcher of [...this.#watchers]) watcher();
+  }
+}
+
+function numbersOf({ producerId, producerEpoch, baseSequence, recordCount }: RecordBatchHeader) {
+  return { producerId, producerEpoch, baseSequence, recordCount };
+}

@@ -1,0 +1,69 @@
+import { decodeRecordBatch } from '@sendonce/producer-core/record-batch';
+import type { ConformanceCapability, ConformanceEnvironment, RequestMatch } from '@sendonce/producer-core/testing';
+import type { MemoryCluster } from '../cluster.ts';
+
+export const capabilities: readonly ConformanceCapability[] = [
+  'lose-requests',
+  'lose-replies',
+  'hold-replies',
+  'reset-connections',
+  'answer-errors',
+  'count-traffic',
+  'kill-brokers',
+  'several-brokers',
+  'move-leaders',
+  'forget-producers',
+  'abort-old-transactions',
+];
+
+/** The memory broker as the suite sees it, whatever transport leads there. */
+export function environmentOf(
+  cluster: MemoryCluster,
+  way: Pick<ConformanceEnvironment, 'runtime' | 'slackMs' | 'createTransport' | 'createUnreachableTransport'>,
+): ConformanceEnvironment {
+  const requests = new Map<string, number>();
+  let connections = 0;
+  let topics = 0;
+  cluster.onEvent((event) => {
+    if (event.type === 'connection-opened') connections++;
+    if (event.type === 'request-sent') requests.set(event.api, (requests.get(event.api) ?? 0) + 1);
+  });
+  const { faults } = cluster;
+  return {
+    capabilities: new Set(capabilities),
+    ...way,
+    createTopic: async ({ partitions, replicationFactor = 1, maxMessageBytes }) => {
+      const topic = `topic-${++topics}`;
+      cluster.createTopic(topic, {
+        partitions,
+        replicationFactor,
+        ...(maxMessageBytes === undefined ? {} : { maxMessageBytes }),
+      });
+      return topic;
+    },
+    readPartition: async (topic, partition) =>
+      cluster
+        .partition(topic, partition)
+        .batches()
+        .flatMap((batch) => decodeRecordBatch(batch).records),
+    faults: {
+      loseRequests: (match: RequestMatch) => void faults.loseRequest(match),
+      loseReplies: (match) => void faults.loseReply(match),
+      holdReplies: (match) => faults.holdReplies(match),
+      resetOnRequest: (match) => void faults.resetConnection(match, 'before'),
+      resetOnReply: (match) => void faults.resetConnection(match, 'after'),
+      stallConnections: () => {
+        throw new Error('Nothing lies between the client and this broker that could.');
+      },
+      answer: (match, { errorCode, carriedOut, logStartOffset = -1n }) =>
+        void faults.answerWith(errorCode, match, { when: carriedOut ? 'after' : 'before', logStartOffset }),
+      requestsSeen: (api) => requests.get(api) ?? 0,
+      connectionsOpened: () => connections,
+      clear: () => faults.clear(),
+    },
+    killBroker: async (brokerId) => cluster.broker(brokerId).kill(),
+    restartBroker: async (brokerId) => cluster.broker(brokerId).restart(),
+    moveLeader: async (topic, partition) => cluster.partition(topic, partition).moveLeader(),
+    forgetProducers: async (topic, partition) => cluster.partition(topic, partition).forgetProducers(),
+  };
+}
