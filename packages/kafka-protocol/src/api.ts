@@ -1,4 +1,5 @@
 import { type Codec, compile, type Values } from './compiler.ts';
+import { protocolErrorCodes } from './error-codes.ts';
 import type { Fields, Given, ValueOf } from './fields.ts';
 import { int16, int32, string } from './fields.ts';
 import { Reader } from './reader.ts';
@@ -19,7 +20,6 @@ export type RequestHeader = ValueOf<typeof requestHeader>;
 
 const sizeBytes = 4;
 const apiVersionsKey = 18;
-const unsupportedVersion = 35;
 
 type Kind = 'request' | 'response';
 
@@ -155,7 +155,7 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
 /** A broker that doesn't know the version in which it is asked for its versions says so in the first one, whatever was asked (KIP-511). */
 function isRefusal(frame: Buffer): boolean {
   const errorCodeAt = 4;
-  return frame.length >= errorCodeAt + 2 && frame.readInt16BE(errorCodeAt) === unsupportedVersion;
+  return frame.length >= errorCodeAt + 2 && frame.readInt16BE(errorCodeAt) === protocolErrorCodes.UNSUPPORTED_VERSION;
 }
 
 /** What stands at the beginning of every request, whatever comes behind it. Null: the frame is too short for one. */

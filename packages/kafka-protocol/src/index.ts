@@ -1,5 +1,6 @@
 export { Api, peekRequest, type RequestHeader } from './api.ts';
 export { EmbeddedMessage } from './embedded-message.ts';
+export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from './error-codes.ts';
 export type { Field, FieldOptions, Fields, Given, PrimitiveName, PrimitiveTypes, ValueOf } from './fields.ts';
 export { FrameSplitter } from './frames.ts';
 export { addOffsetsToTxn } from './messages/add-offsets-to-txn.ts';

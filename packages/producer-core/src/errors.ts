@@ -1,4 +1,4 @@
-import { protocolErrorName } from './protocol/protocol-errors.ts';
+import { protocolErrorName } from '@sendonce/kafka-protocol';
 
 /** What is known about a batch: `unknown` means an attempt left and no reply settles it. */
 export type Fate = 'stored' | 'not-stored' | 'unknown';

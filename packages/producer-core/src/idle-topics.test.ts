@@ -1,6 +1,6 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { watch } from '@sendonce/test-services/outcome';
 import { expect, test } from 'vitest';
-import { protocolErrorCodes } from './protocol/protocol-errors.ts';
 import { bench } from './testkit/producer.testkit.ts';
 import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 

@@ -1,7 +1,7 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
-import { protocolErrorCodes } from './protocol/protocol-errors.ts';
 import { createSimulatedRuntime } from './testing/index.ts';
 import { bench } from './testkit/producer.testkit.ts';
 import { ScriptedTransport, type SentBatch, type SentRequest } from './testkit/scripted-transport.testkit.ts';

@@ -1,8 +1,8 @@
-import { heartbeat, joinGroup, leaveGroup, syncGroup } from '@sendonce/kafka-protocol';
+import { heartbeat, joinGroup, leaveGroup, protocolErrorCodes, syncGroup } from '@sendonce/kafka-protocol';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, protocolNames } from './assignment.ts';
 import type { Coordinator } from './coordinator.ts';
-import { groupActionFor, groupErrorCodes } from './group-errors.ts';
+import { groupActionFor } from './group-errors.ts';
 import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
 import { decodeAssignment, decodeSubscription, encodeAssignment, encodeSubscription } from './member-messages.ts';
 
@@ -157,7 +157,7 @@ export class ClassicMember implements GroupMember {
       return body;
     };
     let joined = await ask();
-    if (joined.errorCode === groupErrorCodes.MEMBER_ID_REQUIRED) {
+    if (joined.errorCode === protocolErrorCodes.MEMBER_ID_REQUIRED) {
       this.#memberId = joined.memberId;
       joined = await ask();
     }
@@ -188,7 +188,7 @@ export class ClassicMember implements GroupMember {
     if (action === 'move') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') {
       this.lose();
-      if (errorCode === groupErrorCodes.UNKNOWN_MEMBER_ID) this.#memberId = '';
+      if (errorCode === protocolErrorCodes.UNKNOWN_MEMBER_ID) this.#memberId = '';
     }
     throw new GroupError(errorCode, request);
   }

@@ -3,7 +3,7 @@ import { ProtocolError, protocolErrorCodes, type Runtime, SendonceError } from '
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { groupByTopic, type TopicPartition, toldPartitions } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
-import { groupActionFor, groupErrorCodes } from './group-errors.ts';
+import { groupActionFor } from './group-errors.ts';
 import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
 
 const idBytes = 16;
@@ -135,7 +135,7 @@ export class ConsumerMember implements GroupMember {
     if (action === 'fine') return;
     // A coordinator that gives up waiting for its replicas may have written the change all the same.
     this.#mayHaveMissed = true;
-    if (errorCode === groupErrorCodes.FENCED_MEMBER_EPOCH) this.#isEpochRefused = true;
+    if (errorCode === protocolErrorCodes.FENCED_MEMBER_EPOCH) this.#isEpochRefused = true;
     if (action === 'move') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') this.#lose();
     throw new GroupError(errorCode, 'ConsumerGroupHeartbeat');

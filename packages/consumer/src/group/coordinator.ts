@@ -1,5 +1,6 @@
-import { type Api, type Fields, findCoordinator, type Given, type ValueOf } from '@sendonce/kafka-protocol';
+import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import {
+  lookUpCoordinator,
   type ProtocolAnswer,
   type ProtocolRequestOptions,
   type ProtocolTransport,
@@ -98,14 +99,12 @@ export class Coordinator {
 
   async #lookUp(): Promise<number> {
     const groupId = this.#groupId;
-    const { version, body } = await this.#transport.request(
-      null,
-      findCoordinator,
-      { key: groupId, coordinatorKeys: [groupId] },
+    const found = await lookUpCoordinator(
+      this.#transport,
+      { key: groupId, keyType: 0 },
       // On a connection of its own: if that one breaks, what is still on its way to the coordinator isn't overtaken by what comes next.
       { timeoutMs: findTimeoutMs, connection: 'find' },
     );
-    const found = version >= 4 ? body.coordinators[0]! : body;
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;
     throw new SendonceError(`Nobody coordinates the group "${groupId}": ${groupErrorText(found.errorCode)}`, {
       code: 'NO_COORDINATOR',

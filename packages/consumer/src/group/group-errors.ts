@@ -1,25 +1,5 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/producer-core/transport';
 
-/** What brokers answer about groups, beside the codes that everybody meets. */
-export const groupErrorCodes = {
-  OFFSET_METADATA_TOO_LARGE: 12,
-  ILLEGAL_GENERATION: 22,
-  INCONSISTENT_GROUP_PROTOCOL: 23,
-  INVALID_GROUP_ID: 24,
-  UNKNOWN_MEMBER_ID: 25,
-  INVALID_SESSION_TIMEOUT: 26,
-  REBALANCE_IN_PROGRESS: 27,
-  GROUP_AUTHORIZATION_FAILED: 30,
-  MEMBER_ID_REQUIRED: 79,
-  GROUP_MAX_SIZE_REACHED: 81,
-  FENCED_INSTANCE_ID: 82,
-  UNSTABLE_OFFSET_COMMIT: 88,
-  GROUP_ID_NOT_FOUND: 69,
-  FENCED_MEMBER_EPOCH: 110,
-  UNRELEASED_INSTANCE_ID: 111,
-  STALE_MEMBER_EPOCH: 113,
-} as const;
-
 /**
  * - `fine`: done.
  * - `again`: the coordinator is not ready; ask the same one again after a pause.
@@ -34,25 +14,23 @@ export type GroupAction = 'fine' | 'again' | 'move' | 'rejoin' | 'lost' | 'fence
 const {
   COORDINATOR_LOAD_IN_PROGRESS,
   COORDINATOR_NOT_AVAILABLE,
-  NONE,
-  NOT_COORDINATOR,
-  NOT_ENOUGH_REPLICAS,
-  REQUEST_TIMED_OUT,
-  UNKNOWN_TOPIC_OR_PARTITION,
-  UNSUPPORTED_VERSION,
-} = protocolErrorCodes;
-const {
   FENCED_INSTANCE_ID,
   FENCED_MEMBER_EPOCH,
   GROUP_ID_NOT_FOUND,
   ILLEGAL_GENERATION,
   MEMBER_ID_REQUIRED,
+  NONE,
+  NOT_COORDINATOR,
+  NOT_ENOUGH_REPLICAS,
   REBALANCE_IN_PROGRESS,
+  REQUEST_TIMED_OUT,
   STALE_MEMBER_EPOCH,
   UNKNOWN_MEMBER_ID,
+  UNKNOWN_TOPIC_OR_PARTITION,
   UNRELEASED_INSTANCE_ID,
   UNSTABLE_OFFSET_COMMIT,
-} = groupErrorCodes;
+  UNSUPPORTED_VERSION,
+} = protocolErrorCodes;
 
 const groupActions: ReadonlyMap<number, GroupAction> = new Map<number, GroupAction>([
   [NONE, 'fine'],
@@ -82,34 +60,32 @@ export function groupActionFor(errorCode: number): GroupAction {
   return groupActions.get(errorCode) ?? 'refused';
 }
 
-const namesByCode = new Map<number, string>(Object.entries(groupErrorCodes).map(([name, code]) => [code, name]));
-
 /** What to do about answers that time does not change. */
 const advice: ReadonlyMap<number, string> = new Map([
   [
-    groupErrorCodes.INCONSISTENT_GROUP_PROTOCOL,
+    protocolErrorCodes.INCONSISTENT_GROUP_PROTOCOL,
     'The other members of the group deal partitions in a way that this one does not know: stop them, or give this consumer a group of its own.',
   ],
   [
-    groupErrorCodes.FENCED_INSTANCE_ID,
+    protocolErrorCodes.FENCED_INSTANCE_ID,
     'Another consumer has the same groupInstanceId and took the place of this one, which stays out. Give each its own.',
   ],
   [
     UNSUPPORTED_VERSION,
     "It doesn't deal partitions itself (KIP-848), as Kafka does from 4.0 on: leave out groupProtocol: 'consumer'.",
   ],
-  [groupErrorCodes.INVALID_GROUP_ID, 'Write another groupId.'],
+  [protocolErrorCodes.INVALID_GROUP_ID, 'Write another groupId.'],
   [
-    groupErrorCodes.INVALID_SESSION_TIMEOUT,
+    protocolErrorCodes.INVALID_SESSION_TIMEOUT,
     'The broker allows sessionTimeoutMs from its group.min.session.timeout.ms to its group.max.session.timeout.ms.',
   ],
-  [groupErrorCodes.GROUP_AUTHORIZATION_FAILED, 'Allow this user to read in the group (ACL Read on the group).'],
-  [groupErrorCodes.GROUP_MAX_SIZE_REACHED, 'The group has as many members as the broker allows (group.max.size).'],
+  [protocolErrorCodes.GROUP_AUTHORIZATION_FAILED, 'Allow this user to read in the group (ACL Read on the group).'],
+  [protocolErrorCodes.GROUP_MAX_SIZE_REACHED, 'The group has as many members as the broker allows (group.max.size).'],
 ]);
 
 /** What the broker answered, in words. */
 export function groupErrorText(errorCode: number): string {
-  const name = namesByCode.get(errorCode) ?? protocolErrorName(errorCode);
+  const name = protocolErrorName(errorCode);
   const known = advice.get(errorCode);
   return known === undefined ? `the broker answered ${name}.` : `the broker answered ${name}. ${known}`;
 }

@@ -1,7 +1,6 @@
 import { createProducer } from '@sendonce/producer-core';
 import { type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
-import { groupErrorCodes } from '../group/group-errors.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { groupProtocols, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -29,7 +28,7 @@ test('H5: by KIP-848 a member whose epoch was refused does not wait for the end 
     await group.pause(20_000);
     await second.close();
     await group.pause(5_000);
-    group.cluster.faults.answerWith(groupErrorCodes.FENCED_MEMBER_EPOCH, { api });
+    group.cluster.faults.answerWith(protocolErrorCodes.FENCED_MEMBER_EPOCH, { api });
     await group.pause(5_000);
     expect([first.assignment.length, group.eventsOf('partitions-lost').length]).toEqual([2, 1]);
   });

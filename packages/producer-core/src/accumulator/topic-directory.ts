@@ -1,10 +1,10 @@
+import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 import { AuthorizationError, DeliveryError, type DeliveryErrorOptions, SendonceError } from '../errors.ts';
 import type { MetadataListener } from '../metadata/metadata-refresher.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { Outages } from '../observe/outages.ts';
 import type { Tellings } from '../observe/tellings.ts';
 import type { Partition } from '../partition/partition.ts';
-import { protocolErrorCodes as code, protocolErrorName } from '../protocol/protocol-errors.ts';
 import type { Runtime } from '../runtime.ts';
 import { unknownTopicLimit } from '../sender/attempt-outcomes.ts';
 import { detailsOf } from '../sender/failures.ts';

@@ -1,10 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { channel } from 'node:diagnostics_channel';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from '../create-producer.ts';
 import { ConfigError, DeliveryError, TransportError } from '../errors.ts';
-import { protocolErrorCodes } from '../protocol/protocol-errors.ts';
 import type { RecordHeaders } from '../record.ts';
 import { decodeRecordBatch } from '../record-batch/index.ts';
 import { createSimulatedRuntime } from '../testing/index.ts';

@@ -1,5 +1,5 @@
+import { type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { describe, expect, test } from 'vitest';
-import { type ProtocolErrorName, protocolErrorCodes } from './protocol-errors.ts';
 import { describeAnswer, isRetriableForIdentity, type ReplyRow, replyRow, replyTable } from './reply-table.ts';
 
 const code = protocolErrorCodes;

@@ -1,4 +1,4 @@
-import { protocolErrorCodes as code, protocolErrorName } from './protocol-errors.ts';
+import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 
 /**
  * What the producer does with an answer (rule C11). One row per error; a code without a row is `refused`, with `effect: 'maybe'`.

@@ -1,10 +1,10 @@
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import type { TransportError } from '../errors.ts';
 import type { AttemptOutcome } from '../hooks/hooks.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import type { Decision } from '../partition/decision.ts';
 import type { Partition } from '../partition/partition.ts';
 import { splitInTwo } from '../partition/split.ts';
-import { protocolErrorCodes, protocolErrorName } from '../protocol/protocol-errors.ts';
 import { replyRow } from '../protocol/reply-table.ts';
 import type { PartitionResult } from '../transport/transport.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';

@@ -1,3 +1,4 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   AuthorizationError,
   DeliveryError,
@@ -12,7 +13,6 @@ import {
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
-import { protocolErrorCodes } from '../protocol/protocol-errors.ts';
 import { describeAnswer, replyRow } from '../protocol/reply-table.ts';
 import type { PartitionResult } from '../transport/transport.ts';
 

@@ -1,5 +1,5 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { TransportError } from '../errors.ts';
-import { protocolErrorCodes } from '../protocol/protocol-errors.ts';
 import { type CompressionCodec, decodeRecordBatch, readBatchHeader } from '../record-batch/index.ts';
 import type {
   ClusterMetadata,

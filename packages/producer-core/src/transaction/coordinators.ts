@@ -1,15 +1,15 @@
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
-import { findCoordinator } from '@sendonce/kafka-protocol';
+import { findCoordinator, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { outsideCallers } from '#platform';
 import { ProtocolError, type SendonceError, TransportError } from '../errors.ts';
-import { protocolErrorCodes } from '../protocol/protocol-errors.ts';
 import { describeAnswer } from '../protocol/reply-table.ts';
 import type { Runtime } from '../runtime.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { pause } from '../time/pause.ts';
 import { backoffMs, markersPauseMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
+import { type CoordinatorKey, lookUpCoordinator } from '../transport/coordinator-lookup.ts';
 import type { ProtocolTransport } from '../transport/transport.ts';
-import type { CoordinatorKey, Question } from './questions.ts';
+import type { Question } from './questions.ts';
 import { decidingCode, type Errand, type Verdict, verdictOn } from './verdicts.ts';
 
 /** A producer's requests reach a coordinator in their order. */
@@ -104,9 +104,8 @@ export class Coordinators {
     const name = nameOf(to);
     const known = this.#brokerIds.get(name);
     if (known !== undefined) return { errorCode: protocolErrorCodes.NONE, nodeId: known };
-    const body = { ...to, coordinatorKeys: [to.key] };
-    const answer = await this.#request(null, findCoordinator, body, { timeoutMs, versions: { min: 1, max: 6 } });
-    const found = answer.coordinators[0] ?? answer;
+    const options = { timeoutMs, connection, versions: { min: 1, max: 6 } };
+    const found = await outsideCallers(() => lookUpCoordinator(this.#transport, to, options));
     if (found.errorCode === protocolErrorCodes.NONE) this.#brokerIds.set(name, found.nodeId);
     return found;
   }

@@ -12,15 +12,10 @@ import {
   type ValueOf,
   type VersionRange,
 } from '@sendonce/kafka-protocol';
+import type { CoordinatorKey } from '../transport/coordinator-lookup.ts';
 import type { ProducerIdentity, ProduceTransaction } from '../transport/transport.ts';
 import type { ConsumedOffsets } from './consumed-offsets.ts';
 import type { Errand } from './verdicts.ts';
-
-/** Whose coordinator is asked, with Kafka's number of its kind: 0 for a group, 1 for a transactional id. */
-export interface CoordinatorKey {
-  readonly key: string;
-  readonly keyType: 0 | 1;
-}
 
 /** One of the requests that transactions are made of: what is sent, to whom, and where its answer has error codes. */
 export interface Question<Q extends Fields, R extends Fields> {

@@ -1,10 +1,10 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
+import { type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { expect, onTestFinished } from 'vitest';
 import { createProducer } from '../create-producer.ts';
 import { TransportError } from '../errors.ts';
 import type { ProducerEvent } from '../hooks/hooks.ts';
 import type { TransactionalProducerOptions } from '../options.ts';
-import { type ProtocolErrorName, protocolErrorCodes } from '../protocol/protocol-errors.ts';
 import { createSimulatedRuntime, type SimulatedRuntime } from '../testing/index.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 import type { ProtocolAnswer, ProtocolRequestOptions, ProtocolTransport } from '../transport/transport.ts';

@@ -1,3 +1,4 @@
+import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 import {
   ConfigError,
   ProducerClosedError,
@@ -6,7 +7,6 @@ import {
   TransactionError,
   type TransactionOutcome,
 } from '../errors.ts';
-import { protocolErrorCodes as code } from '../protocol/protocol-errors.ts';
 import type { ProducerIdentity } from '../transport/transport.ts';
 
 /** The errors of transactions: what happened, what became of it, what to do. */

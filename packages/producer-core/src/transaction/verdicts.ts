@@ -1,4 +1,4 @@
-import { protocolErrorCodes as code } from '../protocol/protocol-errors.ts';
+import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
 
 /** What a coordinator is asked for. `commit` and `abort` are both EndTxn. */
 export type Errand = 'identity' | 'partitions' | 'group' | 'offsets' | 'commit' | 'abort';

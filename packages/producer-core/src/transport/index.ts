@@ -1,10 +1,11 @@
 /** The transport contract: for people who write transports. */
 
+export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 export { ConfigError, ProtocolError, SendonceError, TransportError } from '../errors.ts';
-export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '../protocol/protocol-errors.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from '../runtime.ts';
 export { scheduleLastCall } from '../time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
+export { type CoordinatorKey, lookUpCoordinator } from './coordinator-lookup.ts';
 export { inOneLine } from './in-one-line.ts';
 export { type NextStartAttempt, StartAttempts, type StartAttemptsOptions } from './start-attempts.ts';
 export type {

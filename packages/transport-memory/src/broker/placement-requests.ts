@@ -4,18 +4,7 @@ import { noLeader } from '../replication/leadership.ts';
 import { isMoving } from '../replication/placement.ts';
 import type { MovingPartition, NewPlace, PartitionName, PartitionVerdict } from './requests.ts';
 
-/** Kafka's answers to requests about where partitions are. */
-const errorCodes = {
-  ...protocolErrorCodes,
-  INVALID_REPLICATION_FACTOR: 38,
-  INVALID_REPLICA_ASSIGNMENT: 39,
-  PREFERRED_LEADER_NOT_AVAILABLE: 80,
-  ELIGIBLE_LEADERS_NOT_AVAILABLE: 83,
-  ELECTION_NOT_NEEDED: 84,
-  NO_REASSIGNMENT_IN_PROGRESS: 85,
-} as const;
-
-const { NONE, UNKNOWN_TOPIC_OR_PARTITION } = errorCodes;
+const { NONE, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
 type Verdict = Pick<PartitionVerdict, 'errorCode' | 'errorMessage'>;
 
@@ -45,16 +34,19 @@ export function electLeader(controller: Controller, { topic, partition }: Partit
   const { leader, isr } = found.leadership;
   const preferred = found.assigned[0]!;
   if (isUnclean ? leader !== noLeader : leader === preferred)
-    return verdict(errorCodes.ELECTION_NOT_NEEDED, 'Leader election not needed for topic partition.');
+    return verdict(protocolErrorCodes.ELECTION_NOT_NEEDED, 'Leader election not needed for topic partition.');
   if (isUnclean) {
     const isUp = (brokerId: number): boolean => controller.isAvailable(brokerId);
     if (!found.assigned.some(isUp))
-      return verdict(errorCodes.ELIGIBLE_LEADERS_NOT_AVAILABLE, 'Eligible topic partition leaders are not available.');
+      return verdict(
+        protocolErrorCodes.ELIGIBLE_LEADERS_NOT_AVAILABLE,
+        'Eligible topic partition leaders are not available.',
+      );
     // Kafka takes the first one that is up, however little it has.
     controller.uncleanElection(found, found.assigned.find(isUp));
   } else {
     if (!isr.includes(preferred) || !controller.isAvailable(preferred))
-      return verdict(errorCodes.PREFERRED_LEADER_NOT_AVAILABLE, 'The preferred leader was not available.');
+      return verdict(protocolErrorCodes.PREFERRED_LEADER_NOT_AVAILABLE, 'The preferred leader was not available.');
     controller.moveLeader(found, preferred);
   }
   return done;
@@ -76,20 +68,20 @@ export function movePartition(
   }
   const { placement } = found;
   if (replicas === null) {
-    if (!isMoving(placement)) return verdict(errorCodes.NO_REASSIGNMENT_IN_PROGRESS);
+    if (!isMoving(placement)) return verdict(protocolErrorCodes.NO_REASSIGNMENT_IN_PROGRESS);
     return found.cancelMove()
       ? done
       : verdict(
-          errorCodes.INVALID_REPLICA_ASSIGNMENT,
+          protocolErrorCodes.INVALID_REPLICA_ASSIGNMENT,
           `Unable to revert partition assignment for ${topic}:${partition} because it would require an unclean leader election.`,
         );
   }
   const wrong = wrongReplicas(replicas, controller.brokerIds);
-  if (wrong !== null) return verdict(errorCodes.INVALID_REPLICA_ASSIGNMENT, wrong);
+  if (wrong !== null) return verdict(protocolErrorCodes.INVALID_REPLICA_ASSIGNMENT, wrong);
   const count = placement.replicas.length - placement.removing.length;
   if (!mayResize && replicas.length !== count)
     return verdict(
-      errorCodes.INVALID_REPLICATION_FACTOR,
+      protocolErrorCodes.INVALID_REPLICATION_FACTOR,
       `The replication factor is changed from ${count} to ${replicas.length}`,
     );
   controller.moveTo(found, replicas);

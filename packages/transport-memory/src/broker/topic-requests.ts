@@ -1,19 +1,8 @@
-import { ConfigError, protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { ConfigError, protocolErrorCodes as code } from '@sendonce/producer-core/transport';
 import { partitionsForClientsMax } from '../config/options.ts';
 import type { Controller } from '../replication/controller.ts';
 import { wrongReplicas } from './placement-requests.ts';
 import type { NewTopic, NewTopicResult, TopicResult } from './requests.ts';
-
-/** Kafka's answers to requests about topics, which a producer never meets. */
-const errorCodes = {
-  topic: protocolErrorCodes.INVALID_TOPIC_EXCEPTION,
-  exists: 36,
-  partitions: 37,
-  replicationFactor: 38,
-  assignment: 39,
-  config: 40,
-  request: 42,
-} as const;
 
 type Refusal = Pick<TopicResult, 'errorCode' | 'errorMessage'>;
 
@@ -24,32 +13,38 @@ const inOrder = (assignments: NewTopic['assignments']): (readonly number[])[] =>
 function wrongAssignments(controller: Controller, { options, assignments }: NewTopic): Refusal | null {
   const refuse = (errorCode: number, errorMessage: string): Refusal => ({ errorCode, errorMessage });
   const chosen = 'A manual partition assignment was specified, but';
-  if (options.partitions !== undefined) return refuse(errorCodes.request, `${chosen} numPartitions was not set to -1.`);
+  if (options.partitions !== undefined)
+    return refuse(code.INVALID_REQUEST, `${chosen} numPartitions was not set to -1.`);
   if (options.replicationFactor !== undefined)
-    return refuse(errorCodes.request, `${chosen} replication factor was not set to -1.`);
+    return refuse(code.INVALID_REQUEST, `${chosen} replication factor was not set to -1.`);
   const seen = new Set<number>();
   const count = assignments[0]!.brokerIds.length;
   for (const { partition, brokerIds } of assignments) {
     if (seen.has(partition))
-      return refuse(errorCodes.assignment, `Found multiple manual partition assignments for partition ${partition}`);
+      return refuse(
+        code.INVALID_REPLICA_ASSIGNMENT,
+        `Found multiple manual partition assignments for partition ${partition}`,
+      );
     seen.add(partition);
     const wrong = wrongReplicas(brokerIds, controller.brokerIds);
-    if (wrong !== null) return refuse(errorCodes.assignment, wrong);
+    if (wrong !== null) return refuse(code.INVALID_REPLICA_ASSIGNMENT, wrong);
     if (brokerIds.length !== count)
       return refuse(
-        errorCodes.assignment,
+        code.INVALID_REPLICA_ASSIGNMENT,
         `The manual partition assignment includes a partition with ${brokerIds.length} replica(s), but this is not consistent with previous partitions, which have ${count} replica(s).`,
       );
   }
   for (const { partition, brokerIds } of assignments) {
     if (!brokerIds.some((brokerId) => controller.isAvailable(brokerId)))
       return refuse(
-        errorCodes.assignment,
+        code.INVALID_REPLICA_ASSIGNMENT,
         `All brokers specified in the manual partition assignment for partition ${partition} are fenced or in controlled shutdown.`,
       );
   }
   const isWhole = assignments.every((_, partition) => seen.has(partition));
-  return isWhole ? null : refuse(errorCodes.assignment, 'partitions should be a consecutive 0-based integer sequence');
+  return isWhole
+    ? null
+    : refuse(code.INVALID_REPLICA_ASSIGNMENT, 'partitions should be a consecutive 0-based integer sequence');
 }
 
 /** Names of metrics have "_" in place of ".": topics that differ in nothing else would share theirs. */
@@ -63,7 +58,7 @@ export function createTopics(
 ): NewTopicResult[] {
   return [...Map.groupBy(topics, ({ topic }) => topic)].map(([topic, [wanted, ...others]]) => {
     if (others.length === 0) return createTopic(controller, wanted!, validateOnly);
-    return { topic, errorCode: errorCodes.request, errorMessage: 'Duplicate topic name.', made: null };
+    return { topic, errorCode: code.INVALID_REQUEST, errorMessage: 'Duplicate topic name.', made: null };
   });
 }
 
@@ -75,9 +70,11 @@ function createTopic(controller: Controller, wanted: NewTopic, validateOnly: boo
     errorMessage,
     made: null,
   });
-  if (controller.topicId(topic) !== undefined) return refuse(errorCodes.exists, `Topic '${topic}' already exists.`);
+  if (controller.topicId(topic) !== undefined)
+    return refuse(code.TOPIC_ALREADY_EXISTS, `Topic '${topic}' already exists.`);
   const twin = controller.topicNames.find((name) => nameInMetrics(name) === nameInMetrics(topic));
-  if (twin !== undefined) return refuse(errorCodes.topic, `Topic '${topic}' collides with existing topic: ${twin}`);
+  if (twin !== undefined)
+    return refuse(code.INVALID_TOPIC_EXCEPTION, `Topic '${topic}' collides with existing topic: ${twin}`);
   const wrong = assignments.length > 0 ? wrongAssignments(controller, wanted) : null;
   if (wrong !== null) return refuse(wrong.errorCode, wrong.errorMessage);
   const [first] = assignments;
@@ -86,24 +83,26 @@ function createTopic(controller: Controller, wanted: NewTopic, validateOnly: boo
     : wanted.options;
   if (!controller.hasRoomFor(options.partitions ?? 1))
     return refuse(
-      errorCodes.partitions,
+      code.INVALID_PARTITIONS,
       `Clients can make topics up to ${partitionsForClientsMax} partitions in all. Delete some.`,
     );
   try {
     const made = validateOnly
       ? controller.checkNewTopic(topic, options)
       : controller.createTopic(topic, options, inOrder(assignments));
-    return { topic, errorCode: protocolErrorCodes.NONE, errorMessage: null, made };
+    return { topic, errorCode: code.NONE, errorMessage: null, made };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
-    const wrong = (['topic', 'partitions', 'replicationFactor'] as const).find((field) => error.fields.includes(field));
-    return refuse(errorCodes[wrong ?? 'config'], error.message);
+    if (error.fields.includes('topic')) return refuse(code.INVALID_TOPIC_EXCEPTION, error.message);
+    if (error.fields.includes('partitions')) return refuse(code.INVALID_PARTITIONS, error.message);
+    if (error.fields.includes('replicationFactor')) return refuse(code.INVALID_REPLICATION_FACTOR, error.message);
+    return refuse(code.INVALID_CONFIG, error.message);
   }
 }
 
 export function deleteTopic(controller: Controller, topic: string): TopicResult {
   if (controller.topicId(topic) === undefined)
-    return { topic, errorCode: protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'There is no such topic.' };
+    return { topic, errorCode: code.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'There is no such topic.' };
   controller.deleteTopic(topic);
-  return { topic, errorCode: protocolErrorCodes.NONE, errorMessage: null };
+  return { topic, errorCode: code.NONE, errorMessage: null };
 }

@@ -1,3 +1,4 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import {
@@ -18,7 +19,6 @@ import {
   unjoined,
   unsynced,
 } from './classic-messages.ts';
-import { groupErrorCodes } from './group-errors.ts';
 
 const {
   FENCED_INSTANCE_ID,
@@ -28,7 +28,7 @@ const {
   NONE,
   REBALANCE_IN_PROGRESS,
   UNKNOWN_MEMBER_ID,
-} = groupErrorCodes;
+} = protocolErrorCodes;
 
 /**
  * `Empty`: no members. `PreparingRebalance`: waiting for all of them to join again. `CompletingRebalance`: waiting for the leader to deal the

@@ -1,3 +1,4 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   electProtocol,
   type GroupProtocol,
@@ -6,7 +7,6 @@ import {
   noBytes,
   type SyncAnswer,
 } from './classic-messages.ts';
-import { groupErrorCodes } from './group-errors.ts';
 
 /** A member, as the group's log has it. */
 export interface ClassicMember extends MemberIdentity {
@@ -84,8 +84,8 @@ export class ClassicMembers {
   /** The member, or an error code. */
   find({ memberId, instanceId }: MemberIdentity): LiveMember | number {
     const instance = this.findInstance(instanceId);
-    if (instance !== undefined && instance.memberId !== memberId) return groupErrorCodes.FENCED_INSTANCE_ID;
-    return (instanceId === null ? this.#byId.get(memberId) : instance) ?? groupErrorCodes.UNKNOWN_MEMBER_ID;
+    if (instance !== undefined && instance.memberId !== memberId) return protocolErrorCodes.FENCED_INSTANCE_ID;
+    return (instanceId === null ? this.#byId.get(memberId) : instance) ?? protocolErrorCodes.UNKNOWN_MEMBER_ID;
   }
 
   /** Whether all of them know one of the protocols. */

@@ -1,7 +1,7 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { type Assignment, areSame, isWithin, noPartitions } from './assignment.ts';
 import { type ConsumerGroup, type ConsumerMember, findInstance, newMember, withMember } from './consumer-group.ts';
 import { dealAndReconcile, heldIn, type TopicDirectory, takePlace } from './dealing.ts';
-import { groupErrorCodes } from './group-errors.ts';
 import { changeRegex, parseRegex } from './regexes.ts';
 
 /** What a member says; null for what is as it was. */
@@ -39,7 +39,7 @@ const {
   NONE,
   UNKNOWN_MEMBER_ID,
   UNRELEASED_INSTANCE_ID,
-} = groupErrorCodes;
+} = protocolErrorCodes;
 
 export const leaves = -1;
 export const goesAway = -2;

@@ -1,3 +1,4 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { decodeRecords } from '@sendonce/producer-core/record-batch';
 import type { ProducerIdentity, Runtime } from '@sendonce/producer-core/transport';
 import { type CoordinatorRecord, encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
@@ -5,10 +6,9 @@ import { decodeMarker } from '../log/marker.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { PartitionMember } from '../replication/partition-member.ts';
 import { CommittedOffsets } from './committed-offsets.ts';
-import { groupErrorCodes } from './group-errors.ts';
 import { groupRecords, offsetRecord, readGroupRecord, type StoredGroup } from './group-log.ts';
 
-const { COORDINATOR_NOT_AVAILABLE, NONE, NOT_COORDINATOR, NOT_LEADER_OR_FOLLOWER } = groupErrorCodes;
+const { COORDINATOR_NOT_AVAILABLE, NONE, NOT_COORDINATOR, NOT_LEADER_OR_FOLLOWER } = protocolErrorCodes;
 
 /** Kafka's `offsets.commit.timeout.ms`. */
 const writeTimeoutMs = 5_000;

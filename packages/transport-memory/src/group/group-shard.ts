@@ -1,4 +1,4 @@
-import { zeroUuid } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes, zeroUuid } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { RecordEvent } from '../config/events.ts';
 import type { PartitionName } from '../config/partition-name.ts';
@@ -10,7 +10,6 @@ import { type ConsumerGroup, newConsumerGroup, stateOf, subscriptionOf } from '.
 import type { HeartbeatAnswer, HeartbeatRequest } from './consumer-heartbeat.ts';
 import { consumerProtocolType, maySubscribe, toConsumerGroup } from './conversion.ts';
 import type { TopicDirectory } from './dealing.ts';
-import { groupErrorCodes } from './group-errors.ts';
 import { groupRecords, offsetRecord, type StoredGroup } from './group-log.ts';
 import type { GroupPartition } from './group-partition.ts';
 import type {
@@ -50,7 +49,7 @@ const {
   UNKNOWN_MEMBER_ID,
   UNKNOWN_TOPIC_OR_PARTITION,
   UNSTABLE_OFFSET_COMMIT,
-} = groupErrorCodes;
+} = protocolErrorCodes;
 
 const metadataCharactersMax = 4096;
 /** Requests about members: anybody else may ask about the group without a name, as old clients do. */
@@ -181,7 +180,7 @@ export class GroupShard {
         refuse(noConsumerGroup(groupId, true, request));
         return;
       }
-      group.end(groupErrorCodes.REBALANCE_IN_PROGRESS);
+      group.end(protocolErrorCodes.REBALANCE_IN_PROGRESS);
       const made = this.#makeConsumer(upgraded);
       this.#replace(groupId, upgraded, () => {});
       this.#groups.set(groupId, made);
@@ -262,7 +261,7 @@ export class GroupShard {
     let refused: number = NONE;
     if (group?.kind === 'consumer') {
       refused = group.checkCommit(identity, generation, { isTransactional, isOld });
-      if (isTransactional && refused === groupErrorCodes.STALE_MEMBER_EPOCH) refused = ILLEGAL_GENERATION;
+      if (isTransactional && refused === protocolErrorCodes.STALE_MEMBER_EPOCH) refused = ILLEGAL_GENERATION;
     } else if (group !== undefined) refused = group.checkCommit(identity, generation, isTransactional);
     else if (generation >= 0) refused = isOld || isTransactional ? ILLEGAL_GENERATION : GROUP_ID_NOT_FOUND;
     return offsets.map((each) => refused || this.#checkOffset(each));

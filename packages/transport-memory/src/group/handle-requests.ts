@@ -1,7 +1,7 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Partition } from '../replication/partition.ts';
 import type { TransactionAdmission } from '../transaction/admission.ts';
 import type { GroupCoordinator } from './coordinator.ts';
-import { groupErrorCodes } from './group-errors.ts';
 import type { CommitRequest, GroupReply, GroupRequest } from './group-requests.ts';
 import type { GroupShard } from './group-shard.ts';
 
@@ -11,7 +11,7 @@ const {
   NOT_ENOUGH_REPLICAS_AFTER_APPEND,
   NOT_LEADER_OR_FOLLOWER,
   REQUEST_TIMED_OUT,
-} = groupErrorCodes;
+} = protocolErrorCodes;
 
 const writeTimeoutMs = 5_000;
 

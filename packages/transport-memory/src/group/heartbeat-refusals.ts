@@ -1,7 +1,7 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { assignors } from './assignors.ts';
 import { type ConsumerGroup, findInstance } from './consumer-group.ts';
 import { goesAway, type HeartbeatRequest } from './consumer-heartbeat.ts';
-import { groupErrorCodes } from './group-errors.ts';
 
 /** Why a sign of life is refused, in Kafka's words. */
 export interface Refusal {
@@ -9,7 +9,7 @@ export interface Refusal {
   readonly errorMessage: string;
 }
 
-const { GROUP_ID_NOT_FOUND, INVALID_REQUEST, UNSUPPORTED_ASSIGNOR } = groupErrorCodes;
+const { GROUP_ID_NOT_FOUND, INVALID_REQUEST, UNSUPPORTED_ASSIGNOR } = protocolErrorCodes;
 
 /** What makes no sense about a request, whatever the group is; null: nothing. */
 export function findFlaw(groupId: string, request: HeartbeatRequest): Refusal | null {
@@ -52,20 +52,20 @@ export function explain(errorCode: number, request: HeartbeatRequest, group: Con
   const { memberId, memberEpoch, instanceId } = request;
   const holder = findInstance(group, instanceId)?.memberId;
   switch (errorCode) {
-    case groupErrorCodes.UNKNOWN_MEMBER_ID:
+    case protocolErrorCodes.UNKNOWN_MEMBER_ID:
       return instanceId === null
         ? `Member ${memberId} is not a member of group ${group.groupId}.`
         : `Instance id ${instanceId} is unknown.`;
-    case groupErrorCodes.FENCED_INSTANCE_ID:
+    case protocolErrorCodes.FENCED_INSTANCE_ID:
       return `Static member ${memberId} with instance id ${instanceId} was fenced by member ${holder}.`;
-    case groupErrorCodes.UNRELEASED_INSTANCE_ID:
+    case protocolErrorCodes.UNRELEASED_INSTANCE_ID:
       return `Static member ${memberId} with instance id ${instanceId} cannot join the group because the instance id is owned by ${holder} member.`;
-    case groupErrorCodes.FENCED_MEMBER_EPOCH: {
+    case protocolErrorCodes.FENCED_MEMBER_EPOCH: {
       const known = group.members.get(memberId)!.epoch;
       const other = memberEpoch > known ? 'greater' : 'smaller';
       return `The consumer group member has a ${other} member epoch (${memberEpoch}) than the one known by the group coordinator (${known}). The member must abandon all its partitions and rejoin.`;
     }
-    case groupErrorCodes.INVALID_REGULAR_EXPRESSION:
+    case protocolErrorCodes.INVALID_REGULAR_EXPRESSION:
       return `SubscribedTopicRegex \`${request.regex}\` is not a valid regular expression.`;
     default:
       return null;

@@ -1,3 +1,4 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/producer-core/transport';
 import { noPartitions } from './assignment.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
@@ -22,7 +23,6 @@ import {
 } from './consumer-heartbeat.ts';
 import { consumerProtocolType, encodeAssignment, readSubscription, toClassicGroup } from './conversion.ts';
 import { dealAndReconcile, heldIn, removeMembers, type TopicDirectory, takePlace } from './dealing.ts';
-import { groupErrorCodes } from './group-errors.ts';
 import { resolveRegexes } from './regexes.ts';
 
 const {
@@ -36,7 +36,7 @@ const {
   UNKNOWN_MEMBER_ID,
   UNKNOWN_SERVER_ERROR,
   UNSUPPORTED_VERSION,
-} = groupErrorCodes;
+} = protocolErrorCodes;
 
 export interface ConsumerGroupSurroundings {
   readonly runtime: Runtime;

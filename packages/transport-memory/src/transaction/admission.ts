@@ -1,10 +1,10 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProducerIdentity, ProduceTransaction, Runtime } from '@sendonce/producer-core/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { Partition, ProduceDone, ProduceTerms } from '../replication/partition.ts';
 import type { CoordinatorProcess } from './coordinator.ts';
 import type { TransactionCoordinators } from './coordinators.ts';
-import { transactionErrorCodes } from './error-codes.ts';
 
 const {
   CONCURRENT_TRANSACTIONS,
@@ -15,7 +15,7 @@ const {
   NOT_COORDINATOR,
   NOT_ENOUGH_REPLICAS,
   PRODUCER_FENCED,
-} = transactionErrorCodes;
+} = protocolErrorCodes;
 
 /** While the transaction before is ending a leader asks again, for so long, before its client has to. */
 const askAgainMs = 20;

@@ -4,7 +4,6 @@ import type { PartitionName } from '../config/partition-name.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { TransactionMarker } from '../log/marker.ts';
 import type { Partition } from '../replication/partition.ts';
-import { transactionErrorCodes } from './error-codes.ts';
 import { encodeStates, readStates } from './state-log.ts';
 import {
   addPartitions,
@@ -69,7 +68,7 @@ const {
   INVALID_TRANSACTION_TIMEOUT,
   NONE,
   NOT_COORDINATOR,
-} = transactionErrorCodes;
+} = protocolErrorCodes;
 
 const writeTimeoutMs = 5_000;
 const writeAgainMs = 100;

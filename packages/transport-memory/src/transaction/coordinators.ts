@@ -1,3 +1,4 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProducerIdentity, ProduceTransaction } from '@sendonce/producer-core/transport';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { RecordEvent } from '../config/events.ts';
@@ -7,7 +8,6 @@ import type { PartitionName } from '../config/partition-name.ts';
 import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
 import { type CoordinatorProcess, type CoordinatorSurroundings, TransactionCoordinator } from './coordinator.ts';
-import { transactionErrorCodes } from './error-codes.ts';
 import { writeMarker } from './write-marker.ts';
 
 const noDelay: DelayRange = { minMs: 0, maxMs: 0 };
@@ -78,7 +78,7 @@ export class TransactionCoordinators {
     done: (errorCode: number) => void,
   ): void {
     const asked = this.#coordinators.get(this.brokerOf(transactionalId));
-    if (!asked?.process.isRunning) done(transactionErrorCodes.COORDINATOR_NOT_AVAILABLE);
+    if (!asked?.process.isRunning) done(protocolErrorCodes.COORDINATOR_NOT_AVAILABLE);
     else if (version === 1) done(asked.coordinator.verify(transactionalId, identity, partition));
     else asked.coordinator.add(transactionalId, identity, [partition], version, done);
   }

@@ -1,11 +1,11 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { offsetsPartitionOf, offsetsTopic } from '../config/internal-topics.ts';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { TransactionCoordinator } from './coordinator.ts';
-import { transactionErrorCodes } from './error-codes.ts';
 import type { Addition, DescribedTransaction, TransactionReply, TransactionRequest } from './requests.ts';
 
 const { INVALID_REQUEST, NONE, OPERATION_NOT_ATTEMPTED, TRANSACTIONAL_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION } =
-  transactionErrorCodes;
+  protocolErrorCodes;
 
 /** Works on a request to a broker's coordinator. `exists`: whether there is such a partition. */
 export function handleTransactionRequest(

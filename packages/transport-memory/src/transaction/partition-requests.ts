@@ -1,11 +1,11 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { Partition } from '../replication/partition.ts';
-import { transactionErrorCodes } from './error-codes.ts';
 import type { DescribedPartition, MarkerRequest } from './requests.ts';
 
 type FindPartition = (topic: string, partition: number) => Partition | undefined;
 
-const { INVALID_PRODUCER_EPOCH, NONE, NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION } = transactionErrorCodes;
+const { INVALID_PRODUCER_EPOCH, NONE, NOT_LEADER_OR_FOLLOWER, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
 export function describeProducers(brokerId: number, find: FindPartition, name: PartitionName): DescribedPartition {
   const partition = find(name.topic, name.partition);

@@ -1,7 +1,7 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProducerIdentity } from '@sendonce/producer-core/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import { lastUsableEpoch } from '../config/profile.ts';
-import { transactionErrorCodes } from './error-codes.ts';
 
 /**
  * `Empty`: there was none yet, for this producer id and epoch. `Ongoing`: partitions or offsets were added. `Prepare…`: its end is decided and its
@@ -51,7 +51,7 @@ const {
   NONE,
   PRODUCER_FENCED,
   TRANSACTION_ABORTABLE,
-} = transactionErrorCodes;
+} = protocolErrorCodes;
 
 const none = -1;
 const noProducerId = -1n;

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '../../errors.ts';
-import { protocolErrorCodes } from '../../protocol/protocol-errors.ts';
 import {
   defineTransportCase,
   eventually,

@@ -1,6 +1,7 @@
 import assert from 'node:assert/strict';
-import { fetch, findCoordinator, offsetFetch } from '@sendonce/kafka-protocol';
+import { fetch, offsetFetch } from '@sendonce/kafka-protocol';
 import { decodeRecords, readBatches } from '../../record-batch/reader.ts';
+import { lookUpCoordinator } from '../../transport/coordinator-lookup.ts';
 import type { ProtocolTransport } from '../../transport/transport.ts';
 import { eventually, leaderOf, patientTimeoutMs } from './case-support.ts';
 import type { ConformanceEnvironment } from './environment.ts';
@@ -60,11 +61,9 @@ export class CommittedReader {
 
   /** What the group goes on with in the topic's first partition; -1n while it has nothing committed. */
   async committedOffset(groupId: string): Promise<bigint> {
-    const question = { key: groupId, keyType: 0, coordinatorKeys: [groupId] };
     let committed = -1n;
     await eventually(this.#environment, 'the group says where it is', async () => {
-      const { body: found } = await this.#transport.request(null, findCoordinator, question, options);
-      const { errorCode, nodeId } = found.coordinators[0] ?? found;
+      const { errorCode, nodeId } = await lookUpCoordinator(this.#transport, { key: groupId, keyType: 0 }, options);
       if (errorCode !== 0) return false;
       const { body } = await this.#transport.request(
         nodeId,

@@ -1,5 +1,5 @@
 import assert from 'node:assert/strict';
-import { protocolErrorCodes } from '../../protocol/protocol-errors.ts';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   defineTransportCase,
   eventually,

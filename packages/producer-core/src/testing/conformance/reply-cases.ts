@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict';
+import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 import {
   AuthorizationError,
   DeliveryError,
@@ -6,7 +7,6 @@ import {
   ProducerFencedError,
   RecordTooLargeError,
 } from '../../errors.ts';
-import { protocolErrorCodes as code, protocolErrorName } from '../../protocol/protocol-errors.ts';
 import type { ConformanceCase, ForgedAnswer } from './environment.ts';
 import {
   assertAcknowledgedStoredOnceInOrder,

@@ -1,7 +1,6 @@
 import assert from 'node:assert/strict';
-import { fetch, listOffsets } from '@sendonce/kafka-protocol';
+import { fetch, listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '../../errors.ts';
-import { protocolErrorCodes } from '../../protocol/protocol-errors.ts';
 import type { ProtocolTransport } from '../../transport/transport.ts';
 import { defineTransportCase, patientTimeoutMs, RawProducer, rejectsAsTransportError } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';

@@ -9,7 +9,6 @@ import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { type Assignment, byTopic, noPartitions, toAssignment } from '../../group/assignment.ts';
 import { type ConsumerGroup, stateOf } from '../../group/consumer-group.ts';
 import { preferredAssignor } from '../../group/dealing.ts';
-import { groupErrorCodes } from '../../group/group-errors.ts';
 import { clientHost } from '../../group/group-log.ts';
 import type { Controller } from '../../replication/controller.ts';
 import { errorAt, errorOf, groupReply, serve } from './served-api.ts';
@@ -112,7 +111,7 @@ export const servedDescribeGroups = serve({
       const group = groupReply(reply, index);
       if (group.kind !== 'describedClassic') {
         const errorCode = group.kind === 'error' ? group.errorCode : errorOf(reply);
-        if (errorCode !== groupErrorCodes.GROUP_ID_NOT_FOUND) return { groupId, errorCode };
+        if (errorCode !== protocolErrorCodes.GROUP_ID_NOT_FOUND) return { groupId, errorCode };
         return { groupId, groupState: 'Dead', errorCode: version < firstWithNotFound ? NONE : errorCode };
       }
       const { state, protocolType, protocol, members } = group.group;

@@ -1,11 +1,15 @@
-import { alterPartitionReassignments, electLeaders, listPartitionReassignments } from '@sendonce/kafka-protocol';
+import {
+  alterPartitionReassignments,
+  electLeaders,
+  listPartitionReassignments,
+  protocolErrorCodes,
+} from '@sendonce/kafka-protocol';
 import type { PartitionName } from '../../broker/requests.ts';
 import { errorOf, serve } from './served-api.ts';
 
 /** Types of elections: 0 has the preferred replica lead, and there are no others than these two. */
 const uncleanElection = 1;
-const invalidRequest = 42;
-const electionNotNeeded = 84;
+const { ELECTION_NOT_NEEDED, INVALID_REQUEST } = protocolErrorCodes;
 
 /** What belongs to one topic, in the order of the topics. */
 const byTopic = <T extends PartitionName>(partitions: readonly T[]): [string, T[]][] => [
@@ -26,9 +30,9 @@ export const servedElectLeaders = serve({
   answer: (reply, { electionType, topicPartitions }) => {
     if (reply.api !== 'electLeaders') return { errorCode: errorOf(reply) };
     if (electionType > uncleanElection) {
-      const refusal = { errorCode: invalidRequest, errorMessage: `Unknown election type ${electionType}` };
+      const refusal = { errorCode: INVALID_REQUEST, errorMessage: `Unknown election type ${electionType}` };
       return {
-        errorCode: invalidRequest,
+        errorCode: INVALID_REQUEST,
         replicaElectionResults: (topicPartitions ?? []).map(({ topic, partitions }) => ({
           topic,
           partitionResult: partitions.map((partitionId) => ({ partitionId, ...refusal })),
@@ -40,7 +44,7 @@ export const servedElectLeaders = serve({
         topic,
         partitionResult: partitions
           // Who asks for all hears only of those where there was something to do.
-          .filter(({ errorCode }) => topicPartitions !== null || errorCode !== electionNotNeeded)
+          .filter(({ errorCode }) => topicPartitions !== null || errorCode !== ELECTION_NOT_NEEDED)
           .map(({ partition, errorCode, errorMessage }) => ({ partitionId: partition, errorCode, errorMessage })),
       })),
     };

@@ -4,13 +4,12 @@ import {
   describeTransactions,
   endTxn,
   listTransactions,
+  protocolErrorCodes,
 } from '@sendonce/kafka-protocol';
 import type { PartitionName } from '../../broker/requests.ts';
-import { transactionErrorCodes } from '../../transaction/error-codes.ts';
 import { errorOf, serve } from './served-api.ts';
 
-const { INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, NONE, PRODUCER_FENCED, TRANSACTION_ABORTABLE } =
-  transactionErrorCodes;
+const { INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, NONE, PRODUCER_FENCED, TRANSACTION_ABORTABLE } = protocolErrorCodes;
 
 /** Clients that don't know PRODUCER_FENCED get the error that they know for it. */
 export const fencedAs = (errorCode: number, isKnown: boolean): number =>

@@ -1,7 +1,4 @@
-/**
- * Kafka's error codes, as far as a producer, its brokers and its tests meet them.
- * What the producer does with each is decided in `sender/reply-table.ts` (rule C11).
- */
+/** The Kafka error codes that the clients and the in-memory broker use, by their names in the protocol. */
 export const protocolErrorCodes = {
   UNKNOWN_SERVER_ERROR: -1,
   NONE: 0,
@@ -14,6 +11,7 @@ export const protocolErrorCodes = {
   BROKER_NOT_AVAILABLE: 8,
   REPLICA_NOT_AVAILABLE: 9,
   MESSAGE_TOO_LARGE: 10,
+  OFFSET_METADATA_TOO_LARGE: 12,
   NETWORK_EXCEPTION: 13,
   COORDINATOR_LOAD_IN_PROGRESS: 14,
   COORDINATOR_NOT_AVAILABLE: 15,
@@ -24,7 +22,11 @@ export const protocolErrorCodes = {
   NOT_ENOUGH_REPLICAS_AFTER_APPEND: 20,
   INVALID_REQUIRED_ACKS: 21,
   ILLEGAL_GENERATION: 22,
+  INCONSISTENT_GROUP_PROTOCOL: 23,
+  INVALID_GROUP_ID: 24,
   UNKNOWN_MEMBER_ID: 25,
+  INVALID_SESSION_TIMEOUT: 26,
+  REBALANCE_IN_PROGRESS: 27,
   TOPIC_AUTHORIZATION_FAILED: 29,
   GROUP_AUTHORIZATION_FAILED: 30,
   CLUSTER_AUTHORIZATION_FAILED: 31,
@@ -32,6 +34,11 @@ export const protocolErrorCodes = {
   UNSUPPORTED_SASL_MECHANISM: 33,
   ILLEGAL_SASL_STATE: 34,
   UNSUPPORTED_VERSION: 35,
+  TOPIC_ALREADY_EXISTS: 36,
+  INVALID_PARTITIONS: 37,
+  INVALID_REPLICATION_FACTOR: 38,
+  INVALID_REPLICA_ASSIGNMENT: 39,
+  INVALID_CONFIG: 40,
   NOT_CONTROLLER: 41,
   INVALID_REQUEST: 42,
   UNSUPPORTED_FOR_MESSAGE_FORMAT: 43,
@@ -48,25 +55,42 @@ export const protocolErrorCodes = {
   KAFKA_STORAGE_ERROR: 56,
   SASL_AUTHENTICATION_FAILED: 58,
   UNKNOWN_PRODUCER_ID: 59,
+  NON_EMPTY_GROUP: 68,
+  GROUP_ID_NOT_FOUND: 69,
   FENCED_LEADER_EPOCH: 74,
   UNKNOWN_LEADER_EPOCH: 75,
   UNSUPPORTED_COMPRESSION_TYPE: 76,
+  MEMBER_ID_REQUIRED: 79,
+  PREFERRED_LEADER_NOT_AVAILABLE: 80,
+  GROUP_MAX_SIZE_REACHED: 81,
   FENCED_INSTANCE_ID: 82,
+  ELIGIBLE_LEADERS_NOT_AVAILABLE: 83,
+  ELECTION_NOT_NEEDED: 84,
+  NO_REASSIGNMENT_IN_PROGRESS: 85,
+  GROUP_SUBSCRIBED_TO_TOPIC: 86,
   INVALID_RECORD: 87,
+  UNSTABLE_OFFSET_COMMIT: 88,
   THROTTLING_QUOTA_EXCEEDED: 89,
   PRODUCER_FENCED: 90,
   UNKNOWN_TOPIC_ID: 100,
   INCONSISTENT_TOPIC_ID: 103,
+  TRANSACTIONAL_ID_NOT_FOUND: 105,
+  FENCED_MEMBER_EPOCH: 110,
+  UNRELEASED_INSTANCE_ID: 111,
+  UNSUPPORTED_ASSIGNOR: 112,
+  STALE_MEMBER_EPOCH: 113,
   TRANSACTION_ABORTABLE: 120,
+  INVALID_REGULAR_EXPRESSION: 128,
 } as const;
 
+/** The name of a Kafka error code, e.g. `NOT_LEADER_OR_FOLLOWER`. */
 export type ProtocolErrorName = keyof typeof protocolErrorCodes;
 
 const namesByCode = new Map<number, ProtocolErrorName>(
   (Object.entries(protocolErrorCodes) as [ProtocolErrorName, number][]).map(([name, code]) => [code, name]),
 );
 
-/** Kafka's name of an error code; `UNKNOWN_ERROR_CODE_<n>` for one that is not in the list. */
+/** Returns Kafka's name for an error code, or `UNKNOWN_ERROR_CODE_<n>` if it is not in {@link protocolErrorCodes}. */
 export function protocolErrorName(code: number): string {
   return namesByCode.get(code) ?? `UNKNOWN_ERROR_CODE_${code}`;
 }
