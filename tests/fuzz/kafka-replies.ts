@@ -149,10 +149,9 @@ const frameTarget: FuzzTarget = {
   },
   decode: (input) => {
     let framed = 0;
-    const reader = new FrameReader((buffer, start, end) => {
-      if (start < 0 || end > buffer.length || end - start > maxFrameBytes)
-        throw new Error(`a frame from ${start} to ${end}`);
-      framed += 4 + end - start;
+    const reader = new FrameReader(({ length }) => {
+      if (length > maxFrameBytes) throw new Error(`a frame of ${length} bytes`);
+      framed += 4 + length;
     });
     try {
       for (let at = 0; at < input.length; ) {

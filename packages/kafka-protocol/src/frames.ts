@@ -1,78 +1,123 @@
 import { MalformedMessageError } from './reader.ts';
 
 const sizeBytes = 4;
+/** A large frame is copied only a few times, and a peer that announces much but sends little gets little memory. */
+const growth = 8;
+const empty = Buffer.alloc(0);
 
 /**
- * Cuts a stream of bytes into frames. A frame that came in one piece is a view of it. Memory is taken for what has arrived, never for
- * what a size claims.
+ * Splits a byte stream into Kafka's size-prefixed frames. A frame that lies within one chunk is returned as a view of that chunk; any other
+ * is copied into a buffer of its own. That buffer grows with the bytes received (to at most eight times as many), not with the announced size.
+ *
+ * Once {@link next} has returned `null`, no pushed chunk is referenced any more, so the caller may reuse its read buffer.
  */
 export class FrameSplitter {
-  readonly #frameBytesMax: number;
+  readonly #checkSize: (bytes: number) => void;
   readonly #allocate: (bytes: number) => Buffer;
-  #chunks: Buffer[] = [];
-  #bytes = 0;
-  /** Of the frame that comes next; null while its size has not arrived. */
-  #frameBytes: number | null = null;
+  readonly #chunks: Buffer[] = [];
+  /** Read position in the first chunk. */
+  #at = 0;
+  #bufferedBytes = 0;
+  /** The size of the next frame, complete once `#sizeBytesRead` is 4. */
+  #size = 0;
+  #sizeBytesRead = 0;
+  #partial: Buffer = empty;
+  #partialBytes = 0;
+  /** The largest frame reassembled so far: the next buffer grows from there. */
+  #largestBytes = 0;
 
-  /** `allocate` gives the memory for a frame that came in pieces: exactly so many bytes, of any content. */
-  constructor(frameBytesMax: number, allocate = (bytes: number): Buffer => Buffer.allocUnsafe(bytes)) {
+  /**
+   * @param frameBytesMax The largest frame to accept, or a function that gets each announced size and throws to reject it.
+   * @param allocate Returns a buffer of exactly that many bytes, with any content, to reassemble a frame in.
+   */
+  constructor(
+    frameBytesMax: number | ((bytes: number) => void),
+    allocate = (bytes: number): Buffer => Buffer.allocUnsafe(bytes),
+  ) {
     this.#allocate = allocate;
-    this.#frameBytesMax = frameBytesMax;
+    this.#checkSize = (bytes) => {
+      if (typeof frameBytesMax === 'function') frameBytesMax(bytes);
+      else if (bytes < 0 || bytes > frameBytesMax)
+        throw new MalformedMessageError(`a frame claims ${bytes} bytes, the limit is ${frameBytesMax}`);
+      if (bytes < 0) throw new MalformedMessageError(`a frame claims ${bytes} bytes`);
+    };
   }
 
-  /** Of frames that nobody took yet, whole or not. */
+  /** Bytes received for frames, complete or not, that {@link next} has not returned yet. */
   get bufferedBytes(): number {
-    return this.#bytes;
+    return this.#bufferedBytes;
   }
 
-  /** Whether some of what has arrived was not taken, be it the size of a frame alone. */
+  /** Whether anything received has not been returned yet, even if only a size prefix. */
   get isWithinFrame(): boolean {
-    return this.#bytes > 0 || this.#frameBytes !== null;
+    return this.#bufferedBytes > 0 || this.#sizeBytesRead > 0;
   }
 
   push(chunk: Buffer): void {
     if (chunk.length === 0) return;
     this.#chunks.push(chunk);
-    this.#bytes += chunk.length;
+    this.#bufferedBytes += chunk.length;
   }
 
   /**
-   * The next whole frame without its size; null while it has not arrived.
-   * @throws {MalformedMessageError} when the size is negative or above the limit: nothing behind it can be read.
+   * Returns the next complete frame without its size prefix, or `null` if more bytes are needed.
+   * @throws {MalformedMessageError} if the size is negative or above the limit. The rest of the stream cannot be read.
    */
   next(): Buffer | null {
-    if (this.#frameBytes === null) {
-      if (this.#bytes < sizeBytes) return null;
-      const size = this.#take(sizeBytes).readInt32BE();
-      if (size < 0 || size > this.#frameBytesMax)
-        throw new MalformedMessageError(`a frame claims ${size} bytes, the limit is ${this.#frameBytesMax}`);
-      this.#frameBytes = size;
-    }
-    if (this.#bytes < this.#frameBytes) return null;
-    const frame = this.#take(this.#frameBytes);
-    this.#frameBytes = null;
+    if (!this.#readSize()) return null;
+    const size = this.#size;
+    const chunk = this.#chunks[0];
+    const isInChunk = this.#partialBytes === 0 && chunk !== undefined && this.#at + size <= chunk.length;
+    const frame = isInChunk ? this.#take(size) : this.#reassemble(size);
+    if (frame === null) return null;
+    this.#bufferedBytes -= size;
+    this.#sizeBytesRead = 0;
     return frame;
   }
 
-  /** A view where the bytes came in one piece; else memory of their own, and what is behind them stays where it is. */
+  #readSize(): boolean {
+    while (this.#sizeBytesRead < sizeBytes) {
+      const chunk = this.#chunks[0];
+      if (chunk === undefined) return false;
+      this.#size = (this.#size << 8) | chunk[this.#at]!;
+      this.#skip(1);
+      if (++this.#sizeBytesRead === sizeBytes) this.#bufferedBytes -= sizeBytes;
+    }
+    if (this.#partialBytes === 0) this.#checkSize(this.#size);
+    return true;
+  }
+
+  #reassemble(size: number): Buffer | null {
+    while (this.#partialBytes < size) {
+      const chunk = this.#chunks[0];
+      if (chunk === undefined) return null;
+      const piece = this.#take(Math.min(size - this.#partialBytes, chunk.length - this.#at));
+      const neededBytes = this.#partialBytes + piece.length;
+      if (neededBytes > this.#partial.length) {
+        const grown = this.#allocate(Math.min(size, growth * Math.max(neededBytes, this.#largestBytes)));
+        this.#partial.copy(grown, 0, 0, this.#partialBytes);
+        this.#partial = grown;
+      }
+      this.#partialBytes += piece.copy(this.#partial, this.#partialBytes);
+    }
+    const frame = this.#partial;
+    this.#partial = empty;
+    this.#partialBytes = 0;
+    this.#largestBytes = Math.max(this.#largestBytes, size);
+    return frame;
+  }
+
+  /** A view of the next bytes of the first chunk. */
   #take(bytes: number): Buffer {
-    this.#bytes -= bytes;
-    const first = this.#chunks[0];
-    if (first !== undefined && first.length > bytes) {
-      this.#chunks[0] = first.subarray(bytes);
-      return first.subarray(0, bytes);
-    }
-    const pieces: Buffer[] = [];
-    for (let left = bytes; left > 0; ) {
-      const chunk = this.#chunks.shift()!;
-      pieces.push(chunk.subarray(0, left));
-      if (chunk.length > left) this.#chunks.unshift(chunk.subarray(left));
-      left -= chunk.length;
-    }
-    if (pieces.length === 1) return pieces[0]!;
-    const whole = this.#allocate(bytes);
-    let at = 0;
-    for (const piece of pieces) at += piece.copy(whole, at);
-    return whole;
+    const view = this.#chunks[0]!.subarray(this.#at, this.#at + bytes);
+    this.#skip(bytes);
+    return view;
+  }
+
+  #skip(bytes: number): void {
+    this.#at += bytes;
+    if (this.#at < this.#chunks[0]!.length) return;
+    this.#chunks.shift();
+    this.#at = 0;
   }
 }

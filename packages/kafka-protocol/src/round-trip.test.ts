@@ -198,9 +198,12 @@ describe('a stream of frames', () => {
           const splitter = new FrameSplitter(40);
           const found: Buffer[] = [];
           for (let at = 0, cut = 0; at < stream.length; at += cuts[cut++ % cuts.length]!) {
-            splitter.push(stream.subarray(at, at + cuts[cut % cuts.length]!));
-            for (let frame = splitter.next(); frame !== null; frame = splitter.next()) found.push(frame);
+            const chunk = Buffer.from(stream.subarray(at, at + cuts[cut % cuts.length]!));
+            splitter.push(chunk);
+            for (let frame = splitter.next(); frame !== null; frame = splitter.next()) found.push(Buffer.from(frame));
+            chunk.fill(0xff); // the read buffer is reused
           }
+          expect([splitter.bufferedBytes, splitter.isWithinFrame]).toEqual([0, false]);
           expect(found).toEqual(frames.map((frame) => Buffer.from(frame)));
         },
       ),

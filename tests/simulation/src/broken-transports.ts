@@ -2,7 +2,7 @@ import type { BrokenProducer } from './broken-producers.ts';
 
 const connection = 'transport-kafka/src/connection/connection.ts';
 const link = 'transport-kafka/src/connection/broker-link.ts';
-const frames = 'transport-kafka/src/protocol/frame-reader.ts';
+const frames = 'kafka-protocol/src/frames.ts';
 const transport = 'transport-kafka/src/kafka-transport.ts';
 
 const matchedByArrival = {
@@ -51,10 +51,11 @@ export const brokenTransports: readonly BrokenProducer[] = [
     patches: [
       {
         file: frames,
-        find: 'if (end > chunk.length) break;',
-        replace: `if (end > chunk.length) {
-        this.#onFrame(chunk, at + 4, chunk.length);
-        return;
+        find: 'if (chunk === undefined) return null;',
+        replace: `if (chunk === undefined) {
+        if (this.#partialBytes === 0) return null;
+        this.#partial = this.#partial.subarray(0, this.#partialBytes);
+        break;
       }`,
       },
     ],

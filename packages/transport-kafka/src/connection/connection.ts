@@ -29,7 +29,7 @@ export interface ConnectionOptions {
 export class Connection {
   readonly #options: ConnectionOptions;
   readonly #frames = new FrameReader(
-    (buffer, start, end, ownsBytes) => this.#onFrame(buffer, start, end, ownsBytes),
+    (frame, ownsBytes) => this.#onFrame(frame, ownsBytes),
     () => this.#inFlight[0]?.longestReplyBytes ?? maxFrameBytes,
   );
   readonly #inFlight: Call[] = [];
@@ -181,16 +181,16 @@ export class Connection {
     if (!this.#closedWith) this.#options.onProgress();
   }
 
-  #onFrame(buffer: Buffer, start: number, end: number, ownsBytes: boolean): void {
+  #onFrame(frame: Buffer, ownsBytes: boolean): void {
     if (this.#closedWith) return;
     const call = this.#inFlight[0];
-    const correlationId = buffer.readInt32BE(start);
+    const correlationId = frame.readInt32BE(0);
     if (call === undefined || call.correlationId !== correlationId) {
       throw new Error(
         `a reply to request ${correlationId}, expected was ${call === undefined ? 'none' : call.correlationId}`,
       );
     }
-    const throttleTimeMs = call.answer(buffer.subarray(start, end), ownsBytes);
+    const throttleTimeMs = call.answer(frame, ownsBytes);
     this.#inFlight.shift();
     this.#replies++;
     if (throttleTimeMs > 0) this.#throttle(throttleTimeMs);

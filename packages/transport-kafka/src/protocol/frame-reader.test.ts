@@ -6,7 +6,7 @@ const frame = (text: string) => Buffer.concat([int32(text.length), Buffer.from(t
 
 function framesOf(...chunks: Buffer[]): string[] {
   const frames: string[] = [];
-  const reader = new FrameReader((buffer, start, end) => frames.push(buffer.toString('latin1', start, end)));
+  const reader = new FrameReader((each) => frames.push(each.toString('latin1')));
   for (const chunk of chunks) {
     const transient = Buffer.from(chunk);
     reader.push(transient);
@@ -32,15 +32,15 @@ describe('FrameReader', () => {
 
   test('a long frame stays as it is when others follow, and takes no more memory than it is long', () => {
     const kept: Buffer[] = [];
-    const reader = new FrameReader((buffer, start, end, ownsBytes) => {
-      expect(ownsBytes).toBe(end - start > 65_536);
-      if (ownsBytes) kept.push(buffer.subarray(start, end));
+    const reader = new FrameReader((each, ownsBytes) => {
+      expect(ownsBytes).toBe(each.length > 65_536);
+      if (ownsBytes) kept.push(each);
     });
     const [one, other] = ['x'.repeat(3_000_000), 'y'.repeat(3_000_000)];
     const bytes = Buffer.concat([one, 'short', other, 'short', other].map(frame));
     for (let at = 0; at < bytes.length; at += 65_536) reader.push(bytes.subarray(at, at + 65_536));
     expect(kept.map((each) => each.equals(Buffer.from(one)))).toEqual([true, false, false]);
-    expect(kept[0]!.buffer.byteLength).toBe(4 + one.length);
+    expect(kept[0]!.buffer.byteLength).toBe(one.length);
   });
 
   test('memory follows the bytes that came, not the length that was announced', () => {

@@ -88,7 +88,7 @@ class Exchange {
   readonly #connection: Wire;
   readonly #clientId: string;
   readonly #frames = new FrameReader(
-    (buffer, start, end) => this.#onReply(buffer, start, end),
+    (frame) => this.#onReply(frame),
     () => this.#longestReplyBytes,
   );
   #longestReplyBytes = maxShortFrameBytes;
@@ -122,11 +122,11 @@ class Exchange {
     });
   }
 
-  #onReply(buffer: Buffer, start: number, end: number): void {
+  #onReply(frame: Buffer): void {
     const answer = this.#answer;
-    if (!answer || buffer.readInt32BE(start) !== this.#correlationId)
+    if (!answer || frame.readInt32BE(0) !== this.#correlationId)
       throw new MalformedMessageError('a reply came to a request that was not made');
-    answer(buffer.subarray(start, end));
+    answer(frame);
     this.#answer = null;
   }
 }

@@ -101,8 +101,8 @@ export async function startScriptedBroker({
     const connection = connections++;
     sockets.add(socket);
     socket.on('error', () => {});
-    const reader = new FrameReader((buffer, start, end) => {
-      const frame = Buffer.from(buffer.subarray(start, end));
+    const reader = new FrameReader((view) => {
+      const frame = Buffer.from(view);
       const apiKey = frame.readInt16BE(0);
       const correlationId = frame.readInt32BE(4);
       const reply = (...pieces: Buffer[]) => {
