@@ -122,6 +122,7 @@ export class GroupLoop {
     const dealt = await this.#member.join(this.#holdings.list, (reason) => this.#holdings.lose(reason));
     this.#confirmedAtMs = this.#runtime.monotonicMs();
     if (this.#isClosing) return;
+    this.#watchGroupTopics();
     const names = new Set(dealt.map(nameOf));
     const revoked = this.#holdings.list.filter(({ name }) => !names.has(name));
     const added = dealt.filter((partition) => !this.#holdings.partitions.has(nameOf(partition)));
@@ -205,6 +206,14 @@ export class GroupLoop {
     );
   }
 
+  /** Refreshes at once if a topic is missing, or may have changed since the assignment that a static leader inherited. */
+  #watchGroupTopics(): void {
+    const { dealt } = this.#member;
+    this.#cluster.watch(dealt.keys());
+    const known = this.#cluster.partitionCounts;
+    if ([...dealt].some(([topic, count]) => count === 0 || known.get(topic) !== count)) this.#topicsDue.ring();
+  }
+
   /** Topics grow, appear and go: the member that deals has the group dealt anew then. */
   async #watchTopics(): Promise<void> {
     for (let waitMs = 0; !this.#isOver; ) {
@@ -218,7 +227,7 @@ export class GroupLoop {
       }
       const now = this.#cluster.partitionCounts;
       if ([...this.#member.dealt].some(([topic, count]) => (now.get(topic) ?? count) !== count)) this.#rejoin();
-      const isAnyMissing = this.#tellOfTopics();
+      const isAnyMissing = this.#tellOfTopics() || [...this.#member.dealt.values()].includes(0);
       const isAnyoneThere = this.#troubles.find(clusterPlace) === undefined;
       waitMs = isAnyMissing || !isAnyoneThere ? missingTopicMs : this.#options.metadataMaxAgeMs;
     }

@@ -23,6 +23,7 @@ export class ClusterView {
   readonly #firstIds = new Map<string, string>();
   #known: ReadonlyMap<string, KnownTopic> = new Map();
   #asking: Promise<void> | null = null;
+  #groupTopics: readonly string[] = [];
 
   /** `onAnswer`: leaders may have moved, and topics have been made again. */
   constructor(transport: ProtocolTransport, topics: readonly string[], onAnswer: () => void = () => {}) {
@@ -33,7 +34,7 @@ export class ClusterView {
 
   /** Asks for all topics. Who asks meanwhile waits for the same answer. */
   refresh(): Promise<void> {
-    this.#asking ??= this.#ask([...this.#topics])
+    this.#asking ??= this.#ask([...new Set([...this.#topics, ...this.#groupTopics])])
       .then((known) => {
         this.#known = known;
         this.#onAnswer();
@@ -42,6 +43,11 @@ export class ClusterView {
         this.#asking = null;
       });
     return this.#asking;
+  }
+
+  /** Includes these topics in every refresh: a group's leader also watches those that only other members read. */
+  watch(groupTopics: Iterable<string>): void {
+    this.#groupTopics = [...groupTopics];
   }
 
   /** -1: nobody leads it, as far as is known. */

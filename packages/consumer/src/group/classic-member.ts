@@ -4,13 +4,35 @@ import { assignPartitions, checkGroupSize, isCooperative, protocolNames } from '
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';
 import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
-import { decodeAssignment, decodeSubscription, encodeAssignment, encodeSubscription } from './member-messages.ts';
+import {
+  type Assignment,
+  decodeAssignment,
+  decodeSubscription,
+  encodeAssignment,
+  encodeSubscription,
+} from './member-messages.ts';
 
 /**
  * The group answers when every member is there. Who asks again meanwhile keeps its place, and who asks again after an answer that got lost has it
  * at once: so nobody waits for long.
  */
 const joinTimeoutMs = 10_000;
+
+interface JoinedMember {
+  readonly memberId: string;
+  readonly groupInstanceId: string | null;
+  readonly metadata: Uint8Array;
+}
+
+/**
+ * Whether an inherited assignment was computed for this subscription. Without a basis only its partitions can show that, and a leader cannot
+ * tell whether topics have grown since.
+ */
+function isComputedFor(topics: readonly string[], { partitions, basis }: Assignment, isLeader: boolean): boolean {
+  if (basis === null && isLeader) return false;
+  const before = new Set(basis?.topics ?? partitions.map(({ topic }) => topic));
+  return before.size === topics.length && topics.every((topic) => before.has(topic));
+}
 
 /** A member of a group by the classic protocol: joins, learns or deals the partitions, says that it lives, leaves. */
 export class ClassicMember implements GroupMember {
@@ -26,6 +48,8 @@ export class ClassicMember implements GroupMember {
   #protocol: string | null = null;
   /** What was dealt by this member; empty where another one leads. */
   #dealt: ReadonlyMap<string, number> = new Map();
+  /** It joined as a static member without a member ID, so its next assignment may be its predecessor's. */
+  #mayInherit = false;
 
   constructor(
     coordinator: Coordinator,
@@ -99,7 +123,14 @@ export class ClassicMember implements GroupMember {
     );
     this.#check(body.errorCode, 'SyncGroup');
     this.#become('stable');
-    return decodeAssignment(body.assignment, this.#options.topics);
+    const { topics } = this.#options;
+    const assignment = decodeAssignment(body.assignment);
+    const isOutdated = this.#mayInherit && !isComputedFor(topics, assignment, joined.skipAssignment);
+    this.#mayInherit = false;
+    // The next JoinGroup has a new generation in its metadata, and changed metadata starts a rebalance.
+    if (isOutdated) return this.join(owned, loseAll);
+    if (assignment.basis !== null) this.#dealt = assignment.basis.partitionCounts;
+    return assignment.partitions.filter(({ topic }) => topics.includes(topic));
   }
 
   async heartbeat(): Promise<boolean> {
@@ -156,6 +187,7 @@ export class ClassicMember implements GroupMember {
       );
       return body;
     };
+    if (this.#memberId === '' && this.groupInstanceId !== null) this.#mayInherit = true;
     let joined = await ask();
     if (joined.errorCode === protocolErrorCodes.MEMBER_ID_REQUIRED) {
       this.#memberId = joined.memberId;
@@ -168,17 +200,16 @@ export class ClassicMember implements GroupMember {
   }
 
   /** This member was chosen to deal the partitions to all. */
-  async #deal(
-    protocol: string,
-    members: readonly { readonly memberId: string; readonly metadata: Uint8Array }[],
-  ): Promise<{ memberId: string; assignment: Buffer }[]> {
+  async #deal(protocol: string, members: readonly JoinedMember[]): Promise<{ memberId: string; assignment: Buffer }[]> {
     checkGroupSize(members.length, 0);
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
     this.#dealt = await this.#countPartitions([...new Set(subscribers.flatMap(({ topics }) => topics))]);
-    return [...assignPartitions(protocol, subscribers, this.#dealt)].map(([memberId, partitions]) => ({
-      memberId,
-      assignment: encodeAssignment(partitions),
-    }));
+    const assigned = assignPartitions(protocol, subscribers, this.#dealt);
+    return subscribers.map(({ memberId, topics }, index) => {
+      const partitionCounts = memberId === this.#memberId ? this.#dealt : new Map<string, number>();
+      const basis = members[index]!.groupInstanceId === null ? null : { topics, partitionCounts };
+      return { memberId, assignment: encodeAssignment(assigned.get(memberId)!, basis) };
+    });
   }
 
   /** @throws {GroupError} */

@@ -34,13 +34,43 @@ export function decodeSubscription(memberId: string, bytes: Uint8Array): Subscri
   return { memberId, topics, owned: toldPartitions(ownedPartitions), generation: generationId };
 }
 
-export function encodeAssignment(partitions: readonly TopicPartition[]): Buffer {
-  return consumerAssignment.encode(assignmentVersion, { assignedPartitions: toTopics(partitions) });
+/**
+ * What an assignment was computed from. The coordinator gives a restarted static member its predecessor's assignment without a rebalance,
+ * whatever has changed since, so the leader stores this in the assignment's user data.
+ */
+export interface AssignmentBasis {
+  /** The member's subscription. */
+  readonly topics: readonly string[];
+  /** Of all the group's topics. Only the leader's own assignment has them. */
+  readonly partitionCounts: ReadonlyMap<string, number>;
 }
 
-/** What was dealt to a member that reads `topics`. Empty bytes: nothing. */
-export function decodeAssignment(bytes: Uint8Array, topics: readonly string[]): TopicPartition[] {
-  if (bytes.length === 0) return [];
-  const { assignedPartitions } = consumerAssignment.decode(bytes);
-  return toldPartitions(assignedPartitions.filter(({ topic }) => topics.includes(topic)));
+export interface Assignment {
+  readonly partitions: readonly TopicPartition[];
+  /** `null` for a dynamic member, and where the leader is another client or an earlier release. */
+  readonly basis: AssignmentBasis | null;
+}
+
+export function encodeAssignment(partitions: readonly TopicPartition[], basis: AssignmentBasis | null): Buffer {
+  const userData = basis && Buffer.from(JSON.stringify({ topics: basis.topics, counts: [...basis.partitionCounts] }));
+  return consumerAssignment.encode(assignmentVersion, { assignedPartitions: toTopics(partitions), userData });
+}
+
+/** Empty bytes: nothing is assigned. */
+export function decodeAssignment(bytes: Uint8Array): Assignment {
+  if (bytes.length === 0) return { partitions: [], basis: null };
+  const { assignedPartitions, userData } = consumerAssignment.decode(bytes);
+  return { partitions: toldPartitions(assignedPartitions), basis: userData && decodeBasis(userData) };
+}
+
+function decodeBasis(userData: Uint8Array): AssignmentBasis | null {
+  const isName = (value: unknown): boolean => typeof value === 'string';
+  const isCount = ([topic, count]: readonly unknown[]): boolean => isName(topic) && Number.isInteger(count);
+  try {
+    const { topics, counts } = JSON.parse(Buffer.from(userData).toString());
+    return topics.every(isName) && counts.every(isCount) ? { topics, partitionCounts: new Map(counts) } : null;
+  } catch {
+    // Another client's user data.
+    return null;
+  }
 }
