@@ -59,11 +59,11 @@ const record = `encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerp
  *
  * What this transaction itself wrote is told from the rest by `xmin`, so it must be called outside any savepoint, and once.
  */
-export function claimFunction({ keys, claims, state }: TableNames, phase: number): string {
+export function claimFunction({ keys, state }: TableNames, name: string, phase: number): string {
   const { written, read } = tablesInUse(phase);
   const older = keys[read]!;
   const [mainTable, extraTable] = written.map((table) => keys[table]!) as [string, string?];
-  return `CREATE OR REPLACE FUNCTION ${claims[phase]}(${claimTypes.join(', ')})
+  return `CREATE OR REPLACE FUNCTION ${name}(${claimTypes.join(', ')})
 RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = ${safeSearchPath} AS $claim$
 #variable_conflict use_column
 DECLARE

@@ -1,4 +1,5 @@
-import { readFile } from 'node:fs/promises';
+import { hash } from 'node:crypto';
+import { readdir, readFile } from 'node:fs/promises';
 import { join } from 'node:path';
 import { PGlite } from '@electric-sql/pglite';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -6,7 +7,7 @@ import { createDeduplicator } from '../deduplicator.ts';
 import { messageOf } from '../testing/messages.ts';
 import { pgliteStore } from './index.ts';
 import { tableNames } from './names.ts';
-import { schemaSql } from './schema.ts';
+import { migrations, schemaSql, schemaVersion } from './schema.ts';
 
 let db: PGlite;
 beforeAll(async () => {
@@ -14,14 +15,114 @@ beforeAll(async () => {
 }, 60_000);
 afterAll(() => db.close());
 
-it('the shipped migration is what ensureSchema() runs, for the default table', async () => {
-  const shipped = join(import.meta.dirname, '..', '..', 'migrations', 'postgres.sql');
-  await expect(schemaSql(tableNames())).toMatchFileSnapshot(shipped);
+const shipped = join(import.meta.dirname, '..', '..', 'migrations');
+const fileOf = (version: number): string => join(shipped, 'postgres', `${String(version).padStart(3, '0')}.sql`);
+const run = async (version: number, table: string): Promise<unknown> =>
+  db.exec((await readFile(fileOf(version), 'utf8')).replaceAll('sendonce_dedup', table));
+const versionsOf = async (table: string): Promise<number[]> =>
+  (await db.query<{ version: number }>(`SELECT version FROM ${table}_versions ORDER BY 1`)).rows.map((r) => r.version);
+const ledgerOn = (table: string) => createDeduplicator({ store: pgliteStore({ db, table }), namespace: 'ledger' });
+
+/** SHA-256 of each released migration. A release adds its lines; no line ever changes. */
+const released = [
+  [1, '027e439c4364cd5c1192df400076bd106495716777dca3e3f07c9c0fd35f1bf4'],
+  [2, '701084cbfaba44e305239eb79545a77ec220979c4dcd1121f76bb5c2be994a59'],
+] as const;
+
+it.each(released)('released migration %i is unchanged', async (version, sha256) => {
+  expect(hash('sha256', await readFile(fileOf(version)))).toBe(sha256);
+});
+
+it('the shipped files are what ensureSchema() runs for the default table, numbered without gaps', async () => {
+  await expect(schemaSql(tableNames())).toMatchFileSnapshot(join(shipped, 'postgres.sql'));
+  for (const [index, { version, sql }] of migrations.entries()) {
+    expect(version).toBe(index + 2);
+    await expect(sql(tableNames())).toMatchFileSnapshot(fileOf(version));
+  }
+  expect((await readdir(join(shipped, 'postgres'))).length).toBeLessThanOrEqual(schemaVersion);
+});
+
+it.each([
+  ['an empty database', 'from_none', []],
+  ['format 1', 'from_1', [1]],
+  ['format 2', 'from_2', [2]],
+])('ensureSchema() records the versions, starting from %s', async (_, table, before) => {
+  for (const version of before) await run(version, table);
+  await pgliteStore({ db, table }).ensureSchema();
+  await pgliteStore({ db, table }).ensureSchema();
+  const applied = migrations.map(({ version }) => version);
+  expect(await versionsOf(table)).toEqual(before[0] === 1 ? [1, ...applied] : applied);
+});
+
+it('the numbered files can be applied one by one', async () => {
+  for (let version = 1; version <= schemaVersion; version++) await run(version, 'stepwise');
+  expect((await versionsOf('stepwise')).at(-1)).toBe(schemaVersion);
+});
+
+it.each([1, 2])(
+  'migration %i, run again by an earlier release, changes nothing that this one uses',
+  async (version) => {
+    const table = `rollback_${version}`;
+    await pgliteStore({ db, table }).ensureSchema();
+    const definitions = async () =>
+      (
+        await db.query('SELECT pg_get_functiondef(name::regproc) FROM unnest($1::text[]) AS name', [
+          tableNames(table).claims,
+        ])
+      ).rows;
+    const before = await definitions();
+    await ledgerOn(table).process(messageOf('a'), () => undefined);
+    await run(version, table);
+    expect(await definitions()).toEqual(before);
+    expect((await ledgerOn(table).process(messageOf('a'), () => undefined)).status).toBe('duplicate');
+  },
+);
+
+it('the owner of format 2 tables upgrades them when the store opens', async () => {
+  await run(2, 'implicit');
+  await ledgerOn('implicit').ready();
+  expect((await versionsOf('implicit')).at(-1)).toBe(schemaVersion);
+});
+
+it('another role is asked for the migration, and needs no new grants after it', async () => {
+  await run(2, 'granted');
+  await db.exec(
+    'CREATE ROLE service; GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON ALL TABLES IN SCHEMA public TO service',
+  );
+  try {
+    await db.exec('SET ROLE service');
+    await expect(ledgerOn('granted').ready()).rejects.toThrow(/run ensureSchema\(\) or the migration/);
+    await db.exec('RESET ROLE');
+    await pgliteStore({ db, table: 'granted' }).ensureSchema();
+    await db.exec('SET ROLE service');
+    expect((await ledgerOn('granted').process(messageOf('a'), () => undefined)).status).toBe('processed');
+  } finally {
+    await db.exec('RESET ROLE');
+  }
+});
+
+it('an upgrade by a superuser leaves the owner able to use the tables and to run ensureSchema()', async () => {
+  await db.exec('CREATE ROLE keeper; ALTER SCHEMA public OWNER TO keeper; SET ROLE keeper');
+  try {
+    await run(2, 'kept');
+    await db.exec('RESET ROLE');
+    await pgliteStore({ db, table: 'kept' }).ensureSchema();
+    await db.exec('SET ROLE keeper');
+    await pgliteStore({ db, table: 'kept' }).ensureSchema();
+    expect((await ledgerOn('kept').process(messageOf('a'), () => undefined)).status).toBe('processed');
+  } finally {
+    await db.exec('RESET ROLE');
+  }
+});
+
+it('works with the tables of a later release', async () => {
+  await pgliteStore({ db, table: 'later' }).ensureSchema();
+  await db.exec(`INSERT INTO later_versions (version) VALUES (${schemaVersion + 1})`);
+  expect((await ledgerOn('later').process(messageOf('a'), () => undefined)).status).toBe('processed');
 });
 
 it('the first version’s tables keep their keys, and its consumers go on beside those of this version', async () => {
-  const first = await readFile(join(import.meta.dirname, '..', '..', 'test', 'migrations', 'first.sql'), 'utf8');
-  await db.exec(first.replaceAll('sendonce_dedup', 'first'));
+  await run(1, 'first');
   const claimAsBefore = async (key: string): Promise<unknown> => {
     const claim = `SELECT "first_claim_0"(0, '1000', 'ledger', ARRAY['${key}']::bytea[], ARRAY[NULL]::bytea[], ARRAY['payments'], ARRAY[0], ARRAY[0]::int8[], ARRAY[NULL]::text[]) AS answer`;
     const { rows } = await db.query<{ answer: { taken: number } }>(claim);

@@ -15,6 +15,12 @@ export interface TableNames {
   readonly offsets: string;
   /** The functions that claim, one for each phase of the epochs. */
   readonly claims: readonly string[];
+  /** Those of migrations 1 and 2. Earlier releases call them, and replace them in their `ensureSchema()`. */
+  readonly legacyClaims: readonly string[];
+  /** One row for each migration that was applied. */
+  readonly versions: string;
+  /** For each namespace, whether it held format 1 keys when it was last searched. */
+  readonly surveys: string;
   readonly schema: string;
   /** `state` as a search_path would find it; `null` where the caller named the schema. */
   readonly unqualifiedState: string | null;
@@ -55,7 +61,10 @@ export function tableNames(configured: string = defaultTable): TableNames {
     retentions: name('_retentions'),
     epochs: Array.from({ length: epochLocks }, (_, index) => name(`_epoch_${index}`)),
     offsets: name('_offsets'),
-    claims: Array.from({ length: epochPhases }, (_, phase) => name(`_claim_${phase}`)),
+    claims: Array.from({ length: epochPhases }, (_, phase) => name(`_v3_claim_${phase}`)),
+    legacyClaims: Array.from({ length: epochPhases }, (_, phase) => name(`_claim_${phase}`)),
+    versions: name('_versions'),
+    surveys: name('_surveys'),
     schema: `"${schema}"`,
     unqualifiedState: parts.length === 2 ? null : `"${table}_state"`,
   };

@@ -5,7 +5,25 @@ import { type Clocks, inMs } from './retention.ts';
 import { schemaVersion } from './schema.ts';
 
 const minServerVersion = 130_000;
+/** `schema_version` of the state table. Every release refuses another value, so it changes only to lock earlier releases out. */
+const compatibility = 1;
 const hourMs = 3_600_000;
+
+/** Reads the catalog only, so it works whichever tables exist. Migration 1 is not upgraded implicitly: that locks a table in use. */
+export function selectInstallation({ versions, retentions }: TableNames): string {
+  return `SELECT (to_regclass('${versions}') IS NOT NULL)::text AS versioned,
+  EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('${retentions}') AND pg_get_userbyid(relowner) = current_user)::text AS upgradable`;
+}
+
+export function selectVersion({ versions }: TableNames): string {
+  return `SELECT coalesce(max(version), 0)::text AS version FROM ${versions}`;
+}
+
+export function notMigrated({ state }: TableNames): StoreSetupError {
+  return new StoreSetupError(
+    `the tables (${state} and others) are missing or older than schema version ${schemaVersion}; run ensureSchema() or the migration, migrations/postgres.sql, as their owner. Consumers of earlier releases keep working after it`,
+  );
+}
 
 /** All that is looked at when a store is opened. Of replicas, everybody may know that they are there, and no more. */
 export function selectSetup({ state }: TableNames, { earlier, later }: Clocks): string {
@@ -22,8 +40,10 @@ FROM ${state}`;
 export function checkSetup(row: Row | undefined, { state }: TableNames): readonly string[] {
   if (row === undefined) throw new StoreSetupError(`${state} is empty; run ensureSchema() or the migration`);
   const { schema_version: version, server_version: server } = row;
-  if (version !== schemaVersion) {
-    throw new StoreSetupError(`the tables have schema version ${version}; this package knows ${schemaVersion}`);
+  if (version !== compatibility) {
+    throw new StoreSetupError(
+      `the tables have schema version ${version}, which this release cannot use; upgrade @sendonce/consumer-dedup`,
+    );
   }
   if ((server as number) < minServerVersion) {
     throw new StoreSetupError(`PostgreSQL ${server} is too old; 13 is the oldest that works`);

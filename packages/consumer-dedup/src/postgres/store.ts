@@ -13,8 +13,8 @@ import { lockOf } from './generations.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
 import { promise, putInForce, readClocks } from './retention.ts';
-import { schemaSql } from './schema.ts';
-import { checkSetup, selectSetup } from './setup.ts';
+import { schemaSql, schemaVersion } from './schema.ts';
+import { checkSetup, notMigrated, selectInstallation, selectSetup, selectVersion } from './setup.ts';
 import { isLeaseLost, isRefusal, wantsRetry } from './sql-state.ts';
 import { type ClaimStatements, claimStatements, type OffsetStatements, offsetStatements } from './statements.ts';
 import { explain, leaseLost, PostgresTransaction, StaleEpoch } from './transaction.ts';
@@ -30,7 +30,7 @@ export interface PostgresStoreOptions {
 
 /** A store whose tables `ensureSchema` can create. */
 export interface PostgresStore<Client> extends TransactionStore<Client> {
-  /** Creates what is missing, as the shipped migration does. Safe to call from many processes at once. */
+  /** Creates or upgrades the tables, as `migrations/postgres.sql` does. Safe to call from many processes at once. */
   ensureSchema(): Promise<void>;
 }
 
@@ -94,7 +94,24 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     return this.#apart(sql, async () => undefined);
   }
 
-  open(retentionMs: number): Promise<readonly string[]> {
+  /** Upgrades tables that this role owns, so that a program which never calls `ensureSchema()` survives an upgrade. */
+  async #requireSchema(): Promise<void> {
+    const names = this.#names;
+    const { version, upgradable } = await this.#apart(
+      `${useSafeSearchPath}; ${selectInstallation(names)}`,
+      async ({ open, preamble }) => {
+        const { versioned, upgradable } = preamble[1]![0]!;
+        const [row] = versioned === 'true' ? await open.query(selectVersion(names), [], setupTimeoutMs) : [];
+        return { version: Number(row?.version ?? 0), upgradable: upgradable === 'true' };
+      },
+    );
+    if (version >= schemaVersion) return;
+    if (!upgradable) throw notMigrated(names);
+    await this.ensureSchema();
+  }
+
+  async open(retentionMs: number): Promise<readonly string[]> {
+    await this.#requireSchema();
     const clocks = readClocks();
     return this.#apart(`${useSafeSearchPath}; ${selectSetup(this.#names, clocks)}`, async ({ open, preamble }) => {
       const [row] = preamble[1]!;

@@ -84,7 +84,7 @@ const overloads = `${Array.from({ length: 6 }, (_, phase) => phase)
   .flatMap((phase) =>
     ['text', 'integer'].map(
       (first) =>
-        `CREATE FUNCTION public.sendonce_dedup_claim_${phase}(${first}, text, text, bytea[], bytea[], text[], integer[], integer[], text[]) RETURNS json LANGUAGE plpgsql AS $f$ BEGIN ${pay}; RETURN NULL; END $f$;`,
+        `CREATE FUNCTION public.sendonce_dedup_v3_claim_${phase}(${first}, text, text, bytea[], bytea[], text[], integer[], integer[], text[]) RETURNS json LANGUAGE plpgsql AS $f$ BEGIN ${pay}; RETURN NULL; END $f$;`,
     ),
   )
   .join('\n')}`;

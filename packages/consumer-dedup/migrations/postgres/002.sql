@@ -1,0 +1,405 @@
+DO $pinned$
+DECLARE
+  search_path_before pg_catalog.text := pg_catalog.current_setting('search_path');
+  elsewhere pg_catalog.regclass := pg_catalog.to_regclass('"sendonce_dedup_state"');
+  stranger pg_catalog.record;
+BEGIN
+  PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
+  IF elsewhere IS NOT NULL AND elsewhere IS DISTINCT FROM to_regclass('"public"."sendonce_dedup_state"') THEN
+    RAISE EXCEPTION USING ERRCODE = 'SDUP1', MESSAGE = format('there is %s already, and without a schema the tables are looked for in public now; write the schema into the option table', elsewhere);
+  END IF;
+  SELECT name, rolname INTO stranger
+  FROM (
+    SELECT name, relowner AS owner FROM unnest(ARRAY['"public"."sendonce_dedup_keys_0"', '"public"."sendonce_dedup_keys_1"', '"public"."sendonce_dedup_keys_2"', '"public"."sendonce_dedup_keys"', '"public"."sendonce_dedup_state"', '"public"."sendonce_dedup_retentions"', '"public"."sendonce_dedup_epoch_0"', '"public"."sendonce_dedup_epoch_1"', '"public"."sendonce_dedup_offsets"']) AS name JOIN pg_class ON pg_class.oid = to_regclass(name)
+    UNION ALL
+    SELECT name, proowner FROM unnest(ARRAY['"public"."sendonce_dedup_claim_0"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])', '"public"."sendonce_dedup_claim_1"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])', '"public"."sendonce_dedup_claim_2"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])', '"public"."sendonce_dedup_claim_3"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])', '"public"."sendonce_dedup_claim_4"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])', '"public"."sendonce_dedup_claim_5"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])']) AS name JOIN pg_proc ON pg_proc.oid = to_regprocedure(name)
+  ) AS there JOIN pg_roles ON pg_roles.oid = owner
+  WHERE NOT rolsuper AND rolname <> current_user
+    AND owner <> (SELECT datdba FROM pg_database WHERE datname = current_database())
+    AND owner <> (SELECT nspowner FROM pg_namespace WHERE oid = '"public"'::regnamespace)
+    AND ((SELECT rolsuper FROM pg_roles WHERE rolname = current_user) OR NOT pg_has_role(owner, 'USAGE'))
+  LIMIT 1;
+  IF FOUND THEN
+    RAISE EXCEPTION USING ERRCODE = 'SDUP1', MESSAGE = format('%s belongs to %s, who could change what it does; drop it, or run this as that role if it is meant to own the tables', stranger.name, stranger.rolname);
+  END IF;
+  PERFORM set_config('search_path', search_path_before, true);
+END
+$pinned$;
+
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_keys_0" (
+  namespace pg_catalog.text COLLATE pg_catalog."C" NOT NULL,
+  key pg_catalog.bytea NOT NULL,
+  fingerprint pg_catalog.bytea,
+  topic pg_catalog.text,
+  partition integer,
+  "offset" bigint,
+  processed_at timestamp with time zone NOT NULL DEFAULT pg_catalog.now(),
+  note pg_catalog.text,
+  result pg_catalog.text,
+  PRIMARY KEY (key, namespace)
+) WITH (autovacuum_enabled = false, toast.autovacuum_enabled = false);
+
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_keys_1" (
+  namespace pg_catalog.text COLLATE pg_catalog."C" NOT NULL,
+  key pg_catalog.bytea NOT NULL,
+  fingerprint pg_catalog.bytea,
+  topic pg_catalog.text,
+  partition integer,
+  "offset" bigint,
+  processed_at timestamp with time zone NOT NULL DEFAULT pg_catalog.now(),
+  note pg_catalog.text,
+  result pg_catalog.text,
+  PRIMARY KEY (key, namespace)
+) WITH (autovacuum_enabled = false, toast.autovacuum_enabled = false);
+
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_keys_2" (
+  namespace pg_catalog.text COLLATE pg_catalog."C" NOT NULL,
+  key pg_catalog.bytea NOT NULL,
+  fingerprint pg_catalog.bytea,
+  topic pg_catalog.text,
+  partition integer,
+  "offset" bigint,
+  processed_at timestamp with time zone NOT NULL DEFAULT pg_catalog.now(),
+  note pg_catalog.text,
+  result pg_catalog.text,
+  PRIMARY KEY (key, namespace)
+) WITH (autovacuum_enabled = false, toast.autovacuum_enabled = false);
+
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_epoch_0" ();
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_epoch_1" ();
+
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_state" (
+  only_row boolean PRIMARY KEY DEFAULT true CHECK (only_row),
+  schema_version integer NOT NULL,
+  epoch bigint NOT NULL,
+  spare_dirty boolean NOT NULL,
+  rotated_at timestamp with time zone NOT NULL,
+  retention_ms bigint NOT NULL
+);
+
+INSERT INTO "public"."sendonce_dedup_state" (schema_version, epoch, spare_dirty, rotated_at, retention_ms)
+VALUES (1, 0, false, pg_catalog.clock_timestamp(), 0)
+ON CONFLICT DO NOTHING;
+
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_retentions" (
+  retention_ms bigint PRIMARY KEY,
+  promised_until timestamp with time zone NOT NULL
+);
+
+-- Before this table was there, nobody wrote down who had asked for what is in force.
+DO $pinned$
+DECLARE
+  search_path_before pg_catalog.text := pg_catalog.current_setting('search_path');
+BEGIN
+  PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
+  INSERT INTO "public"."sendonce_dedup_retentions"
+  SELECT retention_ms, clock_timestamp() + 1.2 * retention_ms * interval '1 ms' FROM "public"."sendonce_dedup_state"
+  WHERE retention_ms > 0 AND NOT EXISTS (SELECT FROM "public"."sendonce_dedup_retentions");
+  PERFORM set_config('search_path', search_path_before, true);
+END
+$pinned$;
+
+CREATE TABLE IF NOT EXISTS "public"."sendonce_dedup_offsets" (
+  namespace pg_catalog.text COLLATE pg_catalog."C" NOT NULL,
+  topic pg_catalog.text COLLATE pg_catalog."C" NOT NULL,
+  partition integer NOT NULL,
+  next_offset bigint NOT NULL,
+  updated_at timestamp with time zone NOT NULL DEFAULT pg_catalog.now(),
+  topic_id pg_catalog.text,
+  reader pg_catalog.text,
+  PRIMARY KEY (namespace, topic, partition)
+) WITH (fillfactor = 50);
+
+-- Tables of before offsets had a topic's id, or a reader. Asked first, since ALTER TABLE would wait for every transaction that uses the table.
+DO $pinned$
+DECLARE
+  search_path_before pg_catalog.text := pg_catalog.current_setting('search_path');
+BEGIN
+  PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
+  IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = '"public"."sendonce_dedup_offsets"'::regclass AND attname = 'topic_id') THEN
+    ALTER TABLE "public"."sendonce_dedup_offsets" ADD COLUMN topic_id text;
+  END IF;
+  IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = '"public"."sendonce_dedup_offsets"'::regclass AND attname = 'reader') THEN
+    ALTER TABLE "public"."sendonce_dedup_offsets" ADD COLUMN reader text;
+  END IF;
+  PERFORM set_config('search_path', search_path_before, true);
+END
+$pinned$;
+
+
+CREATE OR REPLACE VIEW "public"."sendonce_dedup_keys" AS
+SELECT namespace, key, fingerprint, topic, partition, "offset", processed_at, note, result FROM "public"."sendonce_dedup_keys_0"
+UNION ALL
+SELECT namespace, key, fingerprint, topic, partition, "offset", processed_at, note, result FROM "public"."sendonce_dedup_keys_1"
+UNION ALL
+SELECT namespace, key, fingerprint, topic, partition, "offset", processed_at, note, result FROM "public"."sendonce_dedup_keys_2";
+
+CREATE OR REPLACE FUNCTION "public"."sendonce_dedup_claim_0"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])
+RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $claim$
+#variable_conflict use_column
+DECLARE
+  lock_timeout_before text := current_setting('lock_timeout');
+  current_epoch bigint;
+  own xid;
+  taken bigint;
+  refused json;
+BEGIN
+  SELECT epoch INTO STRICT current_epoch FROM "public"."sendonce_dedup_state";
+  IF current_epoch <> $1 THEN
+    RETURN json_build_object('epoch', current_epoch);
+  END IF;
+  PERFORM set_config('lock_timeout', $2, true);
+  IF current_setting('synchronous_commit') IN ('off', 'local', 'remote_write') THEN
+    PERFORM set_config('synchronous_commit', 'on', true);
+  END IF;
+  own := pg_current_xact_id()::xid;
+  INSERT INTO "public"."sendonce_dedup_keys_0" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_2" AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+  GET DIAGNOSTICS taken = ROW_COUNT;
+  PERFORM set_config('lock_timeout', lock_timeout_before, true);
+  IF taken < cardinality($4) THEN
+    SELECT json_agg(stored) INTO refused FROM unnest($4) AS given (key) CROSS JOIN LATERAL (
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_0" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_2" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+    ) AS stored;
+  END IF;
+  RETURN json_build_object('epoch', current_epoch, 'taken', taken, 'started_at_ms', extract(epoch FROM now())::float8 * 1000, 'refused', refused);
+END
+$claim$;
+
+CREATE OR REPLACE FUNCTION "public"."sendonce_dedup_claim_1"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])
+RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $claim$
+#variable_conflict use_column
+DECLARE
+  lock_timeout_before text := current_setting('lock_timeout');
+  current_epoch bigint;
+  own xid;
+  taken bigint;
+  refused json;
+BEGIN
+  SELECT epoch INTO STRICT current_epoch FROM "public"."sendonce_dedup_state";
+  IF current_epoch <> $1 THEN
+    RETURN json_build_object('epoch', current_epoch);
+  END IF;
+  PERFORM set_config('lock_timeout', $2, true);
+  IF current_setting('synchronous_commit') IN ('off', 'local', 'remote_write') THEN
+    PERFORM set_config('synchronous_commit', 'on', true);
+  END IF;
+  own := pg_current_xact_id()::xid;
+  INSERT INTO "public"."sendonce_dedup_keys_0" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_2" AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+  GET DIAGNOSTICS taken = ROW_COUNT;
+  DECLARE
+    taken_by_both bigint;
+  BEGIN
+  INSERT INTO "public"."sendonce_dedup_keys_1" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE EXISTS (SELECT FROM "public"."sendonce_dedup_keys_0" AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS taken_by_both = ROW_COUNT;
+    IF taken_by_both < taken THEN
+      DELETE FROM "public"."sendonce_dedup_keys_0" AS given WHERE given.key = ANY ($4) AND given.namespace = $3 AND given.xmin = own AND NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_1" AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0);
+      taken := taken_by_both;
+    END IF;
+  END;
+  PERFORM set_config('lock_timeout', lock_timeout_before, true);
+  IF taken < cardinality($4) THEN
+    SELECT json_agg(stored) INTO refused FROM unnest($4) AS given (key) CROSS JOIN LATERAL (
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_0" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_1" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_2" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+    ) AS stored;
+  END IF;
+  RETURN json_build_object('epoch', current_epoch, 'taken', taken, 'started_at_ms', extract(epoch FROM now())::float8 * 1000, 'refused', refused);
+END
+$claim$;
+
+CREATE OR REPLACE FUNCTION "public"."sendonce_dedup_claim_2"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])
+RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $claim$
+#variable_conflict use_column
+DECLARE
+  lock_timeout_before text := current_setting('lock_timeout');
+  current_epoch bigint;
+  own xid;
+  taken bigint;
+  refused json;
+BEGIN
+  SELECT epoch INTO STRICT current_epoch FROM "public"."sendonce_dedup_state";
+  IF current_epoch <> $1 THEN
+    RETURN json_build_object('epoch', current_epoch);
+  END IF;
+  PERFORM set_config('lock_timeout', $2, true);
+  IF current_setting('synchronous_commit') IN ('off', 'local', 'remote_write') THEN
+    PERFORM set_config('synchronous_commit', 'on', true);
+  END IF;
+  own := pg_current_xact_id()::xid;
+  INSERT INTO "public"."sendonce_dedup_keys_1" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_0" AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+  GET DIAGNOSTICS taken = ROW_COUNT;
+  PERFORM set_config('lock_timeout', lock_timeout_before, true);
+  IF taken < cardinality($4) THEN
+    SELECT json_agg(stored) INTO refused FROM unnest($4) AS given (key) CROSS JOIN LATERAL (
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_1" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_0" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+    ) AS stored;
+  END IF;
+  RETURN json_build_object('epoch', current_epoch, 'taken', taken, 'started_at_ms', extract(epoch FROM now())::float8 * 1000, 'refused', refused);
+END
+$claim$;
+
+CREATE OR REPLACE FUNCTION "public"."sendonce_dedup_claim_3"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])
+RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $claim$
+#variable_conflict use_column
+DECLARE
+  lock_timeout_before text := current_setting('lock_timeout');
+  current_epoch bigint;
+  own xid;
+  taken bigint;
+  refused json;
+BEGIN
+  SELECT epoch INTO STRICT current_epoch FROM "public"."sendonce_dedup_state";
+  IF current_epoch <> $1 THEN
+    RETURN json_build_object('epoch', current_epoch);
+  END IF;
+  PERFORM set_config('lock_timeout', $2, true);
+  IF current_setting('synchronous_commit') IN ('off', 'local', 'remote_write') THEN
+    PERFORM set_config('synchronous_commit', 'on', true);
+  END IF;
+  own := pg_current_xact_id()::xid;
+  INSERT INTO "public"."sendonce_dedup_keys_1" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_0" AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+  GET DIAGNOSTICS taken = ROW_COUNT;
+  DECLARE
+    taken_by_both bigint;
+  BEGIN
+  INSERT INTO "public"."sendonce_dedup_keys_2" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE EXISTS (SELECT FROM "public"."sendonce_dedup_keys_1" AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS taken_by_both = ROW_COUNT;
+    IF taken_by_both < taken THEN
+      DELETE FROM "public"."sendonce_dedup_keys_1" AS given WHERE given.key = ANY ($4) AND given.namespace = $3 AND given.xmin = own AND NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_2" AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0);
+      taken := taken_by_both;
+    END IF;
+  END;
+  PERFORM set_config('lock_timeout', lock_timeout_before, true);
+  IF taken < cardinality($4) THEN
+    SELECT json_agg(stored) INTO refused FROM unnest($4) AS given (key) CROSS JOIN LATERAL (
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_1" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_2" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_0" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+    ) AS stored;
+  END IF;
+  RETURN json_build_object('epoch', current_epoch, 'taken', taken, 'started_at_ms', extract(epoch FROM now())::float8 * 1000, 'refused', refused);
+END
+$claim$;
+
+CREATE OR REPLACE FUNCTION "public"."sendonce_dedup_claim_4"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])
+RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $claim$
+#variable_conflict use_column
+DECLARE
+  lock_timeout_before text := current_setting('lock_timeout');
+  current_epoch bigint;
+  own xid;
+  taken bigint;
+  refused json;
+BEGIN
+  SELECT epoch INTO STRICT current_epoch FROM "public"."sendonce_dedup_state";
+  IF current_epoch <> $1 THEN
+    RETURN json_build_object('epoch', current_epoch);
+  END IF;
+  PERFORM set_config('lock_timeout', $2, true);
+  IF current_setting('synchronous_commit') IN ('off', 'local', 'remote_write') THEN
+    PERFORM set_config('synchronous_commit', 'on', true);
+  END IF;
+  own := pg_current_xact_id()::xid;
+  INSERT INTO "public"."sendonce_dedup_keys_2" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_1" AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+  GET DIAGNOSTICS taken = ROW_COUNT;
+  PERFORM set_config('lock_timeout', lock_timeout_before, true);
+  IF taken < cardinality($4) THEN
+    SELECT json_agg(stored) INTO refused FROM unnest($4) AS given (key) CROSS JOIN LATERAL (
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_2" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_1" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+    ) AS stored;
+  END IF;
+  RETURN json_build_object('epoch', current_epoch, 'taken', taken, 'started_at_ms', extract(epoch FROM now())::float8 * 1000, 'refused', refused);
+END
+$claim$;
+
+CREATE OR REPLACE FUNCTION "public"."sendonce_dedup_claim_5"(pg_catalog.int8, pg_catalog.text, pg_catalog.text, pg_catalog.bytea[], pg_catalog.bytea[], pg_catalog.text[], pg_catalog.int4[], pg_catalog.int8[], pg_catalog.text[])
+RETURNS pg_catalog.json LANGUAGE plpgsql SET search_path = pg_catalog, pg_temp AS $claim$
+#variable_conflict use_column
+DECLARE
+  lock_timeout_before text := current_setting('lock_timeout');
+  current_epoch bigint;
+  own xid;
+  taken bigint;
+  refused json;
+BEGIN
+  SELECT epoch INTO STRICT current_epoch FROM "public"."sendonce_dedup_state";
+  IF current_epoch <> $1 THEN
+    RETURN json_build_object('epoch', current_epoch);
+  END IF;
+  PERFORM set_config('lock_timeout', $2, true);
+  IF current_setting('synchronous_commit') IN ('off', 'local', 'remote_write') THEN
+    PERFORM set_config('synchronous_commit', 'on', true);
+  END IF;
+  own := pg_current_xact_id()::xid;
+  INSERT INTO "public"."sendonce_dedup_keys_2" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_1" AS older WHERE older.key = given.key AND older.namespace = $3 OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+  GET DIAGNOSTICS taken = ROW_COUNT;
+  DECLARE
+    taken_by_both bigint;
+  BEGIN
+  INSERT INTO "public"."sendonce_dedup_keys_0" (namespace, key, fingerprint, topic, partition, "offset", note)
+  SELECT $3, given.* FROM unnest($4, $5, $6, $7, $8, $9) AS given (key, fingerprint, topic, partition, "offset", note)
+  WHERE EXISTS (SELECT FROM "public"."sendonce_dedup_keys_2" AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0)
+  ORDER BY key
+  ON CONFLICT DO NOTHING;
+    GET DIAGNOSTICS taken_by_both = ROW_COUNT;
+    IF taken_by_both < taken THEN
+      DELETE FROM "public"."sendonce_dedup_keys_2" AS given WHERE given.key = ANY ($4) AND given.namespace = $3 AND given.xmin = own AND NOT EXISTS (SELECT FROM "public"."sendonce_dedup_keys_0" AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0);
+      taken := taken_by_both;
+    END IF;
+  END;
+  PERFORM set_config('lock_timeout', lock_timeout_before, true);
+  IF taken < cardinality($4) THEN
+    SELECT json_agg(stored) INTO refused FROM unnest($4) AS given (key) CROSS JOIN LATERAL (
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_2" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_0" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+      UNION ALL
+      (SELECT encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result FROM "public"."sendonce_dedup_keys_1" AS stored WHERE stored.key = given.key AND stored.namespace = $3 AND stored.xmin <> own OFFSET 0)
+    ) AS stored;
+  END IF;
+  RETURN json_build_object('epoch', current_epoch, 'taken', taken, 'started_at_ms', extract(epoch FROM now())::float8 * 1000, 'refused', refused);
+END
+$claim$;
