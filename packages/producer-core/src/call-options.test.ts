@@ -46,7 +46,7 @@ describe('C15: options of a call that are wrong are refused by name, as a reject
     [5, 'options'],
     [{ timeoutMs: Number.NaN }, 'timeoutMs'],
     [{ timeoutMs: -1 }, 'timeoutMs'],
-    [{ timeoutMs: '5' }, 'timeoutMs'],
+    [{ timeoutMs: '5s' }, 'timeoutMs'],
     [{ timeout: 5 }, 'timeout'],
   ])('close: %j, and the producer stays open', async (options, field) => {
     const { producer } = await bench();

@@ -1,4 +1,4 @@
-import { checkFields, fail, optional, withMethods } from './option-reader.ts';
+import { checkFields, duration, optional, withMethods } from './option-reader.ts';
 
 export interface SendOptions {
   /** Ends the wait for memory or metadata (rule C14): the send rejects with the signal's reason. Once the record is in a batch it has no effect. */
@@ -17,6 +17,7 @@ export interface CreateProducerOptions {
 
 const signalOnly = ['signal'];
 const timeoutOnly = ['timeoutMs'];
+const timeoutReader = optional(duration(undefined, { maxMs: Number.POSITIVE_INFINITY }));
 const signalReader = optional(withMethods<AbortSignal>('addEventListener', 'throwIfAborted'));
 
 /**
@@ -36,7 +37,5 @@ export function readSignal(call: string, options: SendOptions | undefined): Abor
 export function readTimeoutMs(options: CloseOptions | undefined): number | undefined {
   if (options === undefined) return undefined;
   checkFields('close', options, timeoutOnly);
-  const { timeoutMs } = options;
-  if (timeoutMs === undefined || (typeof timeoutMs === 'number' && timeoutMs >= 0)) return timeoutMs;
-  return fail('timeoutMs', 'milliseconds, 0 or more', timeoutMs);
+  return timeoutReader(options.timeoutMs, 'timeoutMs');
 }

@@ -56,12 +56,27 @@ describe('D1: the option idempotencyKey', () => {
   test.each([
     ['an object', { 'idempotency-key': 'mine' }, [['idempotency-key', 'mine']]],
     ['pairs', [['idempotency-key', 'mine']] as const, [['idempotency-key', 'mine']]],
+    ['another letter case', { 'Idempotency-Key': 'mine' }, [['Idempotency-Key', 'mine']]],
     ['a null value', { 'idempotency-key': null }, [['idempotency-key', null]]],
   ])('leaves a header of that name that the caller set, and is not asked: %s', async (_, headers, expected) => {
     const asked = (): never => {
       throw new Error('asked');
     };
     expect(await headersOf(payment('a', { headers }), asked)).toEqual(expected);
+  });
+
+  test('replaces a blank header', async () => {
+    const record = payment('a', { headers: { 'Idempotency-Key': ' ' } });
+    expect(await headersOf(record, ofValue)).toEqual([['idempotency-key', 'payment-a']]);
+  });
+
+  test.each<[string, ProducerRecord, IdempotencyKeyReader]>([
+    ['text', payment('a'), () => ' \t'],
+    ['bytes', payment('a'), () => Buffer.from('\r\n')],
+    ['a header that nothing replaces', payment('a', { headers: { 'idempotency-key': '' } }), () => undefined],
+  ])('refuses a blank key: %s', async (_, record, idempotencyKey) => {
+    const { producer } = await bench({ idempotencyKey });
+    await expect(producer.send(record)).rejects.toThrow('blank');
   });
 
   test('holds for send, sendBatch and enqueue, asked once a record, and the caller’s records stay as they are', async () => {

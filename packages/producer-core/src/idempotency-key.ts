@@ -9,17 +9,33 @@ const headerName = 'idempotency-key';
 export type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
 
 /**
- * The record with the header `idempotency-key` added after its own headers. A header of that name that is there already wins,
- * and the caller's record is not touched.
+ * The record with the header `idempotency-key` added after its own headers. An existing header of that name, in any letter case,
+ * wins unless it is blank. The caller's record is not modified.
  * @throws {ConfigError} when `read` throws or returns what can't be a key.
  */
 export function withIdempotencyKey(record: ProducerRecord, read: IdempotencyKeyReader): ProducerRecord {
   const pairs = headerPairs(record.headers);
-  if (pairs.some(([name]) => name === headerName)) return record;
+  const own = pairs.filter(([name]) => isKeyHeader(name));
+  if (own.some(([, value]) => value === null || !isBlank(value))) return record;
   const idempotencyKey = readKey(record, read);
-  if (idempotencyKey === undefined) return record;
+  if (idempotencyKey === undefined) {
+    if (own.length === 0) return record;
+    throw wrongKey(
+      `returned no key for a record whose ${headerName} header is blank`,
+      'Set a key, or omit the header.',
+    );
+  }
+  const others = pairs.filter(([name]) => !isKeyHeader(name));
   const { topic, key, value, partition, timestamp } = record;
-  return { topic, key, value, headers: [...pairs, [headerName, idempotencyKey]], partition, timestamp };
+  return { topic, key, value, headers: [...others, [headerName, idempotencyKey]], partition, timestamp };
+}
+
+const isKeyHeader = (name: string): boolean => name.toLowerCase() === headerName;
+
+const utf8 = new TextDecoder();
+
+function isBlank(key: string | Uint8Array): boolean {
+  return (typeof key === 'string' ? key : utf8.decode(key)).trim() === '';
 }
 
 function readKey(record: ProducerRecord, read: IdempotencyKeyReader): string | Uint8Array | undefined {
@@ -33,8 +49,9 @@ function readKey(record: ProducerRecord, read: IdempotencyKeyReader): string | U
   if (typeof key !== 'string' && !(key instanceof Uint8Array)) {
     throw wrongKey(`returned ${kindOf(key)}`, 'Return text, bytes, or undefined for a record without a key.');
   }
-  if (key.length === 0) {
-    throw wrongKey('returned an empty key', 'Every record that has it would be taken for the same one.');
+  if (isBlank(key)) {
+    const what = key.length === 0 ? 'an empty key' : 'a blank key (only white space)';
+    throw wrongKey(`returned ${what}`, 'Every record that has it would be taken for the same one.');
   }
   // UTF-8 would turn a lone surrogate into U+FFFD, and two different keys into one.
   if (typeof key === 'string' && !key.isWellFormed()) {

@@ -1,10 +1,11 @@
 /** How the packages around the producer read their options, so that wrong ones are told in the same words everywhere (rule C15). */
 
 import { ConfigError } from './errors.ts';
+import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromText, unquoted } from './option-text.ts';
 import type { CompressionCodec } from './record-batch/codecs/codec.ts';
 import { longestTimerMs, platformRuntime, type Runtime } from './runtime.ts';
 
-export { longestTimerMs };
+export { flagFromText, listFromText, longestTimerMs, numberFromText, unquoted };
 
 /** Turns what the caller gave for one field, undefined included, into its value, or throws a ConfigError that names the field. */
 export type FieldReader<T> = (given: unknown, field: string) => T;
@@ -53,6 +54,26 @@ export function fail(field: string, expected: string, given: unknown): never {
   throw new ConfigError(`${field} must be ${expected}, not ${describe(given)}.`, [field]);
 }
 
+/** For options that are not strings themselves, but may be given as one. */
+function failText(field: string, expected: string, given: unknown, problem = ''): never {
+  const isEmpty = typeof given === 'string' && unquoted(given) === '';
+  const advice = isEmpty ? ' It is empty: give it a value, or pass undefined for the default.' : problem;
+  throw new ConfigError(`${field} must be ${expected}, not ${describe(given)}.${advice}`, [field]);
+}
+
+/** Reads a number, or a string that holds one. */
+function numeric(
+  byDefault: number | undefined,
+  expected: string,
+  isAllowed: (value: number) => boolean,
+): FieldReader<number> {
+  return (given = byDefault, field) => {
+    const value = numberFromText(given);
+    if (typeof value === 'number' && isAllowed(value)) return value;
+    return failText(field, expected, given, numberTextProblem(value));
+  };
+}
+
 interface NumberBounds {
   readonly min?: number | undefined;
   readonly max?: number | undefined;
@@ -63,29 +84,27 @@ export function wholeNumber(
   byDefault: number | undefined,
   { min = 0, max = Number.MAX_SAFE_INTEGER }: NumberBounds = {},
 ): FieldReader<number> {
-  return (given = byDefault, field) => {
-    if (Number.isSafeInteger(given) && (given as number) >= min && (given as number) <= max) return given as number;
-    return fail(field, `a whole number from ${min} to ${max}`, given);
-  };
+  return numeric(
+    byDefault,
+    `a whole number from ${min} to ${max}`,
+    (value) => Number.isSafeInteger(value) && value >= min && value <= max,
+  );
 }
 
 /** A whole number, or Infinity for no limit. */
 export function limit(byDefault: number, { min = 0 }: NumberBounds = {}): FieldReader<number> {
-  return (given = byDefault, field) => {
-    if (given === Number.POSITIVE_INFINITY || (Number.isSafeInteger(given) && (given as number) >= min))
-      return given as number;
-    return fail(field, `a whole number from ${min}, or Infinity`, given);
-  };
+  return numeric(
+    byDefault,
+    `a whole number from ${min}, or Infinity`,
+    (value) => value === Number.POSITIVE_INFINITY || (Number.isSafeInteger(value) && value >= min),
+  );
 }
 
 export function number(
   byDefault: number,
   { min = 0, max = Number.MAX_SAFE_INTEGER }: NumberBounds = {},
 ): FieldReader<number> {
-  return (given = byDefault, field) => {
-    if (typeof given === 'number' && given >= min && given <= max) return given;
-    return fail(field, `a number from ${min} to ${max}`, given);
-  };
+  return numeric(byDefault, `a number from ${min} to ${max}`, (value) => value >= min && value <= max);
 }
 
 /** An array of what `readItem` takes; the message names the first that is wrong. */
@@ -102,6 +121,19 @@ export function arrayOf<T>(
   };
 }
 
+/** As {@link arrayOf}, for names that contain no comma or white space: the list, or any item of it, may be a comma-separated string. */
+export function listOf<T>(
+  what: string,
+  readItem: FieldReader<T>,
+  bounds?: { readonly min?: number | undefined },
+): FieldReader<T[]> {
+  const split = (item: unknown): unknown[] => (typeof item === 'string' ? listFromText(item) : [item]);
+  return (given, field) => {
+    const items = Array.isArray(given) || typeof given === 'string' ? [given].flat().flatMap(split) : given;
+    return arrayOf(what, readItem, bounds)(items, field);
+  };
+}
+
 export function optional<T>(read: FieldReader<T>): FieldReader<T | undefined> {
   return (given, field) => (given === undefined ? undefined : read(given, field));
 }
@@ -110,15 +142,20 @@ export function withDefault<T>(byDefault: T, read: FieldReader<T>): FieldReader<
   return (given, field) => (given === undefined ? byDefault : read(given, field));
 }
 
+/** One of `choices`, in any letter case. */
 export function oneOf<const T extends string>(choices: readonly T[], byDefault: T): FieldReader<T> {
   return (given = byDefault, field) => {
-    const choice = choices.find((each) => each === given);
-    return choice ?? fail(field, `one of ${choices.map((each) => `"${each}"`).join(', ')}`, given);
+    const name = typeof given === 'string' ? unquoted(given).toLowerCase() : undefined;
+    const choice = choices.find((each) => each === given) ?? choices.find((each) => each.toLowerCase() === name);
+    return choice ?? failText(field, `one of ${choices.map((each) => `"${each}"`).join(', ')}`, given);
   };
 }
 
-export const flag: FieldReader<boolean> = (given, field) =>
-  typeof given === 'boolean' ? given : fail(field, 'true or false', given);
+/** A boolean, or `'true'`, `'false'`, `'1'` or `'0'` in any letter case. */
+export const flag: FieldReader<boolean> = (given, field) => {
+  const value = flagFromText(given);
+  return typeof value === 'boolean' ? value : failText(field, 'true or false', given);
+};
 
 export const text: FieldReader<string> = (given, field) =>
   typeof given === 'string' && given !== '' ? given : fail(field, 'a string that is not empty', given);
@@ -132,11 +169,8 @@ export function duration(
   byDefault?: number,
   { minMs = 0, maxMs = Number.MAX_VALUE }: DurationBounds = {},
 ): FieldReader<number> {
-  return (given = byDefault, field) => {
-    if (typeof given === 'number' && given >= minMs && given <= maxMs) return given;
-    const range = maxMs === Number.MAX_VALUE ? `${minMs} or more` : `from ${minMs} to ${maxMs}`;
-    return fail(field, `milliseconds, ${range}`, given);
-  };
+  const range = maxMs >= Number.MAX_VALUE ? `${minMs} or more` : `from ${minMs} to ${maxMs}`;
+  return numeric(byDefault, `milliseconds, ${range}`, (value) => value >= minMs && value <= maxMs);
 }
 
 /** An object of somebody else's, known by its methods. */
@@ -167,6 +201,41 @@ export const codec: FieldReader<CompressionCodec> = (given, field) => {
   text(read.name, `${field}.name`);
   return read;
 };
+
+const tlsFieldsFromText: Readonly<Record<string, (given: unknown) => unknown>> = {
+  ca: readPem,
+  cert: readPem,
+  key: readPem,
+  crl: readPem,
+  rejectUnauthorized: flagFromText,
+  requestCert: flagFromText,
+};
+
+/**
+ * Options of `node:tls` with one-line PEM and flags given as strings converted. If there are none it returns the same object, which an
+ * application may update when it rotates certificates.
+ */
+export function tlsFromText<T extends object>(given: T): T {
+  const changes = Object.entries(given).flatMap(([field, value]: [string, unknown]) => {
+    const converted = Object.hasOwn(tlsFieldsFromText, field) ? tlsFieldsFromText[field]?.(value) : value;
+    return converted === value ? [] : [[field, converted] as const];
+  });
+  return changes.length === 0 ? given : { ...given, ...Object.fromEntries(changes) };
+}
+
+function readPem(given: unknown): unknown {
+  if (Array.isArray(given)) {
+    const items = given.map(readPem);
+    return items.every((item, index) => item === given[index]) ? given : items;
+  }
+  if (isPlainObject(given)) {
+    const pem = readPem(given.pem);
+    return pem === given.pem ? given : { ...given, pem };
+  }
+  const text = given instanceof Uint8Array ? new TextDecoder().decode(given) : given;
+  const pem = typeof text === 'string' ? pemFromText(text) : text;
+  return pem === text ? given : pem;
+}
 
 /** What was given, for messages. */
 export function describe(given: unknown): string {

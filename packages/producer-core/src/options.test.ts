@@ -52,21 +52,39 @@ describe('options', () => {
     });
   });
 
+  test.each<[object, object]>([
+    [{ acks: -1 }, { acks: 'all' }],
+    [{ acks: '-1' }, { acks: 'all' }],
+    [
+      { acks: '1', idempotence: 'false' },
+      { acks: 'leader', idempotence: false },
+    ],
+    [{ acks: 0, idempotence: false }, { acks: 'none' }],
+    [{ compression: 'GZIP' }, { compression: 'gzip' }],
+    [
+      { batchSize: '16384', lingerMs: '20' },
+      { batchSize: 16_384, lingerMs: 20 },
+    ],
+    [{ producerIdExpirationMs: Number.POSITIVE_INFINITY }, { producerIdExpirationMs: Number.POSITIVE_INFINITY }],
+  ])('%o is read as %o', (given, expected) => {
+    expect(resolveOptions({ transport, ...given })).toMatchObject(expected);
+  });
+
   test.each([
     ['maxInFlight', 0],
     ['maxInFlight', 2.5],
-    ['maxInFlight', '5'],
+    ['maxInFlight', 'five'],
     ['lingerMs', -1],
     ['lingerMs', Number.NaN],
     ['requestTimeoutMs', Number.POSITIVE_INFINITY],
     ['requestTimeoutMs', 0],
     ['deliveryTimeoutMs', null],
-    ['retryBackoffMs', '100'],
+    ['retryBackoffMs', '100ms'],
     ['batchSize', -5],
     ['bufferMemory', 1.5],
     ['maxBlockMs', {}],
     ['acks', 'most'],
-    ['acks', -1],
+    ['acks', 2],
     ['idempotence', 'yes'],
     ['clientId', ''],
     ['compression', 'brotli'],

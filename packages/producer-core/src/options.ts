@@ -10,6 +10,7 @@ import {
   type FieldReaders,
   flag,
   longestTimerMs,
+  numberFromText,
   oneOf,
   optional,
   type Resolved,
@@ -36,8 +37,8 @@ export interface ProducerOptions {
   readonly clientId?: string | undefined;
   /** Whether the broker recognises repeats. Default true; off only when written here (rule C15). */
   readonly idempotence?: boolean | undefined;
-  /** Default `'all'`; idempotence needs it. */
-  readonly acks?: Acks | undefined;
+  /** `'all'` (default; idempotence needs it), `'leader'` or `'none'`, or Kafka's numbers for them: -1, 1 and 0. */
+  readonly acks?: Acks | -1 | 0 | 1 | undefined;
   /** Produce requests without an answer, per broker. Default 5, which is also the most that idempotence allows (rule C5). */
   readonly maxInFlight?: number | undefined;
   /**
@@ -67,16 +68,16 @@ export interface ProducerOptions {
   readonly retryBackoffMaxMs?: number | undefined;
   /** Age at which metadata is asked for again. A topic that nothing was sent to for that long is forgotten instead. Default 300,000. */
   readonly metadataMaxAgeMs?: number | undefined;
-  /** What the broker's `producer.id.expiration.ms` is. Default 86,400,000 (rule C19). */
+  /** What the broker's `producer.id.expiration.ms` is; `Infinity` if producer ids never expire. Default 86,400,000 (rule C19). */
   readonly producerIdExpirationMs?: number | undefined;
-  /** `'none'` (default), `'gzip'`, `'zstd'`, `'snappy'` (needs the package snappy), `'lz4'` (needs lz4-napi), or a codec of your own. */
-  readonly compression?: CompressionName | CompressionCodec | undefined;
+  /** `'none'` (default), `'gzip'`, `'zstd'`, `'snappy'` (needs the package snappy), `'lz4'` (needs lz4-napi), in any letter case, or a codec of your own. */
+  readonly compression?: CompressionName | Uppercase<CompressionName> | CompressionCodec | undefined;
   /** Default: explicit partition, else the key's hash as Java's client computes it, else a partition that changes as batches fill. */
   readonly partitioner?: Partitioner | undefined;
   /**
    * Sets the header `idempotency-key`, by which consumers recognise a record that was sent again (rule D1): the
-   * payment's id, say. Absent, no header is set. A record that has the header keeps its own; one for which `undefined` is returned gets none.
-   * When it throws or returns anything but text or bytes, that record is refused with a {@link ConfigError}.
+   * payment's id, say. Absent, no header is set. A record that has the header, in any letter case, keeps its own unless that is blank; one for which `undefined` is returned gets none.
+   * When it throws or returns a blank key or anything but text or bytes, that record is refused with a {@link ConfigError}.
    */
   readonly idempotencyKey?: IdempotencyKeyReader | undefined;
   readonly hooks?: ProducerHooks | undefined;
@@ -100,10 +101,15 @@ export interface TransactionalProducerOptions extends ProducerOptions {
   readonly transactionTimeoutMs?: number | undefined;
 }
 
-type Defaulted = Omit<Resolved<ProducerOptions>, 'partitioner' | 'idempotencyKey' | 'hooks' | 'logger'>;
+type Defaulted = Omit<
+  Resolved<ProducerOptions>,
+  'acks' | 'compression' | 'partitioner' | 'idempotencyKey' | 'hooks' | 'logger'
+>;
 
 /** Options with every default filled in. */
 export interface ResolvedOptions extends Defaulted {
+  readonly acks: Acks;
+  readonly compression: CompressionName | CompressionCodec;
   readonly partitioner: Partitioner | undefined;
   readonly idempotencyKey: IdempotencyKeyReader | undefined;
   readonly hooks: ProducerHooks;
@@ -114,6 +120,15 @@ export interface ResolvedOptions extends Defaulted {
 
 const bytes = (byDefault: number, min: number) => wholeNumber(byDefault, { min, max: 1_073_741_824 });
 const timer = (byDefault: number, minMs: number) => duration(byDefault, { minMs, maxMs: longestTimerMs });
+
+const acksByNumber = new Map<unknown, Acks>([
+  [-1, 'all'],
+  [1, 'leader'],
+  [0, 'none'],
+]);
+
+const readAcks: FieldReader<Acks> = (given, field) =>
+  acksByNumber.get(numberFromText(given)) ?? oneOf(['all', 'leader', 'none'], 'all')(given, field);
 
 const readCompression: FieldReader<CompressionName | CompressionCodec> = (given, field) =>
   typeof given === 'object'
@@ -140,7 +155,7 @@ const readers: FieldReaders<ResolvedOptions> = {
   },
   clientId: withDefault('sendonce', text),
   idempotence: withDefault(true, flag),
-  acks: oneOf(['all', 'leader', 'none'], 'all'),
+  acks: readAcks,
   maxInFlight: wholeNumber(5, { min: 1, max: 1_000 }),
   lingerMs: timer(5, 0),
   batchSize: bytes(262_144, 512),
@@ -153,7 +168,7 @@ const readers: FieldReaders<ResolvedOptions> = {
   retryBackoffMs: timer(100, 0),
   retryBackoffMaxMs: timer(1_000, 0),
   metadataMaxAgeMs: timer(300_000, 1),
-  producerIdExpirationMs: duration(86_400_000, { minMs: 1 }),
+  producerIdExpirationMs: duration(86_400_000, { minMs: 1, maxMs: Number.POSITIVE_INFINITY }),
   compression: readCompression,
   partitioner: optional(callback('(record, partitionCount) => partition')),
   idempotencyKey: optional(callback('(record) => key, or undefined for none')),
@@ -247,7 +262,7 @@ function checkTogether(options: ResolvedOptions): void {
  */
 export function resolveOptions(options: ProducerOptions | TransactionalProducerOptions): ResolvedOptions {
   const read = readOptions<ResolvedOptions>('createProducer', options, readers);
-  const batchSize = options.batchSize ?? Math.min(read.batchSize, read.maxRequestSize);
+  const batchSize = options.batchSize === undefined ? Math.min(read.batchSize, read.maxRequestSize) : read.batchSize;
   const resolved = { ...read, batchSize };
   checkTogether(resolved);
   if (

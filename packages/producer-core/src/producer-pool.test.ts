@@ -58,6 +58,17 @@ function gate() {
 }
 
 describe('C16: the pool', () => {
+  test('accepts the deprecated size, and waits without limit for maxBlockMs: Infinity', async () => {
+    const { create, open } = gate();
+    const { pool, runtime, stored, transports } = setUp({ create, size: 4, maxBlockMs: Number.POSITIVE_INFINITY });
+    watch(pool.send(record('a')));
+    await runtime.advance(2 ** 32);
+    open();
+    await runtime.advance(10);
+    expect(stored).toEqual(['a']);
+    expect(transports).toHaveLength(1);
+  });
+
   test('is a producer, for types and for containers that inject by class', async () => {
     const { pool, runtime } = setUp();
     const producer: Producer = pool;
@@ -331,7 +342,7 @@ describe('C15: what is wrong is a ConfigError, whether a producer is up or not',
 
   test.each([
     [{}, 'create'],
-    [{ create: () => never, size: 2 }, 'size'],
+    [{ create: () => never, size: 0 }, 'size'],
     [{ create: () => never, maxBlockMs: -1 }, 'maxBlockMs'],
     [{ create: () => never, maxBlockMs: 'x' }, 'maxBlockMs'],
     [{ create: () => never, runtime: null }, 'runtime'],

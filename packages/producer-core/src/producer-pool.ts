@@ -6,7 +6,14 @@ import { Closing } from './closing.ts';
 import { BufferFullError, ConfigError, DeliveryError, ProducerClosedError, SendonceError } from './errors.ts';
 import type { Guarantees } from './guarantees.ts';
 import type { ProducerHealth } from './health.ts';
-import { callback, duration, type Resolved, readOptions, runtime as readRuntime } from './option-reader.ts';
+import {
+  callback,
+  duration,
+  type Resolved,
+  readOptions,
+  runtime as readRuntime,
+  wholeNumber,
+} from './option-reader.ts';
 import type { OnSettled } from './partition/settler.ts';
 import { WaitingCall, type WaitingCallOwner } from './pool/waiting-call.ts';
 import { checkRecord, kindOf, type ProducerRecord, type RecordMetadata, refusalOf } from './record.ts';
@@ -24,9 +31,14 @@ export interface ProducerPoolOptions {
   readonly create: () => Promise<Producer>;
   /**
    * The longest a call waits for a producer to be made, in milliseconds. What it then waits for inside the producer is bounded by that
-   * one's `maxBlockMs`. Default 60,000.
+   * one's `maxBlockMs`. `Infinity`: no limit. Default 60,000.
    */
   readonly maxBlockMs?: number | undefined;
+  /**
+   * A whole number from 1 to 64.
+   * @deprecated Has no effect: a pool has one producer, which serves all partitions concurrently.
+   */
+  readonly size?: number | undefined;
   /** Clock and timers; the platform's by default (rule C17). */
   readonly runtime?: Runtime | undefined;
 }
@@ -50,7 +62,8 @@ export interface ProducerPool extends Producer {
 export function createProducerPool(options: ProducerPoolOptions): ProducerPool {
   const { create, maxBlockMs, runtime } = readOptions<Resolved<ProducerPoolOptions>>('createProducerPool', options, {
     create: callback('that makes a producer: { create: () => createProducer(…) }'),
-    maxBlockMs: duration(60_000),
+    maxBlockMs: duration(60_000, { maxMs: Number.POSITIVE_INFINITY }),
+    size: wholeNumber(1, { min: 1, max: 64 }),
     runtime: readRuntime,
   });
   return new SharedProducer(create, maxBlockMs, runtime);
