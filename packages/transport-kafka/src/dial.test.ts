@@ -35,7 +35,13 @@ test('a socket factory written for kafkajs is asked for TCP, and TLS is put on w
   expect(await answerBy(factory)).toBe('hello');
 });
 
-test('one that makes a TLS socket all the same is refused: what it sent could not be taken back', async () => {
-  const factory: ISocketFactory = ({ host, port, onConnect }) => connectTls({ host, port, ...ssl }, onConnect);
-  await expect(answerBy(factory)).rejects.toThrow('returns the TCP socket, and `ssl` puts TLS on it');
+test.each<[string, ISocketFactory]>([
+  ['its own options', ({ host, port, onConnect }) => connectTls({ host, port, ...ssl }, onConnect)],
+  ['the options it is given', ({ host, port, ssl, onConnect }) => connectTls({ host, port, ...ssl }, onConnect)],
+  [
+    'fields of the options it is given',
+    ({ host, port, ssl: { ciphers }, onConnect }) => connectTls({ host, port, ...ssl, ciphers }, onConnect),
+  ],
+])('a socket factory that always makes a TLS socket from %s is used as it is', async (_, factory) => {
+  expect(await answerBy(factory)).toBe('hello');
 });

@@ -1,14 +1,17 @@
 import { once } from 'node:events';
 import { connect as connectTcp, isIP, type Socket } from 'node:net';
 import { type ConnectionOptions, connect as connectTls } from 'node:tls';
-import { assertResettable, type BrokerAddress, type OpenConnection } from './connection/connection-opener.ts';
+import { type BrokerAddress, isTlsSocket, type OpenConnection } from './connection/connection-opener.ts';
 import { reset } from './connection/reset.ts';
 
-/** Makes a TCP socket, and calls `onConnect` when it is connected. */
+/**
+ * Makes a TCP socket, and calls `onConnect` when it is connected. Returning a TLS socket is deprecated and causes the warning
+ * `SENDONCE_TLS_SOCKET`.
+ */
 export type SocketFactory = (address: {
   readonly host: string;
   readonly port: number;
-  /** kafkajs gives its TLS options here. TLS is put on the socket afterwards, so there are none. */
+  /** Undefined, since TLS is added afterwards. A factory that then throws or returns a TLS socket is called again with the `ssl` option. */
   readonly ssl: ConnectionOptions;
   readonly onConnect: () => void;
 }) => Socket;
@@ -21,7 +24,7 @@ export interface DialOptions {
 }
 
 /** A way to a broker on which nothing was said yet. */
-export type Dialled = Omit<OpenConnection, 'sessionLifetimeMs'>;
+export type Dialled = Omit<OpenConnection, 'sessionLifetimeMs'> & { readonly tcpSocket: Socket };
 
 const readBufferBytes = 64 * 1024;
 const keepAliveDelayMs = 60_000;
@@ -38,7 +41,7 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
   const plain = openTcp(address, options, connected.resolve);
   try {
     await untilReady(plain.socket, connected.promise, limit);
-    if (!ssl) return plain;
+    if (!ssl || isTlsSocket(plain.socket)) return plain;
     const secured = Promise.withResolvers<void>();
     const serverName = isIP(address.host) ? {} : { servername: address.host };
     const socket = connectTls(
@@ -58,8 +61,8 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
 function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOptions, onConnect: () => void): Dialled {
   const base = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs };
   if (socketFactory || ssl) {
-    const socket = socketFactory?.({ host, port, ssl: undefined as never, onConnect }) ?? connectTcp(base, onConnect);
-    assertResettable(socket);
+    const socket =
+      (socketFactory && callFactory(socketFactory, { host, port, onConnect }, ssl)) ?? connectTcp(base, onConnect);
     socket.setNoDelay(true);
     return { socket, tcpSocket: socket, onData: (listener) => socket.on('data', listener) };
   }
@@ -79,6 +82,22 @@ function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOpti
       onData = listener;
     },
   };
+}
+
+/** Asks for a TCP socket. A factory that can only make TLS sockets needs the TLS options, which kafkajs always passes. */
+function callFactory(
+  factory: SocketFactory,
+  target: Omit<Parameters<SocketFactory>[0], 'ssl'>,
+  ssl: DialOptions['ssl'],
+): Socket {
+  try {
+    const socket = factory({ ...target, ssl: undefined as never });
+    if (!ssl || !isTlsSocket(socket)) return socket;
+    socket.on('error', () => {}).destroy();
+  } catch (error) {
+    if (!ssl) throw error;
+  }
+  return factory({ ...target, ssl: ssl === true ? {} : ssl });
 }
 
 /** What `ready` resolves with; rejects when the socket ends first, or the signal aborts. */

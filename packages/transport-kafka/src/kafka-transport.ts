@@ -13,7 +13,7 @@ import {
 import { BrokerLinks } from './broker-links.ts';
 import { ApiCall } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
-import type { BrokerAddress, ConnectionOpener } from './connection/connection-opener.ts';
+import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { ControlLinks } from './control-links.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
 import { anyQuestion } from './protocol/any-request.ts';
@@ -52,7 +52,7 @@ export class KafkaTransport implements ProtocolTransport {
     this.#options = options;
     const texts = new TextGuard(options.sasl);
     this.#produceContext = { texts, onHints: (brokers) => this.#brokerLinks.learnHints(brokers) };
-    this.#opener = options.connectionOpener ?? socketOpener(options, texts);
+    this.#opener = withResetWarning(options.connectionOpener ?? socketOpener(options, texts));
     const book = { known: () => this.#brokerLinks.addresses, bootstrap: options.bootstrap };
     const hasCredentials = options.sasl !== undefined;
     this.#controlLinks = new ControlLinks(

@@ -1,12 +1,14 @@
 import { MalformedMessageError } from '@sendonce/kafka-protocol';
 import { TransportError } from '@sendonce/producer-core/transport';
+import type { DialOptions } from './dial.ts';
 import { FrameLengthError } from './protocol/frame-reader.ts';
 import type { TextGuard } from './text-guard.ts';
 
 export interface OpeningFailure {
   readonly error: Error;
   readonly address: string;
-  readonly usesTls: boolean;
+  readonly ssl: DialOptions['ssl'];
+  readonly sasl: object | undefined;
   readonly texts: TextGuard;
 }
 
@@ -17,21 +19,41 @@ const refusalNames = new Set(['CredentialsRefusedError', 'KafkaJSSASLAuthenticat
  * Says why a connection could not be opened. The cause is a new error with the text alone: one of a mechanism or a socket may hold
  * references to what it was doing, credentials among it.
  */
-export function describeOpeningFailure({ error, address, usesTls, texts }: OpeningFailure): TransportError {
+export function describeOpeningFailure({ error, address, ssl, sasl, texts }: OpeningFailure): TransportError {
   const text = texts.clean(error.message);
   const cause = Object.assign(new Error(text), { code: (error as NodeJS.ErrnoException).code });
   if (refusalNames.has(error.name)) {
     return new TransportError(
-      `${address} refused the credentials: ${text}. Check \`sasl\`: mechanism, user name and secret.`,
+      `${address} refused the credentials: ${text}. Check \`sasl\`: mechanism, user name and secret.${whiteSpaceHint(sasl)}`,
       { sent: 'no', code: 'AUTHENTICATION_FAILED', retriable: false, cause },
     );
   }
   const isMalformed = error instanceof FrameLengthError || error instanceof MalformedMessageError;
-  return new TransportError(`No connection to ${address}: ${text}${hint(error, usesTls)}.`, {
-    sent: 'no',
-    code: isMalformed ? 'MALFORMED_REPLY' : 'CONNECTION_FAILED',
-    cause,
-  });
+  return new TransportError(
+    `No connection to ${address}: ${text}${pemHint(error, ssl) || hint(error, Boolean(ssl))}.`,
+    {
+      sent: 'no',
+      code: isMalformed ? 'MALFORMED_REPLY' : 'CONNECTION_FAILED',
+      cause,
+    },
+  );
+}
+
+/** White space is legal in credentials and so is never removed, but it is more often left over from a file. */
+function whiteSpaceHint(sasl: object = {}): string {
+  const [padded] = Object.entries(sasl).find(([, value]) => typeof value === 'string' && value !== value.trim()) ?? [];
+  return padded === undefined ? '' : ` \`sasl.${padded}\` begins or ends with white space or a line break.`;
+}
+
+/** Node ignores a `ca` that is not PEM, and reports such a `cert` or `key` in OpenSSL's terms. */
+function pemHint(error: Error, ssl: DialOptions['ssl']): string {
+  const { code = '' } = error as NodeJS.ErrnoException;
+  if (typeof ssl !== 'object' || !/CERT|SIGNATURE|OSSL/.test(code)) return '';
+  const isNotPem = (value: unknown): boolean =>
+    (typeof value === 'string' || Buffer.isBuffer(value)) && value.length > 0 && !value.includes('-----END ');
+  const field = (['cert', 'key', 'ca'] as const).find((name) => [ssl[name]].flat().some(isNotPem));
+  if (field === undefined) return '';
+  return `. \`ssl.${field}\` is not PEM: pass the text from -----BEGIN to -----END, not a file name, its first line or Base64`;
 }
 
 function hint(error: Error, usesTls: boolean): string {
@@ -47,7 +69,7 @@ function hint(error: Error, usesTls: boolean): string {
       error.message.includes('before secure TLS connection'))
   )
     return '. The listener does not speak TLS: leave `ssl` out, or use the port of the TLS listener';
-  if (error.message.includes('closed') && !usesTls)
+  if ((error.message.includes('closed') || code === 'ECONNRESET') && !usesTls)
     return '. A listener with TLS closes plain connections: set `ssl` if it is one';
   return '';
 }

@@ -22,13 +22,12 @@ describe('options', () => {
     ['an unknown option', { brokers, conectionTimeout: 1 }, ['conectionTimeout']],
     ['no brokers', {}, ['brokers']],
     ['an empty list', { brokers: [] }, ['brokers']],
-    ['an address without a port', { brokers: ['host'] }, ['brokers[0]']],
-    ['an address with a scheme', { brokers: ['a:1', 'kafka://host:9092'] }, ['brokers[1]']],
+    ['an address with credentials', { brokers: ['a:1', 'kafka://user:hunter2@host:9092'] }, ['brokers[1]']],
     ['a port out of range', { brokers: ['host:70000'] }, ['brokers[0]']],
     ['an empty client id', { brokers, clientId: '' }, ['clientId']],
     ['a negative time', { brokers, connectionTimeoutMs: -1 }, ['connectionTimeoutMs']],
     ['NaN', { brokers, requestTimeoutMs: Number.NaN }, ['requestTimeoutMs']],
-    ['a text for a time', { brokers, connectionTimeout: '1000' }, ['connectionTimeout']],
+    ['a time with a unit', { brokers, connectionTimeout: '1s' }, ['connectionTimeout']],
     [
       'both names of a time',
       { brokers, requestTimeoutMs: 1, requestTimeout: 1 },
@@ -40,7 +39,7 @@ describe('options', () => {
     ['an unknown mechanism', { brokers, sasl: { mechanism: 'gssapi', password: 'hunter2' } }, ['sasl.mechanism']],
     ['a missing user name', { brokers, sasl: { mechanism: 'plain', password: 'hunter2' } }, ['sasl.username']],
     ['a host with a port', { brokers, unencryptedCredentialsTo: ['kafka:9092'] }, ['unencryptedCredentialsTo']],
-    ['a host that is no list', { brokers, unencryptedCredentialsTo: 'kafka' }, ['unencryptedCredentialsTo']],
+    ['hosts that are no list', { brokers, unencryptedCredentialsTo: true }, ['unencryptedCredentialsTo']],
     [
       'an opener beside sasl',
       {
@@ -136,5 +135,89 @@ describe('options', () => {
       { host: '::1', port: 9092 },
       { host: 'host', port: 9093 },
     ]);
+  });
+});
+
+describe('options from environment files', () => {
+  const sasl = { mechanism: 'scram-sha-512', username: 'a', password: 'hunter2' } as const;
+  const resolve = (options: object) => resolveOptions(options as KafkaTransportOptions);
+
+  test.each<KafkaTransportOptions['brokers']>([
+    'a:9092,b:9093',
+    ' a , b:9093,\r',
+    '"a:9092 b:9093"',
+    '["a:9092", "b:9093"]',
+    'PLAINTEXT://a:9092, plaintext://b:9093/',
+    'kafka://a,INTERNAL://b:9093',
+    () => 'a, b:9093',
+  ])('brokers: %j', async (brokers) => {
+    const expected = [
+      { host: 'a', port: 9092 },
+      { host: 'b', port: 9093 },
+    ];
+    expect(await resolveOptions({ brokers }).bootstrap()).toEqual(expected);
+    if (typeof brokers === 'string') expect(await resolveOptions({ brokers: [brokers] }).bootstrap()).toEqual(expected);
+  });
+
+  test('a list that was split at commas may have padded and empty entries', async () => {
+    expect(await resolveOptions({ brokers: '[::1], b:1,'.split(',') }).bootstrap()).toEqual([
+      { host: '::1', port: 9092 },
+      { host: 'b', port: 1 },
+    ]);
+  });
+
+  test('a TLS scheme enables TLS, and keeps TLS options that are given', () => {
+    expect(resolve({ brokers: 'SASL_SSL://a:9093', sasl: { ...sasl, mechanism: 'plain' } }).ssl).toBe(true);
+    const ssl = { servername: 'b' };
+    expect(resolve({ brokers: 'kafka+ssl://a:9096', ssl }).ssl).toBe(ssl);
+  });
+
+  test.each<[object, string]>([
+    [{ brokers: ' ' }, 'at least one'],
+    [{ brokers: 'a:9092;b:9092' }, 'semicolon'],
+    [{ brokers: 'a:9092,9093' }, 'a port without a host'],
+    [{ brokers: 'a:9092 # production' }, 'comment'],
+    [{ brokers: '::1:9092' }, 'ambiguous without brackets'],
+    [{ brokers: 'https://a' }, 'HTTP URL'],
+    [{ brokers: 'a:' }, 'another form'],
+    [{ brokers: 'SSL://a', ssl: 'false' }, 'SSL://, which uses TLS, but `ssl` is not enabled'],
+    [{ brokers: 'SASL_SSL://a' }, 'SASL_SSL://, which uses SASL, but `sasl` is not enabled'],
+    [{ brokers: 'PLAINTEXT://a', ssl: true }, 'PLAINTEXT://, which does not use TLS'],
+    [{ brokers: 'PLAINTEXT://a', sasl }, 'PLAINTEXT://, which does not use SASL'],
+    [{ brokers: 'SSL://a,PLAINTEXT://b' }, 'brokers[1] has the scheme PLAINTEXT://'],
+  ])('%j is refused with the cause', (options, cause) => {
+    expect(refusal(options).message).toContain(cause);
+  });
+
+  test('a TLS scheme from a function is never connected to in plain text', async () => {
+    await expect(resolveOptions({ brokers: () => 'SSL://a' }).bootstrap()).rejects.toThrow('`ssl` is not enabled');
+  });
+
+  test('numbers, flags, lists and the mechanism may be padded strings', () => {
+    const options = resolve({
+      brokers,
+      ssl: 'false',
+      sasl: { ...sasl, mechanism: 'PLAIN\r' },
+      unencryptedCredentialsTo: 'a, .internal',
+      requestTimeout: '4000\r',
+      allowAutoTopicCreation: 'FALSE',
+    });
+    expect(options).toMatchObject({
+      ssl: false,
+      sasl: { mechanism: 'PLAIN' },
+      unencryptedCredentialsTo: ['a', '.internal'],
+      requestTimeoutMs: 4_000,
+      allowAutoTopicCreation: false,
+    });
+  });
+
+  test('null is the default', () => {
+    const nulls = { clientId: null, requestTimeout: null, connectionTimeoutMs: null, enforceRequestTimeout: null };
+    expect(resolve({ brokers, ...nulls, ssl: null, sasl: null })).toMatchObject({
+      clientId: 'sendonce',
+      requestTimeoutMs: 5_000,
+      connectionTimeoutMs: 5_000,
+      ssl: false,
+    });
   });
 });

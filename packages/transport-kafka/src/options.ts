@@ -4,16 +4,28 @@ import {
   callback,
   duration,
   type FieldReader,
+  type FieldReaders,
   flag,
+  flagFromText,
+  listFromText,
   longestTimerMs,
   optional,
   readOptions,
   runtime,
   text,
+  tlsFromText,
+  unquoted,
   withDefault,
   withMethods,
 } from '@sendonce/producer-core/option-reader';
 import { ConfigError, type Runtime, TransportError } from '@sendonce/producer-core/transport';
+import {
+  type BootstrapBroker,
+  checkSchemes,
+  type ListenerSecurity,
+  parseBrokers,
+  requiresTls,
+} from './bootstrap-brokers.ts';
 import type { BrokerAddress, ConnectionOpener } from './connection/connection-opener.ts';
 import type { SocketFactory } from './dial.ts';
 import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
@@ -24,11 +36,17 @@ import type { SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
  * ours (`connectionTimeout` is `connectionTimeoutMs`, and so on).
  */
 export interface KafkaTransportOptions {
-  /** Addresses to start from, `host:port` each, or a function that returns them. One that answers is enough. */
-  readonly brokers: readonly string[] | (() => readonly string[] | Promise<readonly string[]>);
+  /**
+   * Bootstrap brokers as a list or a comma-separated string, or a function that returns them. Each is `host:port`; the port defaults
+   * to 9092. A scheme is allowed and must agree with `ssl` and `sasl`. Outside a function, `SSL://` and `SASL_SSL://` default `ssl` to true.
+   */
+  readonly brokers:
+    | string
+    | readonly string[]
+    | (() => string | readonly string[] | Promise<string | readonly string[]>);
   /** Shown in the broker's logs and metrics, and what client quotas go by. Default `sendonce`. */
   readonly clientId?: string | undefined;
-  /** `true`, or options of Node's `tls.connect` such as `ca`, `cert`, `key`. Default: no TLS. */
+  /** `true`, or options of Node's `tls.connect` such as `ca`, `cert`, `key`. PEM may have a literal `\n` for each line break. Default: no TLS. */
   readonly ssl?: boolean | ConnectionOptions | undefined;
   /** Mechanism and credentials, or a mechanism of one's own with `authenticationProvider`, as kafkajs takes them. Default: none. */
   readonly sasl?: SaslOptions | SaslPlugIn | undefined;
@@ -111,7 +129,7 @@ const withoutEffect: FieldReader<undefined> = () => undefined;
 const timer = (minMs: number) => optional(duration(undefined, { minMs, maxMs: longestTimerMs }));
 
 const readers = {
-  brokers: bootstrapOf,
+  brokers: (given: unknown) => (typeof given === 'function' ? (given as () => unknown) : parseBrokers(given)),
   clientId: readClientId,
   ssl: readSsl,
   sasl: optional(readSasl),
@@ -136,16 +154,26 @@ const readers = {
 
 type ReadOptions = { readonly [K in keyof typeof readers]: ReturnType<(typeof readers)[K]> };
 
+/** `null` means the default, as it does in configurations written for kafkajs. */
+const readersOfNull = Object.fromEntries(
+  Object.entries<FieldReader<unknown>>(readers).map(([name, read]) => [
+    name,
+    (given: unknown, field: string) => read(given ?? undefined, field),
+  ]),
+) as FieldReaders<ReadOptions>;
+
 /** Checks every option. Throws `ConfigError` that names the field. What may hold a secret is never shown. */
 export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions {
-  const read = readOptions<ReadOptions>('createKafkaTransport', options, readers);
+  const read = readOptions<ReadOptions>('createKafkaTransport', options, readersOfNull);
   checkOpener(read);
-  checkCredentialsAreKept(read);
-  const { brokers, clientId, ssl, sasl, socketFactory, allowAutoTopicCreation, connectionOpener, runtime } = read;
+  const { brokers, clientId, sasl, socketFactory, allowAutoTopicCreation, connectionOpener, runtime } = read;
+  const ssl = read.ssl ?? (!connectionOpener && Array.isArray(brokers) && requiresTls(brokers));
+  const bootstrap = bootstrapOf(brokers, connectionOpener ? {} : { ssl: ssl !== false, sasl: sasl !== undefined });
+  checkCredentialsAreKept({ ...read, ssl });
   return {
-    bootstrap: brokers,
+    bootstrap,
     clientId,
-    ssl: ssl ?? false,
+    ssl,
     sasl,
     unencryptedCredentialsTo: read.unencryptedCredentialsTo ?? [],
     socketFactory,
@@ -168,15 +196,16 @@ function eitherName<K extends keyof ReadOptions>(read: ReadOptions, ours: K, the
 }
 
 function readSsl(given: unknown, field: string): boolean | ConnectionOptions | undefined {
-  if (given === undefined || typeof given === 'boolean' || (typeof given === 'object' && given !== null)) {
-    return given as boolean | ConnectionOptions | undefined;
-  }
+  const ssl = flagFromText(given);
+  if (ssl === undefined || typeof ssl === 'boolean') return ssl;
+  if (typeof ssl === 'object' && ssl !== null) return tlsFromText(ssl);
   throw new ConfigError(`${field} must be true, false, or an object with options of tls.connect.`, [field]);
 }
 
 function readHosts(given: unknown, field: string): readonly string[] {
   const isHost = (host: unknown) => typeof host === 'string' && (isIP(host) > 0 || /^\.?[^\s/.:][^\s/:]*$/.test(host));
-  if (Array.isArray(given) && given.every(isHost)) return [...given];
+  const hosts = typeof given === 'string' ? listFromText(given) : given;
+  if (Array.isArray(hosts) && hosts.every(isHost)) return [...hosts];
   throw new ConfigError(`${field} must be a list of hosts without ports, e.g. ["kafka-1", ".kafka.internal"].`, [
     field,
   ]);
@@ -227,7 +256,8 @@ function readSasl(given: unknown, field: string): SaslOptions | SaslPlugIn {
     if (typeof authenticationProvider !== 'function') wrong('authenticationProvider', 'must be a function.');
     return given as SaslPlugIn;
   }
-  const required = requiredFields[mechanism.toLowerCase()];
+  const bareMechanism = unquoted(mechanism);
+  const required = requiredFields[bareMechanism.toLowerCase()];
   if (!required) {
     const known = Object.keys(requiredFields).join(', ');
     return wrong('mechanism', `is none of ${known}. Another one needs sasl.authenticationProvider.`);
@@ -240,17 +270,21 @@ function readSasl(given: unknown, field: string): SaslOptions | SaslPlugIn {
       wrong(name, `is missing or of the wrong type; the mechanism ${mechanism} needs ${required.join(' and ')}.`);
     }
   }
-  return given as SaslOptions;
+  return (bareMechanism === mechanism ? given : { ...fields, mechanism: bareMechanism }) as SaslOptions;
 }
 
-function bootstrapOf(brokers: unknown): () => Promise<BrokerAddress[]> {
-  if (typeof brokers === 'function') return () => discover(brokers as () => unknown);
-  const addresses = parseAddresses(brokers);
+function bootstrapOf(brokers: ReadOptions['brokers'], security: ListenerSecurity): () => Promise<BrokerAddress[]> {
+  const addressesOf = (parsed: readonly BootstrapBroker[]): BrokerAddress[] => {
+    checkSchemes(parsed, security);
+    return parsed.map(({ address }) => address);
+  };
+  if (typeof brokers === 'function') return async () => addressesOf(await discover(brokers));
+  const addresses = addressesOf(brokers);
   return async () => addresses;
 }
 
 /** Where the addresses come from may start late, as brokers may. What it throws may hold a secret, so that is only the cause. */
-async function discover(brokers: () => unknown): Promise<BrokerAddress[]> {
+async function discover(brokers: () => unknown): Promise<BootstrapBroker[]> {
   const details = { sent: 'no', code: 'NO_BROKER_REACHABLE' } as const;
   let found: unknown;
   try {
@@ -261,27 +295,7 @@ async function discover(brokers: () => unknown): Promise<BrokerAddress[]> {
       cause,
     });
   }
-  if (Array.isArray(found) && found.length === 0)
+  if (found === '' || (Array.isArray(found) && found.length === 0))
     throw new TransportError('No broker can be reached: the function `brokers` returned no address.', details);
-  return parseAddresses(found);
-}
-
-function parseAddresses(brokers: unknown): BrokerAddress[] {
-  if (!Array.isArray(brokers) || brokers.length === 0) {
-    throw new ConfigError('brokers must be a list with at least one "host:port", or a function that returns one.', [
-      'brokers',
-    ]);
-  }
-  return brokers.map((text: unknown, i) => {
-    const match =
-      typeof text === 'string' ? /^(?:\[(?<v6>[^\]]+)\]|(?<name>[^:/\s]+)):(?<port>\d{1,5})$/.exec(text.trim()) : null;
-    const port = Number(match?.groups?.port);
-    const host = match?.groups?.v6 ?? match?.groups?.name;
-    if (host === undefined || !(port >= 1 && port <= 65_535)) {
-      throw new ConfigError(`brokers[${i}] must be "host:port" (or "[address]:port" for IPv6), without a scheme.`, [
-        `brokers[${i}]`,
-      ]);
-    }
-    return { host, port };
-  });
+  return parseBrokers(found);
 }

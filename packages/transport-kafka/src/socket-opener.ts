@@ -31,7 +31,8 @@ export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): Co
         throw describeOpeningFailure({
           error: thrown instanceof Error ? thrown : new Error(String(thrown)),
           address: addressText(address),
-          usesTls: Boolean(options.ssl),
+          ssl: options.ssl,
+          sasl: options.sasl,
           texts,
         });
       }

@@ -1,7 +1,7 @@
 import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/producer-core/transport';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
-import { addressText, assertResettable, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';
+import { addressText, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';
 import { negotiateVersions } from './handshake.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
 import { renewAfterMs, retryRenewalAfterMs } from './session-renewal.ts';
@@ -157,7 +157,6 @@ export class BrokerLink {
     let connection: Connection | null = null;
     try {
       const opened = await opener.open(address, abort.signal);
-      assertResettable(opened.tcpSocket);
       connection = this.#wrap(opened);
       const built = connection;
       const onAbort = () => built.close(abort.signal.reason as TransportError);

@@ -1,5 +1,4 @@
 import type { Socket } from 'node:net';
-import { TransportError } from '@sendonce/producer-core/transport';
 
 export interface BrokerAddress {
   readonly host: string;
@@ -13,9 +12,10 @@ export interface OpenConnection {
   readonly socket: Socket;
   /**
    * The socket of the operating system: `socket` itself, or the one below it where that is TLS. A connection that is given up is
-   * reset here, so that what the broker has not received yet is dropped and not delivered later.
+   * reset here, so that what the broker has not received yet is dropped and not delivered later. Default: `socket`.
+   * Omitting it for a TLS socket is deprecated and causes the warning `SENDONCE_TLS_SOCKET`: such a socket can only be closed.
    */
-  readonly tcpSocket: Socket;
+  readonly tcpSocket?: Socket | undefined;
   /**
    * Hands on bytes as they arrive, from the first one that the opener did not use itself. A chunk may be overwritten after the
    * call. Called once.
@@ -25,16 +25,7 @@ export interface OpenConnection {
   readonly sessionLifetimeMs: number;
 }
 
-/** Refuses a TLS socket in place of the TCP socket below it, which alone can be reset. */
-export function assertResettable(tcpSocket: Socket): void {
-  if (!('encrypted' in tcpSocket)) return;
-  tcpSocket.on('error', () => {}).destroy();
-  throw new TransportError(
-    'A TLS socket was given in place of its TCP socket, so that what was sent on a connection that is given up could not be taken back. ' +
-      'A `socketFactory` returns the TCP socket, and `ssl` puts TLS on it; a `connectionOpener` hands it over as `tcpSocket`.',
-    { sent: 'no', code: 'CONNECTION_FAILED', retriable: false },
-  );
-}
+export const isTlsSocket = (socket: Socket): boolean => 'encrypted' in socket;
 
 /**
  * Opens connections: TCP, TLS, and credentials where a listener wants some. Whoever writes another opener provides this, and
@@ -43,4 +34,22 @@ export function assertResettable(tcpSocket: Socket): void {
  */
 export interface ConnectionOpener {
   open(address: BrokerAddress, signal: AbortSignal): Promise<OpenConnection>;
+}
+
+/** Warns once if `opener` hides the TCP socket of a TLS connection, since only a TCP socket can be reset. */
+export function withResetWarning(opener: ConnectionOpener): ConnectionOpener {
+  let hasWarned = false;
+  return {
+    open: async (address, signal) => {
+      const opened = await opener.open(address, signal);
+      if (hasWarned || !isTlsSocket(opened.tcpSocket ?? opened.socket)) return opened;
+      hasWarned = true;
+      process.emitWarning(
+        'A TLS socket was given without its TCP socket, so an abandoned connection cannot be reset and may still deliver a request after its timeout. ' +
+          'Let `socketFactory` return the TCP socket and set `ssl`, or let `connectionOpener` return it as `tcpSocket`.',
+        { type: 'DeprecationWarning', code: 'SENDONCE_TLS_SOCKET' },
+      );
+      return opened;
+    },
+  };
 }

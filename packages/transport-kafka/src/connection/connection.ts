@@ -3,7 +3,7 @@ import { type Runtime, type TimerHandle, TransportError } from '@sendonce/produc
 import type { BrokerVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxFrameBytes } from '../protocol/frame-reader.ts';
 import type { Call, EncodeTarget } from './call.ts';
-import type { OpenConnection } from './connection-opener.ts';
+import { isTlsSocket, type OpenConnection } from './connection-opener.ts';
 import { reset } from './reset.ts';
 
 /**
@@ -139,7 +139,7 @@ export class Connection {
     if (this.#closedWith) return;
     this.#closedWith = error;
     if (this.#throttleTimer !== null) this.#options.runtime.cancel(this.#throttleTimer);
-    const { socket, tcpSocket } = this.#options.opened;
+    const { socket, tcpSocket = socket } = this.#options.opened;
     if (this.#inFlight.length > 0 || this.#unanswered.length > 0) reset(tcpSocket);
     socket.destroy();
     for (const call of this.#inFlight.splice(0)) call.fail(errorOf(call));
@@ -209,18 +209,23 @@ export class Connection {
   }
 
   #lost(cause: Error | null): TransportError {
-    const { address, usesSasl } = this.#options;
-    // The reply to ApiVersions is the one that a broker gives to everybody.
-    const isRefusal = cause === null && this.#inFlight.length > 0 && this.#replies <= 1 && !usesSasl;
     const how = cause ? `was lost (${cause.message})` : 'was closed by the broker';
-    const hint = isRefusal
-      ? '. It closed it at the first request: this listener may require SASL, and no `sasl` is set'
-      : '';
-    return new TransportError(`The connection to ${address} ${how}${hint}.`, {
+    return new TransportError(`The connection to ${this.#options.address} ${how}${this.#securityHint(cause)}.`, {
       sent: 'maybe',
       code: 'CONNECTION_LOST',
       ...(cause ? { cause } : {}),
     });
+  }
+
+  /** A listener that expects TLS or SASL drops the connection without an error response. */
+  #securityHint(cause: Error | null): string {
+    const { usesSasl, opened } = this.#options;
+    if (this.#inFlight.length === 0) return '';
+    // Every listener responds to ApiVersions before authentication, but a TLS listener cannot read it in plain text.
+    if (this.#replies === 0 && !isTlsSocket(opened.socket))
+      return '. It never responded: if this listener requires TLS, set `ssl`';
+    const isRefusal = cause === null && this.#replies <= 1 && !usesSasl;
+    return isRefusal ? '. It closed it at the first request: this listener may require SASL, and no `sasl` is set' : '';
   }
 
   #malformed(cause: Error): TransportError {

@@ -13,6 +13,6 @@ export function reset(tcpSocket: Socket): void {
   try {
     tcpSocket.resetAndDestroy();
   } catch {
-    tcpSocket.destroy(); // a pipe to this machine: what was written has arrived
+    tcpSocket.destroy(); // a local pipe, whose data has already arrived, or a TLS socket, which cannot be reset
   }
 }

@@ -8,7 +8,10 @@ const readMs = duration();
 
 export function delay(byDefault: DelayOption): FieldReader<DelayRange> {
   return (given = byDefault, field) => {
-    if (typeof given === 'number') return { minMs: readMs(given, field), maxMs: given };
+    if (typeof given === 'number' || typeof given === 'string') {
+      const ms = readMs(given, field);
+      return { minMs: ms, maxMs: ms };
+    }
     if (!isPlainObject(given)) return fail(field, 'milliseconds, or { minMs, maxMs }', given);
     const range = { minMs: readMs(given.minMs, `${field}.minMs`), maxMs: readMs(given.maxMs, `${field}.maxMs`) };
     return range.minMs <= range.maxMs ? range : fail(field, '{ minMs, maxMs } with minMs at most maxMs', given);

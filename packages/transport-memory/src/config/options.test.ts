@@ -1,17 +1,35 @@
 import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createMemoryCluster } from '../cluster.ts';
 import { simulateCluster } from '../testkit/simulated-cluster.testkit.ts';
+import { readClusterOptions } from './options.ts';
 
 describe('createMemoryCluster', () => {
   it('needs nothing: one broker, no topics', () => {
     expect(createMemoryCluster().broker(1).state).toBe('running');
   });
 
+  it('reads numbers, flags and choices from strings', () => {
+    const given = {
+      brokers: '3',
+      latencyMs: '2',
+      transactionVersion: '1',
+      autoCreateTopics: 'false',
+      profile: 'Tutorial',
+    };
+    expect(readClusterOptions(given)).toMatchObject({
+      brokers: 3,
+      latency: { minMs: 2, maxMs: 2 },
+      transactionVersion: 1,
+      autoCreateTopics: false,
+      profile: 'tutorial',
+    });
+  });
+
   it.each([
     [{ broker: 3 }, 'broker'],
     [{ brokers: 0 }, 'brokers'],
     [{ brokers: 1.5 }, 'brokers'],
-    [{ brokers: '3' }, 'brokers'],
+    [{ brokers: 'three' }, 'brokers'],
     [{ brokers: Number.NaN }, 'brokers'],
     [{ profile: 'kafka-3' }, 'profile'],
     [{ topicIds: 'yes' }, 'topicIds'],
@@ -64,23 +82,23 @@ describe('C15: what is wrong is called what it is', () => {
   it.each<[what: string, message: string, ask: () => unknown]>([
     [
       'a broker by text',
-      'brokerId must be a whole number from 1 to 9007199254740991, not "1"',
-      () => cluster.broker('1' as never),
+      'brokerId must be a whole number from 1 to 9007199254740991, not "#1"',
+      () => cluster.broker('#1' as never),
     ],
     ['no broker', 'not undefined', () => cluster.broker(undefined as never)],
     ['a broker that is not there', 'there is no broker 9, only 1 to 2', () => cluster.broker(9)],
-    ['a partition by text', 'partition must be a whole number', () => cluster.partition('payments', '0' as never)],
+    ['a partition by text', 'partition must be a whole number', () => cluster.partition('payments', '#0' as never)],
     ['a topic by number', 'topic must be a string that is not empty, not 5', () => cluster.partition(5 as never, 0)],
-    ['a replica by text', 'brokerId must be a whole number', () => partition.log('1' as never)],
-    ['a leader by text', 'brokerId must be a whole number', () => partition.moveLeader('2' as never)],
-    ['an unclean leader by text', 'brokerId must be a whole number', () => partition.uncleanElection('2' as never)],
+    ['a replica by text', 'brokerId must be a whole number', () => partition.log('#1' as never)],
+    ['a leader by text', 'brokerId must be a whole number', () => partition.moveLeader('#2' as never)],
+    ['an unclean leader by text', 'brokerId must be a whole number', () => partition.uncleanElection('#2' as never)],
     ['records before NaN', 'offset must be a whole number', () => partition.deleteRecordsBefore(Number.NaN)],
     ['records before -1', 'not -1', () => partition.deleteRecordsBefore(-1)],
     ['records before a bigint', 'not 5n', () => partition.deleteRecordsBefore(5n as never)],
     [
       'more partitions by text',
       'partitions must be a whole number',
-      () => cluster.addPartitions('payments', '3' as never),
+      () => cluster.addPartitions('payments', '#3' as never),
     ],
     ['too many partitions', 'from 0 to 100000', () => cluster.addPartitions('payments', 1e9)],
     [

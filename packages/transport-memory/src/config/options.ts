@@ -6,6 +6,7 @@ import {
   flag,
   isPlainObject,
   limit,
+  numberFromText,
   oneOf,
   optional,
   type Resolved,
@@ -232,8 +233,10 @@ export function readTopicOptions(
   return { ...topic, segmentBytes: segmentBytes ?? byDefault };
 }
 
-export const readTransactionVersion: FieldReader<1 | 2> = (given = 2, field) =>
-  given === 1 || given === 2 ? given : fail(field, '1 or 2', given);
+export const readTransactionVersion: FieldReader<1 | 2> = (given = 2, field) => {
+  const version = numberFromText(given);
+  return version === 1 || version === 2 ? version : fail(field, '1 or 2', given);
+};
 
 const readCodecs: FieldReader<readonly CompressionCodec[]> = (given = [], field) =>
   arrayOf('codecs', codec)(given, field);

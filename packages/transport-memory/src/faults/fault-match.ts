@@ -1,5 +1,6 @@
 import {
   type FieldReaders,
+  limit,
   oneOf,
   optional,
   readOptions,
@@ -56,8 +57,7 @@ export function readFaultMatch(given: FaultMatch): ReadFaultMatch {
     readOptions<ReadFaultMatch>('match', given, {
       ...requestReaders,
       nth: wholeNumber(1, { min: 1 }),
-      times: (times = 1, field) =>
-        times === Number.POSITIVE_INFINITY ? times : wholeNumber(1, { min: 1 })(times, field),
+      times: limit(1, { min: 1 }),
     }),
   );
 }

@@ -168,9 +168,9 @@ export class Faults {
    * refused: nobody repeats what was answered with an error, but a client that decides to.
    */
   duplicate(match: FaultMatch = {}, { afterMs = 0 }: { readonly afterMs?: number | undefined } = {}): ArmedFault {
-    duration()(afterMs, 'afterMs');
+    const delayMs = duration()(afterMs, 'afterMs');
     return this.#arm(match, (plan) => {
-      plan.duplicateAfterMs = afterMs;
+      plan.duplicateAfterMs = delayMs;
     });
   }
 

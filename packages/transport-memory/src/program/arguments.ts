@@ -1,21 +1,22 @@
 import { parseArgs } from 'node:util';
+import { listFromText, optional, wholeNumber } from '@sendonce/producer-core/option-reader';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { MemoryClusterOptions, TopicOptions } from '../config/options.ts';
 import type { Profile } from '../config/profile.ts';
-import type { ListenOptions } from '../wire/listen-options.ts';
+import { type ListenOptions, readHost } from '../wire/listen-options.ts';
 
 export const usage = `A Kafka cluster for tests, in one process. Any Kafka client can use it.
 
   npx @sendonce/transport-memory --topic payments:3 --port 9092 --control 9095
 
-  --topic NAME[:PARTITIONS]  A topic; may be given many times. Clients can create more.
+  --topic NAME[:PARTITIONS]  A topic; repeat it or separate topics with commas. Clients can create more.
   --auto-create-topics       A topic that a client asks for is made, with one partition.
   --retention-bytes N        What a partition keeps at least, so that memory is bounded. Default: everything.
   --brokers N                Default 1.
   --port N                   Port of the first broker, the others follow. Default 9092; 0 takes free ones.
   --control N                Port for faults and events by HTTP, on this machine only; 0 takes a free one.
   --host ADDRESS             Where to listen. Default 127.0.0.1: only programs on this machine get in.
-  --advertised-host NAME     The name by which clients find the brokers. Default: the host.
+  --advertised-host NAME     The name by which clients find the brokers, without a port. Default: the host.
   --profile NAME             kafka-4 (default), or tutorial: the protocol as it is taught.
   --seed N                   Makes chance repeatable.
   --help
@@ -53,7 +54,7 @@ export function readArguments(args: readonly string[]): Wishes | null {
   return {
     cluster: {
       brokers: number('--brokers', given.brokers),
-      topics: Object.fromEntries((given.topic ?? []).map(readTopic)),
+      topics: Object.fromEntries((given.topic ?? []).flatMap(listFromText).map(readTopic)),
       autoCreateTopics: given['auto-create-topics'],
       retentionBytes: number('--retention-bytes', given['retention-bytes']),
       seed: number('--seed', given.seed),
@@ -62,8 +63,8 @@ export function readArguments(args: readonly string[]): Wishes | null {
     },
     listen: {
       port: number('--port', given.port) ?? 9092,
-      host: given.host,
-      advertisedHost: given['advertised-host'],
+      host: optional(readHost)(given.host, '--host'),
+      advertisedHost: optional(readHost)(given['advertised-host'] || undefined, '--advertised-host'),
     },
     control: number('--control', given.control),
   };
@@ -80,8 +81,7 @@ function parse(args: readonly string[]) {
 }
 
 function number(name: string, given: string | undefined): number | undefined {
-  if (given === undefined || /^\d{1,15}$/.test(given)) return given === undefined ? undefined : Number(given);
-  throw new ConfigError(`${name} must be a whole number, not "${given}"`, [name]);
+  return optional(wholeNumber(undefined))(given, name);
 }
 
 function readTopic(given: string): [string, TopicOptions] {

@@ -294,9 +294,10 @@ export class Controller {
   }
 
   /** @throws {ConfigError} when there is no such topic, or it has as many partitions already. */
-  addPartitions(name: string, partitions: number): void {
+  addPartitions(name: string, count: number): void {
     const entry = this.#topicOrThrow(name);
-    if (wholeNumber(undefined, { max: partitionsMax })(partitions, 'partitions') <= entry.partitions.length) {
+    const partitions = wholeNumber(undefined, { max: partitionsMax })(count, 'partitions');
+    if (partitions <= entry.partitions.length) {
       throw new ConfigError(
         `addPartitions: topic "${name}" has ${entry.partitions.length} partitions; the new number must be larger, not ${partitions}`,
         ['partitions'],
