@@ -15,7 +15,7 @@ const steps: readonly Step[] = [
   { script: 'typecheck', fix: 'mend the type errors above' },
   { script: 'unused', fix: 'remove what nobody uses, or list the dependency where it is used' },
   { script: 'boundaries', fix: 'scripts/boundaries/rules.ts says who may import whom' },
-  { script: 'examples', fix: 'mend the document at the place named above; docs/rules.md explains the numbers' },
+  { script: 'examples', fix: 'fix the document at the place named above; docs/rules.md explains the rule numbers' },
   { script: 'api', fix: '"npm run api -- --update", read the difference, commit it', after: 'build' },
   { script: 'publish-check', fix: 'the package named above would not work for those who install it', after: 'build' },
 ];

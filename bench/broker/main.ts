@@ -9,7 +9,7 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { availableParallelism, loadavg } from 'node:os';
+import { availableParallelism, cpus } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { parseArgs, promisify } from 'node:util';
@@ -19,7 +19,7 @@ import { createKafkaTransport } from '@sendonce/transport-kafka';
 import type { SubjectSetup } from '../kafka/subjects.ts';
 import { startKafkaTarget } from '../kafka/target.ts';
 import { overall, ratioText, type Speed, takeTurns } from '../side-by-side/turns.ts';
-import { withFigures, withTable } from './pages.ts';
+import { withTable } from './pages.ts';
 
 const { values: options } = parseArgs({
   options: {
@@ -137,7 +137,6 @@ async function startMock(PYTHONPATH: string): Promise<Start> {
   return start;
 }
 
-const loadBefore = loadavg()[0]!.toFixed(1);
 const kfake = join(cacheFolder, 'kfake');
 await promisify(execFile)(await provideGo(), ['build', '-o', kfake, '.'], { cwd: join(import.meta.dirname, 'kfake') });
 const packages = await providePythonClient();
@@ -162,10 +161,10 @@ const tell = (row: string): void => {
   rows.push(row);
   console.log(row);
 };
-tell('| | reference broker | real Kafka |');
+tell('| | Test broker | Kafka |');
 tell('| --- | ---: | ---: |');
 tell(`| start to first acknowledged record, ms | ${count(program.ms)} | ${count(real.ms)} |`);
-tell(`| memory then, MiB | ${count(program.mib)} | ${count(real.mib)} |`);
+tell(`| memory at start, MiB | ${count(program.mib)} | ${count(real.mib)} |`);
 for (const client of clients) {
   const commands = [memory, kafka].map((broker) => commandOf(client, broker));
   const speeds: Speed[][] = [];
@@ -191,30 +190,16 @@ tell(`| and after another million | ${count(afterTwo)} | |\n`);
 // What has gone is free when the engine comes to collect it.
 goals.push(['retention bounds memory', afterTwo < held.bounded + 2 * retentionMiB]);
 
-const starts = [
-  ['this program', program],
-  ['[kfake]', others.kfake],
-  ['librdkafka’s mock', others.mock],
-  ['Kafka itself', real],
-] as const;
-for (const [name, start] of starts) console.log(`${name}: ${count(start.ms)} ms, ${count(start.mib)} MiB`);
+const row = (name: string, start: Start) => `| ${name} | ${count(start.ms)} ms | ${count(start.mib)} MiB |`;
+tell('| Other mock broker | First record | Memory |');
+tell('| --- | ---: | ---: |');
+tell(row('kfake (Go)', others.kfake));
+tell(row('librdkafka mock cluster', others.mock));
 const verdicts = goals.map(([goal, holds]) => `${holds ? 'holds ' : 'MISSED'}  ${goal}`).join('\n');
 console.log(verdicts);
 
 if (options.write) {
-  const root = join(import.meta.dirname, '../..');
-  const rewrite = (path: string, change: (page: string) => string): void =>
-    writeFileSync(join(root, path), change(readFileSync(join(root, path), 'utf8')));
-  const how = [
-    `Measured on ${new Date().toISOString().slice(0, 10)} with Node ${process.versions.node}, on ${availableParallelism()} cores that had a load of ${loadBefore} before.`,
-    `Records a second are those of ${options.rounds} rounds of ${options.seconds} s, in short turns.`,
-  ].join('\n');
-  const measured = [how, rows.join('\n').trimEnd(), `\`\`\`\n${verdicts}\n\`\`\``].join('\n\n');
-  rewrite('bench/README.md', (page) => withTable(page, 'broker', measured));
-  rewrite('packages/transport-memory/docs/any-client.md', (page) =>
-    starts.reduce(
-      (written, [name, start]) => withFigures(written, name, [`${count(start.ms)} ms`, `${count(start.mib)} MiB`]),
-      page,
-    ),
-  );
+  const page = join(import.meta.dirname, '../../docs/benchmarks.md');
+  const how = `Throughput over ${options.rounds} rounds of ${options.seconds} s, on ${availableParallelism()} cores (${cpus()[0]?.model}).`;
+  writeFileSync(page, withTable(readFileSync(page, 'utf8'), 'broker', `${how}\n\n${rows.join('\n')}`));
 }

@@ -1,5 +1,5 @@
 import { expect, it } from 'vitest';
-import { withFigures, withTable } from './pages.ts';
+import { withTable } from './pages.ts';
 
 it('a table takes the place of the one before it, and only there', () => {
   const page = 'before\n\n<!-- speed -->\n\n| old |\n\n<!-- /speed -->\n\nafter\n';
@@ -7,10 +7,4 @@ it('a table takes the place of the one before it, and only there', () => {
   expect(written).toBe('before\n\n<!-- speed -->\n\n| new |\n\n<!-- /speed -->\n\nafter\n');
   expect(withTable(written, 'speed', '| new |')).toBe(written);
   expect(() => withTable(page, 'memory', '')).toThrow('no place marked "memory"');
-});
-
-it('a row keeps what is no figure', () => {
-  const page = '| way | ms | what |\n| --- | ---: | --- |\n| [one](x) | 1 ms | words |\n';
-  expect(withFigures(page, '[one]', ['2 ms'])).toContain('| [one](x) | 2 ms | words |');
-  expect(() => withFigures(page, 'two', [])).toThrow('no row "two"');
 });

@@ -12,7 +12,7 @@
  */
 import { execFile } from 'node:child_process';
 import { readFileSync, writeFileSync } from 'node:fs';
-import { availableParallelism, loadavg } from 'node:os';
+import { availableParallelism, cpus } from 'node:os';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { cacheFolder, kafkaJars, provideGo } from '@sendonce/test-services';
@@ -85,7 +85,6 @@ async function measure(
   return readPrices(stdout);
 }
 
-const load = loadavg()[0]!;
 await measure('warm-up', prepared[0]![1], { seconds: 4, sizes: [sizes[0]!] });
 for (let round = 0; round < Number(values.rounds); round++) {
   for (const [name, command] of inTurn(prepared, round)) {
@@ -99,7 +98,7 @@ for (let round = 0; round < Number(values.rounds); round++) {
 const inMs = new Intl.NumberFormat('en', { maximumFractionDigits: 1, minimumFractionDigits: 1 });
 const whole = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const table = [
-  '| records in one | client | transaction, median ms | slowest hundredth, ms | records/s | without one, median ms | records/s |',
+  '| Records per transaction | Client | Median ms | p99 ms | Records/s | Plain median ms | Plain records/s |',
   '| ---: | --- | ---: | ---: | ---: | ---: | ---: |',
 ];
 for (const size of sizes) {
@@ -120,11 +119,10 @@ for (const size of sizes) {
 console.log(table.join('\n'));
 
 if (values.write) {
-  const page = join(source, '../../packages/transport-kafka/docs/transactions.md');
+  const page = join(source, '../../docs/benchmarks.md');
   const how = [
-    `Measured on ${new Date().toISOString().slice(0, 10)} with Node ${process.versions.node} before one broker (Kafka 4.1), ${partitions} partitions,`,
-    `values of ${values['value-bytes']} bytes, the best of ${values.rounds} rounds of ${values.seconds} s for each figure,`,
-    `on ${availableParallelism()} cores that had a load of ${inMs.format(load)} before. Compare within the table only.`,
+    `One broker, ${partitions} partitions, ${values['value-bytes']}-byte values, best of ${values.rounds} rounds of ${values.seconds} s,`,
+    `on ${availableParallelism()} cores (${cpus()[0]?.model}).`,
   ];
   writeFileSync(page, withTable(readFileSync(page, 'utf8'), 'prices', `${how.join('\n')}\n\n${table.join('\n')}`));
 }

@@ -135,11 +135,11 @@ describe('the packages in an empty project', () => {
       .filter(({ runs }) => runs)
       .map(({ code, line }) => [`${page}:${line}`, code] as const),
   );
-  const [[, example]] = examples as [(typeof examples)[0]];
-  /** The first example, for where a module can't await at its top. */
+  const [, example] = examples.find(([place]) => place.startsWith('packages/producer-core/'))!;
+  /** The producer's example, for where a module can't await at its top. */
   const [imports, body] = [/^import.*$/gm, /^(?!import).*$/gm].map((lines) => example.match(lines)!.join('\n'));
   const wrapped = `${imports}\nasync function main() {\n${body}\n}\nvoid main();\n`;
-  const says = 'asked twice, stored once';
+  const says = 'sent twice, stored once';
   const assertNativeChecksums = `process.on('exit', () => {
   if (!Object.keys(require.cache).some((file) => file.includes('crc32'))) throw new Error('checksums in JavaScript');
 });`;
@@ -191,7 +191,7 @@ describe('the packages in an empty project', () => {
   );
 
   // The lines that these need are read from the page that tells them.
-  const page = readFileSync(join(repositoryRoot, 'docs/where-it-runs.md'), 'utf8');
+  const page = readFileSync(join(repositoryRoot, 'docs/installation.md'), 'utf8');
   const command = (start: string) =>
     page
       .split('\n')
@@ -261,9 +261,9 @@ describe('with a real Kafka', () => {
   afterAll(() => kafka?.stop());
 
   it.each(runtimes.slice(0, 2))(
-    'README’s first example, but for the address, stores its record: %s',
+    'the Kafka transport’s example, with another address, stores its record: %s',
     async (_, program) => {
-      const [first] = examplesOf(readFileSync(join(repositoryRoot, 'README.md'), 'utf8'));
+      const [first] = examplesOf(readFileSync(join(repositoryRoot, 'packages/transport-kafka/README.md'), 'utf8'));
       const code = first!.code.replace('localhost:9092', kafka.bootstrap[0]!);
       const before = await kafka.readAll('payments');
       expect(await run(program, [write('kafka.mjs', code)], project)).toContain('stored once');

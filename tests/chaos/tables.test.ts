@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
 import type { StormResult } from './results.ts';
-import { replaceBetweenMarks, stormTables } from './tables.ts';
+import { replaceBetweenMarks, summaryTable } from './tables.ts';
 
-const result = (seed: number, lost: number, recoveryMs: number): StormResult => ({
+const result = (seed: number, lost: number, p99: number): StormResult => ({
   date: '2026-12-02',
   client: 'sendonce',
   seed,
@@ -18,23 +18,22 @@ const result = (seed: number, lost: number, recoveryMs: number): StormResult => 
     lost,
     disorder: 0,
     wrongFates: 0,
-    latencyMs: { p50: 10, p99: 20, max: 30 },
+    latencyMs: { p50: 10, p99, max: 30 },
     longestPauseMs: 40,
   },
   acknowledgedPerSecond: 90 + seed,
-  recoveryMs,
+  recoveryMs: 100,
   spans: 6_000,
   openSpans: 0,
   faults: { killed: seed },
 });
 
-test('the summary has the sum of counts, the worst time and the least rate; each storm has its row and its faults', () => {
-  const lines = stormTables([result(1, 1, 500), result(2, 2, 100)]).split('\n');
-  expect(lines).toContain(
-    '| sendonce | default | 30 | 100 | 2 | 6,000 | 6,000 | 0 | 0 | 0 | 0 | 3 | 0 | 0 | 10 | 20 | 30 | 40 | 500 | 91 | 0 |',
-  );
-  expect(lines).toContain('| 2 | 3,000 | 3,000 | 0 | 0 | 0 | 0 | 2 | 0 | 0 | 10 | 20 | 30 | 40 | 100 | 92 | 0 |');
-  expect(lines.slice(-2)).toEqual(['| 1 | 1 |', '| 2 | 2 |']);
+test('each client has one row, with the sum of its counts and its worst latency', () => {
+  const table = summaryTable([result(1, 1, 500), { ...result(1, 7, 900), client: 'kafkajs' }, result(2, 2, 100)]);
+  expect(table.split('\n').slice(2)).toEqual([
+    '| sendonce | 2 | 6,000 | 6,000 | 0 | 0 | 0 | 3 | 0 | 0 | 500 |',
+    '| kafkajs | 1 | 3,000 | 3,000 | 0 | 0 | 0 | 7 | 0 | 0 | 900 |',
+  ]);
 });
 
 test('the page keeps what is outside the marks', () => {

@@ -362,7 +362,7 @@ export function dashboard(): object {
   return {
     uid: 'sendonce',
     title: 'sendonce: producers and deduplication',
-    description: 'Needs the recording rules of sendonce.rules.yml. How to read it: docs/reading-retries.md.',
+    description: 'Needs the recording rules of sendonce.rules.yml. How to read it: docs/runbook.md.',
     tags: ['kafka', 'sendonce'],
     schemaVersion: 39,
     version: 1,

@@ -18,7 +18,7 @@ tests:
               summary: 'payments: records failed with DELIVERY_TIMEOUT (unknown)'
               description: >-
                 Retrying is over for these records. fate not-stored: sending them again is safe. fate unknown: look first, or let the
-                consumer deduplicate by a business key. See docs/reading-retries.md, "Records failed".
+                consumer deduplicate by a business key. See docs/runbook.md, "Records failed".
       - { alertname: SendonceRecordsFailed, eval_time: 16m, exp_alerts: [] }
 
   - name: a counter that was there fires when it grows
@@ -34,7 +34,7 @@ tests:
           - exp_labels: { severity: page, job: payments, messaging_destination_name: payments, sendonce_reason: out-of-order }
             exp_annotations:
               summary: 'payments: the broker does not have what it acknowledged (out-of-order)'
-              description: Look for an unclean leader election or a log that was cut. See docs/reading-retries.md, "Out of order".
+              description: Look for an unclean leader election or a log that was cut. See docs/runbook.md, "Out of order".
 
   - name: a failover of a minute raises no retry alert, a quarter of an hour of retries does
     interval: 15s
@@ -57,7 +57,7 @@ tests:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
               summary: 'payments: 16.67% of the attempts are repeats'
-              description: A failover passes in a minute; this lasts. Look at the retry classes. See docs/reading-retries.md, "Retries".
+              description: A failover passes in a minute; this lasts. Look at the retry classes. See docs/runbook.md, "Retries".
 
   - name: few attempts raise no retry alert, however many of them are repeats
     interval: 15s
@@ -127,7 +127,7 @@ tests:
           - exp_labels: { severity: page, job: payments, error_type: OUT_OF_ORDER_SEQUENCE_NUMBER }
             exp_annotations:
               summary: 'A broker refused sequence numbers: OUT_OF_ORDER_SEQUENCE_NUMBER'
-              description: Not the echo of an earlier failure. See docs/reading-retries.md, "Out of order" and "Unknown producer".
+              description: Not the echo of an earlier failure. See docs/runbook.md, "Out of order" and "Unknown producer".
 
   - name: three epoch bumps are borne, a fourth within ten minutes is not
     interval: 15s
@@ -142,7 +142,7 @@ tests:
           - exp_labels: { severity: warn, job: payments }
             exp_annotations:
               summary: 5 epoch bumps in ten minutes
-              description: Each follows a batch whose fate was open. See docs/reading-retries.md, "Epoch bumps".
+              description: Each follows a batch whose fate was open. See docs/runbook.md, "Epoch bumps".
 
   - name: duplicates that retries explain are no alarm, those without are
     interval: 15s
@@ -181,11 +181,11 @@ tests:
           - exp_labels: { severity: warn, job: node, instance: a, messaging_client_id: api }
             exp_annotations:
               summary: 'api: less than a tenth of bufferMemory is free'
-              description: Sends wait, and after maxBlockMs they fail. See docs/reading-retries.md, "Buffer full".
+              description: Sends wait, and after maxBlockMs they fail. See docs/runbook.md, "Buffer full".
           - exp_labels: { severity: warn, job: collector, instance: b, messaging_client_id: api }
             exp_annotations:
               summary: 'api: less than a tenth of bufferMemory is free'
-              description: Sends wait, and after maxBlockMs they fail. See docs/reading-retries.md, "Buffer full".
+              description: Sends wait, and after maxBlockMs they fail. See docs/runbook.md, "Buffer full".
 
   - name: many producers that live are no churn, many that come and go are
     interval: 15s
@@ -205,7 +205,7 @@ tests:
           - exp_labels: { severity: warn, job: payments, instance: churn }
             exp_annotations:
               summary: churn creates producers and throws them away
-              description: Each is a session of its own and stays in the brokers' memory for a day. See docs/reading-retries.md, "Producer churn".
+              description: Each is a session of its own and stays in the brokers' memory for a day. See docs/runbook.md, "Producer churn".
 
   - name: batches that take four attempts, and sends that take half a minute, are warnings
     interval: 15s
@@ -229,14 +229,14 @@ tests:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
               summary: 'payments: one batch in a hundred takes four attempts or more'
-              description: Compare with deliveryTimeoutMs before records fail. See docs/reading-retries.md, "Choosing a delivery timeout".
+              description: Compare with deliveryTimeoutMs before records fail. See docs/runbook.md, "Choosing a delivery timeout".
       - alertname: SendonceSlowSends
         eval_time: 12m
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
               summary: 'payments: p99 of a send is 57s'
-              description: A quarter of the default deliveryTimeoutMs. Set the bound to yours. See docs/reading-retries.md, "Choosing a delivery timeout".
+              description: A quarter of the default deliveryTimeoutMs. Set the bound to yours. See docs/runbook.md, "Choosing a delivery timeout".
 
   - name: records that were dropped with their transaction raise no alert
     interval: 15s
@@ -269,7 +269,7 @@ tests:
           - exp_labels: { severity: page, job: payments, error_type: PRODUCER_FENCED }
             exp_annotations:
               summary: 'A producer has stopped for good: PRODUCER_FENCED'
-              description: Its sends fail until the process creates a new one. See docs/reading-retries.md, "Fenced".
+              description: Its sends fail until the process creates a new one. See docs/runbook.md, "Fenced".
       - { alertname: SendonceTransactionsUnknown, eval_time: 4m, exp_alerts: [] }
       - alertname: SendonceTransactionsUnknown
         eval_time: 6m
@@ -277,21 +277,21 @@ tests:
           - exp_labels: { severity: page, job: payments }
             exp_annotations:
               summary: 'Transactions of payments were to be committed, and no answer says whether they are'
-              description: Look for what they were to write before the same is done again. See docs/reading-retries.md, "Transactions".
+              description: Look for what they were to write before the same is done again. See docs/runbook.md, "Transactions".
       - alertname: SendonceRetriesUnprotected
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: history }
             exp_annotations:
               summary: 'history: records are older than brokers remember a producer'
-              description: A retry of such a record may be stored twice. See docs/reading-retries.md, "Old timestamps".
+              description: A retry of such a record may be stored twice. See docs/runbook.md, "Old timestamps".
       - alertname: SendonceUnheardFailures
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: page, job: payments, messaging_destination_name: clicks }
             exp_annotations:
               summary: 'clicks: records failed and no code listened'
-              description: enqueue was called without a callback. See docs/reading-retries.md, "Habits that cause trouble".
+              description: enqueue was called without a callback. See docs/runbook.md, "Records failed".
 
   - name: a deduplicator's store errors, conflicts, lost leases and lasting duplicates are told
     interval: 15s
@@ -313,7 +313,7 @@ tests:
           - exp_labels: { severity: page, job: ledger, sendonce_dedup_store: postgres, sendonce_dedup_operation: transaction, error_type: STORE_UNAVAILABLE }
             exp_annotations:
               summary: 'The deduplication store postgres failed: transaction, STORE_UNAVAILABLE'
-              description: Consumers stop rather than process unprotected. See docs/reading-retries.md, "Duplicates".
+              description: Consumers stop rather than process unprotected. See docs/runbook.md, "Duplicates".
       - alertname: SendonceDedupConflicts
         eval_time: 6m
         exp_alerts:
@@ -335,4 +335,4 @@ tests:
           - exp_labels: { severity: warn, job: ledger, sendonce_dedup_namespace: ledger }
             exp_annotations:
               summary: 'ledger: 2% of the messages are duplicates'
-              description: Caught, and yet somebody sends or reads twice. See docs/reading-retries.md, "Duplicates".
+              description: Caught, and yet somebody sends or reads twice. See docs/runbook.md, "Duplicates".

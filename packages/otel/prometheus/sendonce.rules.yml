@@ -105,14 +105,14 @@ groups:
           summary: '{{ $labels.messaging_destination_name }}: records failed with {{ $labels.error_type }} ({{ $labels.sendonce_fate }})'
           description: >-
             Retrying is over for these records. fate not-stored: sending them again is safe. fate unknown: look first, or let the
-            consumer deduplicate by a business key. See docs/reading-retries.md, "Records failed".
+            consumer deduplicate by a business key. See docs/runbook.md, "Records failed".
       - alert: SendonceRetryRatioHigh
         expr: sendonce:resend_ratio:rate5m > 0.05 and sendonce:attempts:rate5m > 1
         for: 10m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: {{ $value | humanizePercentage }} of the attempts are repeats'
-          description: A failover passes in a minute; this lasts. Look at the retry classes. See docs/reading-retries.md, "Retries".
+          description: A failover passes in a minute; this lasts. Look at the retry classes. See docs/runbook.md, "Retries".
       - alert: SendonceDataLossSuspected
         expr: >-
           sum by (job, messaging_destination_name, sendonce_reason) (
@@ -121,7 +121,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: the broker does not have what it acknowledged ({{ $labels.sendonce_reason }})'
-          description: Look for an unclean leader election or a log that was cut. See docs/reading-retries.md, "Out of order".
+          description: Look for an unclean leader election or a log that was cut. See docs/runbook.md, "Out of order".
       - alert: SendonceSequenceErrors
         expr: >-
           sum by (job, error_type) (
@@ -131,7 +131,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'A broker refused sequence numbers: {{ $labels.error_type }}'
-          description: Not the echo of an earlier failure. See docs/reading-retries.md, "Out of order" and "Unknown producer".
+          description: Not the echo of an earlier failure. See docs/runbook.md, "Out of order" and "Unknown producer".
       - alert: SendonceEpochBumps
         expr: >-
           sum by (job) (
@@ -140,7 +140,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $value | humanize }} epoch bumps in ten minutes'
-          description: Each follows a batch whose fate was open. See docs/reading-retries.md, "Epoch bumps".
+          description: Each follows a batch whose fate was open. See docs/runbook.md, "Epoch bumps".
       - alert: SendonceDuplicatesWithoutRetries
         expr: >-
           sum by (job, messaging_destination_name) (increase(sendonce_producer_duplicates_total{sendonce_duplicate="confirmed"}[10m])) > 0
@@ -157,7 +157,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'A producer has stopped for good: {{ $labels.error_type }}'
-          description: Its sends fail until the process creates a new one. See docs/reading-retries.md, "Fenced".
+          description: Its sends fail until the process creates a new one. See docs/runbook.md, "Fenced".
       - alert: SendonceTransactionsUnknown
         expr: >-
           sum by (job) (
@@ -166,28 +166,28 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'Transactions of {{ $labels.job }} were to be committed, and no answer says whether they are'
-          description: Look for what they were to write before the same is done again. See docs/reading-retries.md, "Transactions".
+          description: Look for what they were to write before the same is done again. See docs/runbook.md, "Transactions".
       - alert: SendonceBufferAlmostFull
         expr: sendonce:buffer_available_ratio < 0.1
         for: 5m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_client_id }}: less than a tenth of bufferMemory is free'
-          description: Sends wait, and after maxBlockMs they fail. See docs/reading-retries.md, "Buffer full".
+          description: Sends wait, and after maxBlockMs they fail. See docs/runbook.md, "Buffer full".
       - alert: SendonceManyAttempts
         expr: sendonce:batch_attempts:p99 >= 4
         for: 5m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: one batch in a hundred takes four attempts or more'
-          description: Compare with deliveryTimeoutMs before records fail. See docs/reading-retries.md, "Choosing a delivery timeout".
+          description: Compare with deliveryTimeoutMs before records fail. See docs/runbook.md, "Choosing a delivery timeout".
       - alert: SendonceSlowSends
         expr: sendonce:send_duration_seconds:p99 > 30
         for: 5m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: p99 of a send is {{ $value | humanizeDuration }}'
-          description: A quarter of the default deliveryTimeoutMs. Set the bound to yours. See docs/reading-retries.md, "Choosing a delivery timeout".
+          description: A quarter of the default deliveryTimeoutMs. Set the bound to yours. See docs/runbook.md, "Choosing a delivery timeout".
       - alert: SendonceRetriesUnprotected
         expr: >-
           sum by (job, messaging_destination_name) (
@@ -196,7 +196,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: records are older than brokers remember a producer'
-          description: A retry of such a record may be stored twice. See docs/reading-retries.md, "Old timestamps".
+          description: A retry of such a record may be stored twice. See docs/runbook.md, "Old timestamps".
       - alert: SendonceProducerChurn
         expr: >-
           sum by (job, instance) (increase(sendonce_producer_created_total[10m])) > 10
@@ -205,7 +205,7 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.instance }} creates producers and throws them away'
-          description: Each is a session of its own and stays in the brokers' memory for a day. See docs/reading-retries.md, "Producer churn".
+          description: Each is a session of its own and stays in the brokers' memory for a day. See docs/runbook.md, "Producer churn".
       - alert: SendonceUnheardFailures
         expr: >-
           sum by (job, messaging_destination_name) (
@@ -214,7 +214,7 @@ groups:
         labels: { severity: page }
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: records failed and no code listened'
-          description: enqueue was called without a callback. See docs/reading-retries.md, "Habits that cause trouble".
+          description: enqueue was called without a callback. See docs/runbook.md, "Records failed".
 
   - name: sendonce-consumer-alerts
     rules:
@@ -226,14 +226,14 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'The deduplication store {{ $labels.sendonce_dedup_store }} failed: {{ $labels.sendonce_dedup_operation }}, {{ $labels.error_type }}'
-          description: Consumers stop rather than process unprotected. See docs/reading-retries.md, "Duplicates".
+          description: Consumers stop rather than process unprotected. See docs/runbook.md, "Duplicates".
       - alert: SendonceDuplicateRatioHigh
         expr: sendonce:dedup_duplicate_ratio:rate5m > 0.01
         for: 15m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.sendonce_dedup_namespace }}: {{ $value | humanizePercentage }} of the messages are duplicates'
-          description: Caught, and yet somebody sends or reads twice. See docs/reading-retries.md, "Duplicates".
+          description: Caught, and yet somebody sends or reads twice. See docs/runbook.md, "Duplicates".
       - alert: SendonceDedupConflicts
         expr: >-
           sum by (job, sendonce_dedup_namespace) (

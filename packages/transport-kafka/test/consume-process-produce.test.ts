@@ -1,8 +1,7 @@
-import { readFileSync } from 'node:fs';
 import { startKafka } from '@sendonce/test-services';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { describe, expect, test } from 'vitest';
-import { dieAtEveryStep, program } from './consume-process-produce.testkit.ts';
+import { describe, test } from 'vitest';
+import { dieAtEveryStep } from './consume-process-produce.testkit.ts';
 
 /** Over what the program dies, in the order in which it sends it: identity, group, offsets to go on from, record, offsets to commit, commit. */
 const steps = [
@@ -24,9 +23,4 @@ describe.concurrent('X7: every order has one invoice, although the service dies 
     for (const topic of ['orders', 'invoices']) await kafka.createTopic({ topic, partitions: 2 });
     await dieAtEveryStep(kafka.bootstrap, steps);
   }, 300_000);
-});
-
-test('the program in the documentation is the one that was killed', () => {
-  const page = readFileSync(new URL('../docs/consume-process-produce.md', import.meta.url), 'utf8');
-  expect(page).toContain(`\`\`\`ts\n${readFileSync(program, 'utf8')}\`\`\``);
 });

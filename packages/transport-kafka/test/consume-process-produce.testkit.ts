@@ -7,7 +7,7 @@ import { Kafka } from 'kafkajs';
 import { expect } from 'vitest';
 import { createKafkaTransport } from '../src/index.ts';
 
-export const program = fileURLToPath(new URL('../examples/consume-process-produce.ts', import.meta.url));
+const program = fileURLToPath(new URL('../examples/consume-process-produce.ts', import.meta.url));
 const killer = new URL('./kill-at-request.testkit.ts', import.meta.url).href;
 
 const orders = Array.from({ length: 20 }, (_, index) => `order ${index}`);

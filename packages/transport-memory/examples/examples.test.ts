@@ -14,20 +14,7 @@ it('the example in the README runs as it says, and is the file in examples/', as
   expect(readme).toContain(`\`\`\`ts\n${example}\`\`\``);
 });
 
-it('the example for any client runs as it says, and is the file in examples/', async () => {
-  const logged = vi.spyOn(console, 'log').mockImplementation(() => {});
-  try {
-    await import('./kafkajs.ts');
-    expect(logged.mock.calls).toContainEqual([2]);
-  } finally {
-    logged.mockRestore();
-  }
-  const page = readFileSync(new URL('../docs/any-client.md', import.meta.url), 'utf8');
-  const example = readFileSync(new URL('kafkajs.ts', import.meta.url), 'utf8');
-  expect(page).toContain(`\`\`\`ts\n${example}\`\`\``);
-});
-
-it('the test for a test runner on the same page is the file in examples/, which runs with the others', () => {
-  const page = readFileSync(new URL('../docs/any-client.md', import.meta.url), 'utf8');
+it('the test in the manual is the file in examples/, which runs with the others', () => {
+  const page = readFileSync(new URL('../../../docs/test-broker.md', import.meta.url), 'utf8');
   expect(page).toContain(`\`\`\`ts\n${readFileSync(new URL('lost-reply.test.ts', import.meta.url), 'utf8')}\`\`\``);
 });

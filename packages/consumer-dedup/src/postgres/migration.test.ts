@@ -151,8 +151,8 @@ it('tables of before offsets had a topic’s id and a reader get them, and keep 
   ]);
 });
 
-it('the README’s statements rename keys of before they had a topic, so that what was processed then is known', async () => {
-  const readme = await readFile(join(import.meta.dirname, '..', '..', 'README.md'), 'utf8');
+it('the upgrade page’s statements rename keys of before they had a topic, so that what was processed then is known', async () => {
+  const readme = await readFile(join(import.meta.dirname, '../../../../docs/upgrading.md'), 'utf8');
   const [, rename] = /```sql\n(UPDATE [^`]+)```/.exec(readme)!;
   const store = pgliteStore({ db });
   await store.ensureSchema();

@@ -30,7 +30,7 @@ const defaultPrefix = 'sendonce:';
 
 /**
  * Keys in Redis 5 or later, or a server that speaks its protocol and has its scripts. The claim and the effect are
- * separate steps: see the README's matrix for the window that remains.
+ * separate steps: see the crash table in docs/deduplication.md for the window that remains.
  */
 export function redisStore(options: RedisStoreOptions): LeaseStore {
   return new RedisStore(options);

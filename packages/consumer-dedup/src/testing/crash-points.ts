@@ -27,7 +27,7 @@ export interface CrashResult {
 const once = (outcome: 'processed' | 'duplicate', why: string): CrashResult => ({ effects: 1, outcome, why });
 const twice = (why: string): CrashResult => ({ effects: 2, outcome: 'processed', why });
 
-/** The crash-point matrix (rule D9): enforced by a test on every store, and printed into the README from here. */
+/** The crash-point matrix (rule D9): enforced by a test on every store, and printed into docs/deduplication.md from here. */
 export const crashPoints: readonly CrashPoint[] = [
   {
     id: 'before-claim',
@@ -43,7 +43,7 @@ export const crashPoints: readonly CrashPoint[] = [
     name: 'after the claim, before the handler',
     holds: {
       transaction: once('processed', 'the claim was rolled back'),
-      lease: once('processed', 'when the lease has ended'),
+      lease: once('processed', 'after the lease expires'),
       memory: once('processed', 'the claim died with the process'),
     },
   },
@@ -52,7 +52,7 @@ export const crashPoints: readonly CrashPoint[] = [
     name: 'during the handler, before its effect',
     holds: {
       transaction: once('processed', 'the claim was rolled back'),
-      lease: once('processed', 'when the lease has ended'),
+      lease: once('processed', 'after the lease expires'),
       memory: once('processed', 'the claim died with the process'),
     },
   },
@@ -61,8 +61,8 @@ export const crashPoints: readonly CrashPoint[] = [
     name: 'after the effect, before the mark',
     holds: {
       transaction: once('processed', 'the effect was rolled back with the claim'),
-      lease: twice('the window that remains: the effect was done, and nothing says so'),
-      memory: twice('the effect was done, and nothing says so'),
+      lease: twice('the effect was not recorded'),
+      memory: twice('the effect was not recorded'),
     },
   },
   {
@@ -81,9 +81,8 @@ export const crashPoints: readonly CrashPoint[] = [
  * whoever it was connected to is not told.
  */
 export const hostVanishes: Readonly<Record<Durability, string>> = {
-  transaction:
-    'the same, once the database has heard nothing of it for `leaseMs`; what PGlite keeps is where the host’s disk is',
-  lease: 'the same: the lease ends by itself',
+  transaction: 'the same, after `leaseMs`; PGlite’s data stays on the host’s disk',
+  lease: 'the same: the lease expires',
   memory: 'the same: the keys were in the process',
 };
 

@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { crashTable } from './crash-table.ts';
 
-it('D9: the matrix in the README is the one that the tests enforce', () => {
-  const readme = readFileSync(join(import.meta.dirname, '..', '..', 'README.md'), 'utf8');
-  expect(readme).toContain(crashTable());
+it('D9: the matrix in the manual is the one that the tests enforce', () => {
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/deduplication.md'), 'utf8');
+  expect(page).toContain(crashTable());
 });

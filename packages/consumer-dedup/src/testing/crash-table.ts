@@ -3,17 +3,14 @@ import { type CrashPoint, crashPoints, type Durability, hostVanishes } from './c
 const columns: readonly (readonly [Durability, string])[] = [
   ['transaction', 'Postgres, PGlite'],
   ['lease', 'Redis'],
-  ['memory', 'memory'],
+  ['memory', 'Memory'],
 ];
 
-/** The crash-point matrix as the README shows it: the effects in the end, and what the process that takes over sees. */
+/** The crash-point matrix as docs/deduplication.md shows it: the effects in the end, and what the process that takes over sees. */
 export function crashTable(): string {
   const rows = crashPoints.map((point) => row([point.name, ...columns.map(([durability]) => cell(point, durability))]));
-  const names = ['the process dies', ...columns.map(([, name]) => name)];
-  const vanished = row([
-    'at any of these points, with its host',
-    ...columns.map(([durability]) => hostVanishes[durability]),
-  ]);
+  const names = ['The process dies', ...columns.map(([, name]) => name)];
+  const vanished = row(['at any point, with its host', ...columns.map(([durability]) => hostVanishes[durability])]);
   return [row(names), row(names.map(() => '---')), ...rows, vanished].join('\n');
 }
 

@@ -107,16 +107,16 @@ const message = (key: string, value = '20.00 EUR') => ({
   headers: { 'idempotency-key': key },
 });
 
-/** By the names that docs/reading-retries.md has for them. */
+/** By the names that docs/runbook.md has for them. */
 export const causes: Readonly<Record<string, Cause>> = {
-  'The leader moved': onStage(
+  'Leader change': onStage(
     {},
     afterOne(async ({ cluster, send }) => {
       cluster.partition(topic, 0).moveLeader();
       await send();
     }),
   ),
-  'A broker died': onStage(
+  'Broker crash': onStage(
     { cluster: { electionDelayMs: 500, latencyMs: 5 } },
     afterOne(async ({ cluster, send, wait }) => {
       const sent = send();
@@ -125,7 +125,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await sent;
     }),
   ),
-  'No broker answers the door': onStage(
+  'Brokers unreachable': onStage(
     { producer: { deliveryTimeoutMs: 3_000 } },
     afterOne(async ({ cluster, send, wait }) => {
       for (const id of [1, 2, 3]) cluster.broker(id).kill();
@@ -133,11 +133,11 @@ export const causes: Readonly<Record<string, Cause>> = {
       await send();
     }),
   ),
-  'Answers get lost': onStage({}, async ({ cluster, send }) => {
+  'Lost responses': onStage({}, async ({ cluster, send }) => {
     cluster.faults.loseReply();
     await send();
   }),
-  'Too few replicas in sync': onStage(
+  'Too few in-sync replicas': onStage(
     { cluster: { topics: { [topic]: { minInsyncReplicas: 2 } } } },
     afterOne(async ({ cluster, send, wait }) => {
       const { leader } = cluster.partition(topic, 0);
@@ -148,24 +148,23 @@ export const causes: Readonly<Record<string, Cause>> = {
       await sent;
     }),
   ),
-  'Replicas fall behind after the append': answered(20, 'after'),
-  'An earlier batch is being retried': onStage(
+  'Replicas lag after the append': answered(20, 'after'),
+  'Retry of an earlier batch': onStage(
     { producer: { batchSize: 512 } },
     afterOne(async ({ cluster, send }) => {
       cluster.faults.loseRequest();
       await Promise.all([0, 1, 2].map(() => send({ value: 'x'.repeat(400) })));
     }),
   ),
-  'Batches too large for the topic': onStage(
-    { cluster: { topics: { [topic]: { maxMessageBytes: 1_000 } } } },
-    ({ send }) => Promise.all([0, 1, 2, 3].map(() => send({ value: 'x'.repeat(400) }))),
+  'Oversized batches': onStage({ cluster: { topics: { [topic]: { maxMessageBytes: 1_000 } } } }, ({ send }) =>
+    Promise.all([0, 1, 2, 3].map(() => send({ value: 'x'.repeat(400) }))),
   ),
 
-  'Nothing answers in time': onStage({}, async ({ cluster, send }) => {
+  'Delivery timeout': onStage({}, async ({ cluster, send }) => {
     cluster.faults.loseRequest(always);
     await send();
   }),
-  'A batch before it failed, and it may be on its way': onStage(
+  'In flight behind a failed batch': onStage(
     { producer: { deliveryTimeoutMs: 3_000 } },
     afterOne(async ({ cluster, send, wait }) => {
       cluster.faults.loseRequest({ times: 2 });
@@ -175,37 +174,37 @@ export const causes: Readonly<Record<string, Cause>> = {
       await Promise.all([first, send()]);
     }),
   ),
-  'The cluster cannot be asked': onStage({ producer: { maxBlockMs: 3_000 } }, async ({ cluster, send }) => {
+  'Metadata unavailable': onStage({ producer: { maxBlockMs: 3_000 } }, async ({ cluster, send }) => {
     cluster.faults.resetConnection({ api: 'metadata', ...always });
     await send();
   }),
-  'The topic does not exist': onStage({ producer: { maxBlockMs: 30_000 } }, ({ send }) => send({ topic: 'paymens' })),
-  'No permission to write': answered(29),
-  'The broker refuses the record': answered(87),
-  'The record is too large': onStage({ producer: { maxRequestSize: 1_000 } }, ({ send }) =>
+  'Missing topic': onStage({ producer: { maxBlockMs: 30_000 } }, ({ send }) => send({ topic: 'paymens' })),
+  'Missing topic ACL': answered(29),
+  'Invalid record': answered(87),
+  'Oversized record': onStage({ producer: { maxRequestSize: 1_000 } }, ({ send }) =>
     send({ value: 'x'.repeat(2_000) }),
   ),
-  'Memory is full': onStage(
+  'Buffer exhausted': onStage(
     { producer: { bufferMemory: 4_096, maxRequestSize: 4_096, batchSize: 4_096 } },
     afterOne(async ({ cluster, send }) => {
       cluster.faults.loseRequest(always);
       await Promise.all([send({ value: 'x'.repeat(3_900) }), send({ value: 'x'.repeat(3_900) })]);
     }),
   ),
-  'Closed with records on their way': onStage({}, async ({ cluster, producer, send, wait }) => {
+  'Closed with pending records': onStage({}, async ({ cluster, producer, send, wait }) => {
     cluster.faults.loseRequest(always);
     const sent = send();
     await wait(10);
     await producer.close({ timeoutMs: 100 });
     await sent;
   }),
-  'Nobody listens': onStage({}, async ({ cluster, producer, wait }) => {
+  'Unhandled failures': onStage({}, async ({ cluster, producer, wait }) => {
     cluster.faults.answerWith(87);
     producer.enqueue(payment);
     await wait(100);
   }),
 
-  'A delivery timeout left the fate open': onStage(
+  'Sequence gap after a timeout': onStage(
     { producer: { deliveryTimeoutMs: 1_500 } },
     afterOne(async ({ cluster, send, wait }) => {
       cluster.faults.loseRequest({ times: 2 });
@@ -214,7 +213,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await Promise.all([first, send()]);
     }),
   ),
-  'The log went back, and the broker had forgotten the producer': onStage(
+  'Log truncated without an error': onStage(
     { cluster: { profile: 'kafka-4', topics: { [topic]: { minInsyncReplicas: 1 } } } },
     async ({ cluster, send, wait }) => {
       const { leader } = cluster.partition(topic, 0);
@@ -229,7 +228,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await send();
     },
   ),
-  'A later batch was stored without it': onStage(
+  'Overtaken by a later batch': onStage(
     { cluster: { profile: 'kafka-4', latencyMs: 5 }, producer: { batchSize: 512 } },
     afterOne(async ({ cluster, send }) => {
       cluster.faults.answerWith(45, { baseSequence: 1 });
@@ -237,7 +236,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await Promise.all([0, 1].map(() => send({ value: 'x'.repeat(400) })));
     }),
   ),
-  'The topic was deleted and made again': onStage(
+  'Topic recreated': onStage(
     {},
     afterOne(async ({ cluster, send, wait }) => {
       cluster.deleteTopic(topic);
@@ -247,7 +246,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await sent;
     }),
   ),
-  'An unclean election': onStage(
+  'Unclean election': onStage(
     { cluster: { topics: { [topic]: { minInsyncReplicas: 1 } } } },
     afterOne(async ({ cluster, send, wait }) => {
       const { leader } = cluster.partition(topic, 0);
@@ -261,14 +260,14 @@ export const causes: Readonly<Record<string, Cause>> = {
       await send();
     }),
   ),
-  'The broker lost its memory of the producer': onStage(
+  'Producer state lost': onStage(
     {},
     afterOne(async ({ cluster, send }) => {
       cluster.partition(topic, 0).forgetProducers();
       await send();
     }),
   ),
-  'The producer was idle for longer than brokers remember': onStage(
+  'Producer state expired': onStage(
     {},
     afterOne(async ({ send, wait }) => {
       await wait(2 * dayMs);
@@ -284,7 +283,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await send();
     }),
   ),
-  'Another producer took over its id': async (hooks) => {
+  'Producer fenced': async (hooks) => {
     let epoch = 0;
     const sharedId = (transport: Transport): Transport => ({
       connect: (signal) => transport.connect(signal),
@@ -303,32 +302,30 @@ export const causes: Readonly<Record<string, Cause>> = {
       }),
     )(hooks);
   },
-  'Records older than brokers remember': onStage({}, ({ runtime, send }) =>
-    send({ timestamp: runtime.wallClockMs() - 2 * dayMs }),
-  ),
+  'Old timestamps': onStage({}, ({ runtime, send }) => send({ timestamp: runtime.wallClockMs() - 2 * dayMs })),
 
-  'A producer for each request': async (hooks) => {
+  'One producer per request': async (hooks) => {
     for (let index = 0; index < 12; index++) await onStage({}, ({ send }) => send())(hooks);
   },
-  'No producer id to be had': onStage({ cluster: { producerIdBlockDelayMs: 300 } }, ({ send }) => send()),
+  'Producer ID unavailable': onStage({ cluster: { producerIdBlockDelayMs: 300 } }, ({ send }) => send()),
 
   ...transactionCauses,
 
-  'The application sends twice': deduplicating({}, async (dedup) => {
+  'Resend or redelivery': deduplicating({}, async (dedup) => {
     await dedup.process(message('payment-17'), async () => {});
     await dedup.process(message('payment-17'), async () => {});
   }),
-  'Two events share a key': deduplicating({}, async (dedup) => {
+  'Key conflict': deduplicating({}, async (dedup) => {
     await dedup.process(message('payment-17'), async () => {});
     await dedup.process(message('payment-17', '30.00 EUR'), async () => {});
   }),
-  'A partition stands still': deduplicating({}, async (dedup) => {
+  'Blocked partition': deduplicating({}, async (dedup) => {
     const eachMessage = dedup.eachMessage(() => {
       throw new Error('no such account');
     });
     await eachMessage({ topic: 'payments', partition: 0, message: message('payment-17') }).catch(() => undefined);
   }),
-  'The store forgot keys': async ({ dedupHooks }) => {
+  'Store lost keys': async ({ dedupHooks }) => {
     let nowMs = 0;
     const dedup = ledger(dedupHooks, { retentionMs: 1_000 }, memoryStore({ clock: () => nowMs }));
     await dedup.process(message('payment-17'), async () => {
@@ -336,18 +333,18 @@ export const causes: Readonly<Record<string, Cause>> = {
       await dedup.process(message('payment-18'), async () => {});
     });
   },
-  'The store cannot be reached': async ({ dedupHooks }) => {
+  'Store unavailable': async ({ dedupHooks }) => {
     const store = Object.assign(memoryStore(), {
       claim: () => Promise.reject(Object.assign(new Error('gone'), { code: 'ECONNREFUSED' })),
     });
     await ledger(dedupHooks, {}, store).process(message('payment-17'), async () => {});
   },
-  'The handler fails': deduplicating({}, (dedup) =>
+  'Handler failure': deduplicating({}, (dedup) =>
     dedup.process(message('payment-17'), async () => {
       throw new TypeError('no such account');
     }),
   ),
-  'A handler outlives its lease': async ({ dedupHooks }) => {
+  'Lease expired': async ({ dedupHooks }) => {
     let nowMs = 0;
     const store = memoryStore({ clock: () => nowMs });
     const slow = ledger(dedupHooks, { leaseMs: 100 }, store);

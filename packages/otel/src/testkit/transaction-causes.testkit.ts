@@ -57,42 +57,42 @@ const onStage =
     );
   };
 
-/** By the names that docs/reading-retries.md has for them. */
+/** By the names that docs/runbook.md has for them. */
 export const transactionCauses = {
-  'The work threw': onStage(({ transact }) =>
+  'Callback threw': onStage(({ transact }) =>
     transact(async (tx) => {
       await tx.send(payment);
       throw new TypeError('no such account');
     }),
   ),
-  'One of its sends failed': onStage(async ({ cluster, transact }) => {
+  'Failed send': onStage(async ({ cluster, transact }) => {
     cluster.faults.loseRequest(always);
     await transact((tx) => void tx.send(payment));
   }),
-  'It was open for too long': onStage(({ transact, wait }) =>
+  'Transaction timeout': onStage(({ transact, wait }) =>
     transact(async (tx) => {
       await tx.send(payment);
       await wait(20_000);
     }),
   ),
-  'No answer to the commit': onStage(async ({ cluster, transact }) => {
+  'No commit response': onStage(async ({ cluster, transact }) => {
     cluster.faults.loseReply({ api: 'endTxn', ...always });
     await transact((tx) => tx.send(payment));
   }),
-  'Another process has its transactional id': onStage(({ another, transact }) =>
+  'Shared transactional ID': onStage(({ another, transact }) =>
     transact(async (tx) => {
       await tx.send(payment);
       await (await another()).close();
     }),
   ),
-  'The consumer has lost its partitions': onStage(({ transact }) =>
+  Rebalance: onStage(({ transact }) =>
     transact((tx) =>
       tx.consumed({ groupId: 'ledger', memberId: 'billing-7', generationId: 3 }, [
         { topic: 'payments', partition: 0, offset: 7n },
       ]),
     ),
   ),
-  'No permission for the group': onStage(async ({ cluster, transact }) => {
+  'Missing group ACL': onStage(async ({ cluster, transact }) => {
     cluster.faults.answerWith(30, { api: 'txnOffsetCommit' });
     await transact((tx) =>
       tx.consumed({ groupId: 'ledger', memberId: '', generationId: -1 }, [
@@ -100,34 +100,34 @@ export const transactionCauses = {
       ]),
     );
   }),
-  'The brokers ask for an abort': onStage(async ({ cluster, transact }) => {
+  'Broker requires an abort': onStage(async ({ cluster, transact }) => {
     cluster.faults.answerWith(120, { api: 'endTxn' });
     await transact((tx) => tx.send(payment));
   }),
-  'The transactional id was forgotten': onStage(async ({ cluster, transact }) => {
+  'Transactional ID expired': onStage(async ({ cluster, transact }) => {
     cluster.faults.answerWith(49, {});
     await transact((tx) => tx.send(payment));
   }),
-  'Closed in the middle of it': onStage(async ({ producer }) => {
+  'Closed mid-transaction': onStage(async ({ producer }) => {
     const tx = await producer.begin();
     await tx.send(payment);
     await producer.close();
   }),
-  'Whoever began it did not commit': onStage(async ({ producer }) => {
+  'Never committed': onStage(async ({ producer }) => {
     await using tx = await producer.begin();
     await tx.send(payment);
   }),
-  'No permission for the transactional id': onStage(async ({ another, cluster }) => {
+  'Missing transactional ID ACL': onStage(async ({ another, cluster }) => {
     cluster.faults.answerWith(53, { api: 'initProducerId' });
     await another().catch(() => undefined);
   }),
-  'Its transaction was aborted': onStage(({ transact }) =>
+  'Transaction aborted': onStage(({ transact }) =>
     transact((tx) => {
       tx.send(payment);
       throw new TypeError('no such account');
     }),
   ),
-  'The leader lost a part of it': onStage(({ cluster, transact, wait }) =>
+  'Leader lost a batch': onStage(({ cluster, transact, wait }) =>
     transact(async (tx) => {
       await tx.send(payment);
       const { leader } = cluster.partition('payments', 0);

@@ -59,7 +59,7 @@ it('a fault that was asked for by HTTP makes kafkajs store twice; Ctrl-C ends al
 it('every line that it tells to run does what it says', async () => {
   await using program = await running('--topic', 'payments:1');
   const help = await (await fetch(program.control)).text();
-  const page = readFileSync(join(import.meta.dirname, '../../docs/any-client.md'), 'utf8');
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/test-broker.md'), 'utf8');
   const lines = `${page.replaceAll('http://127.0.0.1:9095', program.control)}\n${help}`.split('\n');
   const commands = lines.filter((line) => line.startsWith('curl') && !line.endsWith(program.control));
   expect(commands.length).toBeGreaterThan(10);

@@ -4,8 +4,8 @@ import { expect, it } from 'vitest';
 import { servedApis } from './served-apis.ts';
 
 it('the docs name every request that is answered, with its versions', () => {
-  const page = readFileSync(join(import.meta.dirname, '../../docs/any-client.md'), 'utf8');
-  const [, table] = /\| request .*\n\| -.*\n((?:\|.*\n)+)/.exec(page)!;
+  const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/protocol.md'), 'utf8');
+  const [, table] = /\| Request .*\n\| -.*\n((?:\|.*\n)+)/.exec(page)!;
   const rows = table!
     .trim()
     .split('\n')

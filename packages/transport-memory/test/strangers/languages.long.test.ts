@@ -8,12 +8,10 @@ import { cacheFolder, kafkaJars, provideGo, providePythonClient } from '@sendonc
 import { expect, it } from 'vitest';
 
 const here = import.meta.dirname;
-const page = readFileSync(join(here, '../../docs/other-languages.md'), 'utf8');
 
-/** Runs a program of the page as it stands there, but for the ports. */
+/** Runs an example program unchanged, except for the ports. */
 async function run(file: string, start: (copy: string, folder: string) => Promise<readonly string[]>): Promise<string> {
   const text = readFileSync(join(here, '../../examples/languages', file), 'utf8');
-  expect(page).toContain(text);
   const main = join(here, '../../src/program/main.ts');
   const options = ['--topic', 'payments', '--port', '0', '--control', '0'];
   const broker = spawn(process.execPath, ['--conditions=@sendonce/source', main, ...options]);

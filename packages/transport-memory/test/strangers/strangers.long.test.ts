@@ -1,3 +1,4 @@
+import { readFileSync } from 'node:fs';
 import { decodeRecordBatch, loadAvailableCodecs } from '@sendonce/producer-core/record-batch';
 import { expect, it } from 'vitest';
 import { createMemoryCluster, type MemoryCluster } from '../../src/index.ts';
@@ -96,18 +97,8 @@ it.each(strangers.filter(({ transact }) => transact !== undefined))(
   },
 );
 
-it('the page tells what came of it', async () => {
+it('the manual lists the result for each client', () => {
   const lines = strangers.map(({ name }) => `| ${name} | ${rows.get(name) ?? 'failed'} |`);
-  const page = `# What clients do when a reply is lost
-
-One record is sent, the broker stores it, and its reply gets lost. Each client has its defaults. Before that each of
-them sends a hundred records that are stored once, and reads them in a group of three members, one of which leaves.
-
-| client | the record is |
-| --- | --- |
-${lines.join('\n')}
-
-A test writes this page: \`npm run test:long -- packages/transport-memory -u\`.
-`;
-  await expect(page).toMatchFileSnapshot('../../docs/clients.md');
+  const page = readFileSync(new URL('../../../../docs/test-broker.md', import.meta.url), 'utf8');
+  expect(page).toContain(lines.join('\n'));
 });

@@ -19,7 +19,7 @@ export interface NotificationConsumerOptions {
 
 /**
  * Tells the payer, once. What is sent can't join a transaction of ours, so the key is claimed with a lease, and marked after the effect:
- * a process that dies in between sends it twice (the crash-point matrix in consumer-dedup's README).
+ * a process that dies in between sends it twice (the crash table in docs/deduplication.md).
  */
 export function createNotificationConsumer({ send, events, ...options }: NotificationConsumerOptions) {
   return new PaymentConsumer({
