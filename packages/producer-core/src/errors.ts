@@ -137,9 +137,19 @@ export class ProducerClosedError extends SendonceError {
   }
 }
 
+/**
+ * A failure that every transport reports alike, whatever its `code`:
+ *
+ * - `closed`: the transport's `close()` was called. Never retriable. The code is `TRANSPORT_CLOSED` on Kafka and `CLOSED` in memory.
+ * - `unreachable`: no broker of the cluster could be reached. Retriable, and nothing was sent. The code is `NO_BROKER_REACHABLE` on Kafka and
+ *   `NO_BROKER` in memory.
+ */
+export type TransportErrorKind = 'closed' | 'unreachable';
+
 export interface TransportErrorOptions extends ErrorOptions {
   /** `no` only when no byte of the request left (T2). */
   readonly sent: 'no' | 'maybe';
+  readonly kind?: TransportErrorKind | undefined;
   readonly code?: string | undefined;
   readonly retriable?: boolean | undefined;
 }
@@ -148,10 +158,16 @@ export interface TransportErrorOptions extends ErrorOptions {
 export class TransportError extends SendonceError {
   override readonly name: string = 'TransportError';
   readonly sent: 'no' | 'maybe';
+  /** Set for a closed transport or an unreachable cluster. Unlike `code`, it is the same for every transport. */
+  readonly kind: TransportErrorKind | undefined;
 
-  constructor(message: string, { sent, code = 'TRANSPORT', retriable = true, ...options }: TransportErrorOptions) {
+  constructor(
+    message: string,
+    { sent, kind, code = 'TRANSPORT', retriable = kind !== 'closed', ...options }: TransportErrorOptions,
+  ) {
     super(message, { code, retriable, ...options });
     this.sent = sent;
+    this.kind = kind;
   }
 }
 

@@ -18,6 +18,7 @@ export {
   TransactionError,
   type TransactionOutcome,
   TransportError,
+  type TransportErrorKind,
 } from './errors.ts';
 export type { Guarantees } from './guarantees.ts';
 export type { BlockedPlace, ProducerHealth } from './health.ts';

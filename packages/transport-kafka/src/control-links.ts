@@ -171,6 +171,7 @@ function noBrokerReachable(failures: ReadonlyMap<string, TransportError>, elapse
     `No broker could be reached within ${Math.round(elapsedMs)} ms. Tried: ${lines.join('; ')}`,
     {
       sent: 'no',
+      kind: 'unreachable',
       code: 'NO_BROKER_REACHABLE',
       cause: new AggregateError([...failures.values()], 'each address failed'),
     },

@@ -285,7 +285,7 @@ function bootstrapOf(brokers: ReadOptions['brokers'], security: ListenerSecurity
 
 /** Where the addresses come from may start late, as brokers may. What it throws may hold a secret, so that is only the cause. */
 async function discover(brokers: () => unknown): Promise<BootstrapBroker[]> {
-  const details = { sent: 'no', code: 'NO_BROKER_REACHABLE' } as const;
+  const details = { sent: 'no', kind: 'unreachable', code: 'NO_BROKER_REACHABLE' } as const;
   let found: unknown;
   try {
     found = await brokers();

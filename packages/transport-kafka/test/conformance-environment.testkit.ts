@@ -20,6 +20,7 @@ export const oneBrokerCapabilities: readonly ConformanceCapability[] = [
   'reset-connections',
   'stall-connections',
   'count-traffic',
+  'error-kinds',
   'kill-brokers',
   'abort-old-transactions',
 ];

@@ -1,7 +1,7 @@
 /** The transport contract: for people who write transports. */
 
 export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-export { ConfigError, ProtocolError, SendonceError, TransportError } from '../errors.ts';
+export { ConfigError, ProtocolError, SendonceError, TransportError, type TransportErrorKind } from '../errors.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from '../runtime.ts';
 export { scheduleLastCall } from '../time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';

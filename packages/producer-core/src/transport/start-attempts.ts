@@ -56,5 +56,6 @@ function noBrokers(error: TransportError, waitedMs: number): TransportError {
     waitedMs > 0
       ? `They were waited for as long as waitForBrokersMs allows (${waitedMs} ms).`
       : 'Where they may start later than this process, set waitForBrokersMs.';
-  return new TransportError(`${error.message} ${advice}`, { sent: error.sent, code: error.code, cause: error });
+  const { sent, kind, code } = error;
+  return new TransportError(`${error.message} ${advice}`, { sent, kind, code, cause: error });
 }

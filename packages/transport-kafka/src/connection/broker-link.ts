@@ -431,13 +431,14 @@ export class BrokerLink {
 }
 
 export function closedError(): TransportError {
-  return new TransportError('The transport is closed.', { sent: 'no', code: 'TRANSPORT_CLOSED', retriable: false });
+  return new TransportError('The transport is closed.', { sent: 'no', kind: 'closed', code: 'TRANSPORT_CLOSED' });
 }
 
 function withSent(error: TransportError, sent: 'no' | 'maybe'): TransportError {
   if (error.sent === sent) return error;
   return new TransportError(error.message, {
     sent,
+    kind: error.kind,
     code: error.code,
     retriable: error.retriable,
     cause: error.cause ?? error,

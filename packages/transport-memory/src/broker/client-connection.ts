@@ -304,7 +304,8 @@ export class ClientConnection implements SocketClient {
     this.#pending.clear();
     this.#outbox = [];
     for (const each of pending) each.reject(lost(why, code, each));
-    for (const { reject } of this.#whenOpen.splice(0)) reject(new TransportError(why, { sent: 'no', code }));
+    for (const { reject } of this.#whenOpen.splice(0))
+      reject(new TransportError(why, { sent: 'no', kind: kindOf(code), code }));
     this.#socket?.clientLeft();
     this.#releaseHeldBack();
   }
@@ -328,5 +329,7 @@ function lost(why: string, code: string, { isWritten, request }: { isWritten: bo
   const what = partitionsOf(request)
     .map(({ topic, partition }) => ` ${topic}-${partition}`)
     .join(',');
-  return new TransportError(`${api}${what}: ${why}`, { sent: isWritten ? 'maybe' : 'no', code });
+  return new TransportError(`${api}${what}: ${why}`, { sent: isWritten ? 'maybe' : 'no', kind: kindOf(code), code });
 }
+
+const kindOf = (code: string): 'closed' | undefined => (code === 'CLOSED' ? 'closed' : undefined);

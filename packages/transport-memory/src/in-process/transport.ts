@@ -161,6 +161,7 @@ export class MemoryTransport implements ProtocolTransport {
     }
     throw new TransportError('No broker of the cluster can be reached.', {
       sent: 'no',
+      kind: 'unreachable',
       code: 'NO_BROKER',
       cause: refused,
     });
@@ -183,7 +184,8 @@ export class MemoryTransport implements ProtocolTransport {
   }
 
   #connection(brokerId: number, name = mainConnection): ClientConnection {
-    if (this.#isClosed) throw new TransportError('The transport is closed.', { sent: 'no', code: 'CLOSED' });
+    if (this.#isClosed)
+      throw new TransportError('The transport is closed.', { sent: 'no', kind: 'closed', code: 'CLOSED' });
     const id = `${brokerId} ${name}`;
     const known = this.#connections.get(id);
     if (known !== undefined) return known;

@@ -9,6 +9,7 @@ export const capabilities: readonly ConformanceCapability[] = [
   'reset-connections',
   'answer-errors',
   'count-traffic',
+  'error-kinds',
   'kill-brokers',
   'several-brokers',
   'move-leaders',

@@ -1,4 +1,6 @@
 import assert from 'node:assert/strict';
+import { metadata } from '@sendonce/kafka-protocol';
+import type { ProtocolTransport } from '../../transport/transport.ts';
 import {
   defineCase,
   defineTransportCase,
@@ -8,6 +10,13 @@ import {
   rejectsAsTransportError,
 } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
+
+const callsToAnyBroker = (transport: ProtocolTransport): [string, () => Promise<unknown>][] => [
+  ['connect', () => transport.connect()],
+  ['metadata', () => transport.metadata([])],
+  ['initProducerId', () => transport.initProducerId()],
+  ['request', () => transport.request(null, metadata, {}, { timeoutMs: patientTimeoutMs, connection: 'any' })],
+];
 
 /** Metadata, producer ids, connecting and closing. */
 export const connectionCases: readonly ConformanceCase[] = [
@@ -83,6 +92,45 @@ export const connectionCases: readonly ConformanceCase[] = [
       const transport = environment.createUnreachableTransport();
       await rejectsAsTransportError(transport.connect(), 'connect');
       await transport.close();
+    },
+  ),
+
+  defineCase(
+    ['T2'],
+    'every call to an unreachable cluster rejects with kind "unreachable", retriable and not sent',
+    ['error-kinds'],
+    async (environment) => {
+      const transport = environment.createUnreachableTransport();
+      try {
+        for (const [what, call] of callsToAnyBroker(transport)) {
+          const { kind, retriable, sent } = await rejectsAsTransportError(call(), what);
+          assert.deepEqual({ what, kind, retriable, sent }, { what, kind: 'unreachable', retriable: true, sent: 'no' });
+        }
+      } finally {
+        await transport.close();
+      }
+    },
+  ),
+
+  defineTransportCase(
+    ['T2'],
+    'every call to a closed transport, pending or later, rejects with kind "closed" and is not retriable',
+    ['error-kinds', 'hold-replies'],
+    async (transport, environment) => {
+      const expectClosed = async (what: string, call: Promise<unknown>): Promise<void> => {
+        const { kind, retriable } = await rejectsAsTransportError(call, what);
+        assert.deepEqual({ what, kind, retriable }, { what, kind: 'closed', retriable: false });
+      };
+      const producer = await RawProducer.create(environment, transport);
+      const held = environment.faults.holdReplies({ api: 'produce', times: 1 });
+      const pending = expectClosed('pending produce', producer.send(producer.batch(0, ['pending'])));
+      while (held.count === 0) await delay(environment, 5);
+      await Promise.all([pending, transport.close()]);
+      await expectClosed('produce', producer.send(producer.batch(1, ['late'])));
+      for (const [what, call] of callsToAnyBroker(transport)) await expectClosed(what, call());
+
+      const connecting = environment.createTransport();
+      await Promise.all([expectClosed('pending connect', connecting.connect()), connecting.close()]);
     },
   ),
 

@@ -13,6 +13,7 @@ import type { ProtocolTransport } from '../../transport/transport.ts';
  * - `move-leaders`: a partition's leadership can be moved to another replica.
  * - `forget-producers`: a partition's producer state can be dropped, as when it expired.
  * - `abort-old-transactions`: the coordinator aborts one that is too old at once, or time costs nothing. By itself Kafka looks every ten seconds.
+ * - `error-kinds`: the transport sets `TransportError.kind`.
  */
 export type ConformanceCapability =
   | 'lose-requests'
@@ -26,7 +27,8 @@ export type ConformanceCapability =
   | 'several-brokers'
   | 'move-leaders'
   | 'forget-producers'
-  | 'abort-old-transactions';
+  | 'abort-old-transactions'
+  | 'error-kinds';
 
 export type ConformanceApi =
   | 'produce'
