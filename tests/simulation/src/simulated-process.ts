@@ -7,6 +7,7 @@ import type { ProtocolTransport, Runtime, TimerHandle, Transport } from '@sendon
 export class SimulatedProcess {
   readonly runtime: Runtime;
   readonly #world: Runtime;
+  readonly #death = new AbortController();
   #state: 'running' | 'frozen' | 'killed' = 'running';
   #held: (() => void)[] = [];
 
@@ -26,6 +27,14 @@ export class SimulatedProcess {
     return this.#state === 'killed';
   }
 
+  /**
+   * Aborted by `kill`; pass it to `createProducer`. A killed process never finishes starting, and until the start is aborted Node keeps its
+   * composite `AbortSignal` alive, and through the listeners the whole run.
+   */
+  get signal(): AbortSignal {
+    return this.#death.signal;
+  }
+
   /** Stops the process for a time, as a long garbage collection or SIGSTOP does. What was due meanwhile happens afterwards. */
   freeze(durationMs: number): void {
     if (this.#state !== 'running') return;
@@ -37,6 +46,7 @@ export class SimulatedProcess {
   kill(): void {
     this.#state = 'killed';
     this.#held = [];
+    this.#death.abort();
   }
 
   /** Something reaches this process from outside: now, later or never. */

@@ -124,13 +124,16 @@ export class Application {
 
   #producer({ process }: Running, transport: ProtocolTransport): Promise<TransactionalProducer> {
     const { hasMembers, producer } = this.#world.plan;
-    return createProducer({
-      ...producer,
-      transport: process.wrapProtocol(transport),
-      runtime: process.runtime,
-      transactionalId: hasMembers ? `${this.#name}-${this.#replacements % 2}` : this.#name,
-      logger: quiet,
-    });
+    return createProducer(
+      {
+        ...producer,
+        transport: process.wrapProtocol(transport),
+        runtime: process.runtime,
+        transactionalId: hasMembers ? `${this.#name}-${this.#replacements % 2}` : this.#name,
+        logger: quiet,
+      },
+      { signal: process.signal },
+    );
   }
 
   async #transact(producer: TransactionalProducer, running: Running): Promise<TransactionEntry['outcome']> {
