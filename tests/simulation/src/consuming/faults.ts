@@ -1,9 +1,9 @@
 import type { FaultMatch } from '@sendonce/transport-memory';
 import { Dice } from '../dice.ts';
 import type { ConsumingFault } from './plan.ts';
-import { type ConsumingWorld, pauseFor } from './world.ts';
+import { type ConsumingWorld, groupId, pauseFor } from './world.ts';
 
-/** The topic doesn't grow beyond that. */
+/** A topic doesn't grow beyond that. */
 const partitionsMax = 6;
 const downMaxMs = 8_000;
 const apis: readonly NonNullable<FaultMatch['api']>[] = [
@@ -21,6 +21,9 @@ const apis: readonly NonNullable<FaultMatch['api']>[] = [
   'metadata',
 ];
 
+/** Requests of transactional producers. */
+const transactionApis: typeof apis = ['produce', 'txnOffsetCommit', 'endTxn'];
+
 /** Lets faults strike the group's requests and brokers at random until it is told to stop. */
 export class ConsumingFaults {
   readonly #world: ConsumingWorld;
@@ -33,6 +36,9 @@ export class ConsumingFaults {
   }
 
   start(): void {
+    const { cluster, plan, coverage } = this.#world;
+    const where = plan.effects === 'transactions' ? 'with' : 'without';
+    cluster.onEvent(() => coverage.add(`operation: commit held back ${where} transactions`), ['request-held-back']);
     for (const [kind, gapMs] of Object.entries(this.#world.plan.faultGapsMs))
       void this.#strikeAgainAndAgain(kind as ConsumingFault, gapMs);
   }
@@ -56,9 +62,10 @@ export class ConsumingFaults {
   }
 
   #strike(kind: ConsumingFault, dice: Dice): void | Promise<void> {
-    const { cluster } = this.#world;
+    const { cluster, plan, ledger } = this.#world;
     const { faults } = cluster;
-    const match = (): FaultMatch => ({ api: dice.pick(apis), nth: dice.int(1, 3), times: dice.pick([1, 1, 3]) });
+    const struck = plan.effects === 'transactions' ? [...apis, ...transactionApis] : apis;
+    const match = (): FaultMatch => ({ api: dice.pick(struck), nth: dice.int(1, 3), times: dice.pick([1, 1, 3]) });
     switch (kind) {
       case 'loseRequest':
         faults.loseRequest(match());
@@ -83,16 +90,76 @@ export class ConsumingFaults {
       case 'pauseBroker':
         return this.#takeDown(dice, (brokerId) => cluster.broker(brokerId).pause());
       case 'moveLeader': {
-        const partition = cluster.partition('payments', dice.int(0, this.#world.topic.partitions - 1));
+        const { topic, partition: index } = dice.pick(ledger.partitionsOf(plan.topics));
+        const partition = cluster.partition(topic, index);
         const others = partition.isr.filter((id) => id !== partition.leader && cluster.broker(id).state === 'running');
         if (others.length > 0) partition.moveLeader(dice.pick(others));
         return;
       }
-      case 'addPartitions': {
-        const { topic } = this.#world;
-        if (topic.partitions < partitionsMax) cluster.addPartitions('payments', ++topic.partitions);
+      case 'addPartitions':
+        return this.#addPartition(dice.pick(plan.topics));
+      case 'truncateLog':
+        return this.#truncateLog(dice);
+      case 'lateCommit': {
+        const api = plan.effects === 'transactions' && dice.chance(0.5) ? 'txnOffsetCommit' : 'offsetCommit';
+        // It arrives after the client has given up on it, and has committed more.
+        faults.delay({ api }, { afterCloseMs: dice.scale(100, 6_000) });
+        return;
       }
+      case 'failOverDatabase':
+        return this.#failOverDatabase(dice);
     }
+  }
+
+  #addPartition(topic: string): void {
+    const { cluster, plan, ledger, coverage, trace } = this.#world;
+    const count = ledger.partitionsOf([topic]).length;
+    if (count >= (plan.mode === 'operations' ? plan.partitions + 2 : partitionsMax)) return;
+    // `from` says where a group begins a topic. Once it has, whatever is written to a new partition is new to it.
+    const hasBegun = ledger
+      .partitionsOf([topic])
+      .every(({ partition }) => cluster.committedOffset(groupId, topic, partition) !== null);
+    cluster.addPartitions(topic, count + 1);
+    ledger.addPartition(topic, plan.from === 'earliest' || hasBegun);
+    trace.note('fault', () => `${topic}-${count} is added`);
+    coverage.add('operation: partition added');
+    if (plan.from === 'latest' && hasBegun) coverage.add("operation: partition added under from: 'latest'");
+  }
+
+  /** The followers of a partition are down while it grows; then its leader dies, and one of them is elected. */
+  async #truncateLog(dice: Dice): Promise<void> {
+    const { cluster, plan, ledger, coverage, trace } = this.#world;
+    const target = dice.pick(ledger.partitionsOf(plan.topics));
+    const partition = cluster.partition(target.topic, target.partition);
+    const { leader } = partition;
+    const followers = this.#brokerIds.filter((id) => id !== leader);
+    if (this.#brokerIds.some((id) => cluster.broker(id).state !== 'running') || leader < 0) return;
+    for (const id of followers) cluster.broker(id).kill();
+    await pauseFor(this.#world, dice.int(500, 4_000));
+    if (this.#isOver) return;
+    if (String(partition.isr) === String(leader)) {
+      const removed = target.truncate(() => {
+        cluster.broker(leader).kill();
+        this.#bringUp(dice.pick(followers));
+        partition.uncleanElection();
+        return partition.logEndOffset;
+      });
+      trace.note('fault', () => `${target.name} loses ${removed} records and ends at ${partition.logEndOffset}`);
+      if (removed > 0) coverage.add('operation: log truncated');
+      await pauseFor(this.#world, dice.scale(1, 2_000));
+    }
+    for (const id of this.#brokerIds) this.#bringUp(id);
+  }
+
+  #failOverDatabase(dice: Dice): void {
+    const { database, ledger, coverage, trace } = this.#world;
+    const { effectsLost, rewinds } = database.failOver(dice.scale(1, 12), dice.pick([0, 0, 100, 2_000]));
+    for (const stored of rewinds) {
+      const partition = ledger.partition(stored);
+      partition.allowRewindTo(Number(stored.nextOffset));
+      trace.note('fault', () => `the stored offset of ${partition.name} is back at ${stored.nextOffset}`);
+    }
+    if (effectsLost > 0) coverage.add('operation: database failover lost effects');
   }
 
   async #takeDown(dice: Dice, act: (brokerId: number) => void): Promise<void> {

@@ -1,19 +1,20 @@
 import { parseArgs } from 'node:util';
 import { Coverage } from '../coverage.ts';
-import type { ConsumingMode } from './plan.ts';
+import { consumingModes } from './plan.ts';
 import { runConsumingSeed } from './run-seed.ts';
 
-/** `npm run sim:consume -- --mode rough --from 0 --seeds 100 [--wire]`, or `--seed 7` for one with its story. */
+/** `npm run sim:consume -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7` for one with its story. */
 const { values } = parseArgs({
   options: {
-    mode: { type: 'string', default: 'rough' },
+    mode: { type: 'string', default: 'operations' },
     from: { type: 'string', default: '0' },
     seeds: { type: 'string', default: '100' },
     seed: { type: 'string' },
     wire: { type: 'boolean', default: false },
   },
 });
-const mode = values.mode as ConsumingMode;
+const mode = consumingModes.find((each) => each === values.mode);
+if (mode === undefined) throw new Error(`--mode must be one of ${consumingModes.join(', ')}, not "${values.mode}"`);
 if (values.seed !== undefined) {
   const { trace, violations } = await runConsumingSeed(Number(values.seed), mode, {
     isTraced: true,
@@ -22,13 +23,18 @@ if (values.seed !== undefined) {
   console.log(trace.join('\n'));
   process.exitCode = violations.length === 0 ? 0 : 1;
 } else {
+  // Only the trace of a single seed shows where an error was made.
+  Error.stackTraceLimit = 0;
   const coverage = new Coverage();
+  const failed: number[] = [];
   for (let seed = Number(values.from); seed < Number(values.from) + Number(values.seeds); seed++) {
     const result = await runConsumingSeed(seed, mode, { isOnWire: values.wire });
     coverage.merge(result.coverage.counts);
     for (const { property, message } of result.violations.slice(0, 3))
       console.log(`seed ${seed}: ${property}: ${message}`);
-    if (result.violations.length > 0) process.exitCode = 1;
+    if (result.violations.length > 0) failed.push(seed);
   }
   for (const [what, times] of [...coverage.counts].sort()) console.log(`${String(times).padStart(9)}  ${what}`);
+  console.log(`${failed.length} of ${values.seeds} seeds failed`);
+  process.exitCode = failed.length === 0 ? 0 : 1;
 }

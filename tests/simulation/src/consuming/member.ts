@@ -1,71 +1,106 @@
-import { type Consumer, type ConsumerMessage, type ConsumerOptions, createConsumer } from '@sendonce/consumer';
-import { offsetCommit } from '@sendonce/kafka-protocol';
+import {
+  type Consumer,
+  type ConsumerEvent,
+  type ConsumerMessage,
+  type ConsumerOptions,
+  createConsumer,
+} from '@sendonce/consumer';
+import { createDeduplicator } from '@sendonce/consumer-dedup';
+import { createProducer, type Transaction, type TransactionalProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { Dice } from '../dice.ts';
 import type { Violation } from '../evidence.ts';
 import { SimulatedProcess } from '../simulated-process.ts';
-import type { ConsumingWorld } from './world.ts';
+import type { DatabaseClient } from './database.ts';
+import { watchCommits } from './watch-commits.ts';
+import { type ConsumingWorld, groupId, quiet, resultsTopic } from './world.ts';
+
+/** How a member is deployed. */
+export interface Deployment {
+  readonly topics: readonly string[];
+  /** Stays the same over restarts. */
+  readonly instance: string;
+  readonly isStatic: boolean;
+}
+
+/** What the plan's `effects` add to a handler's context. */
+interface EffectContext {
+  readonly client?: DatabaseClient;
+  readonly tx?: Transaction;
+}
+type Options = ConsumerOptions<EffectContext, EffectContext, Transaction>;
+
+const handlerFailure = new Error('by chance');
 
 /** A process with one consumer in it. */
 export class Member {
   readonly name: string;
-  readonly process: SimulatedProcess;
+  readonly deployment: Deployment;
+  readonly #process: SimulatedProcess;
   readonly #world: ConsumingWorld;
-  readonly #transport: ProtocolTransport;
+  readonly #transports: ProtocolTransport[] = [];
   readonly #dice: Dice;
   /** `null` until it has started. */
   #consumer: Consumer | null = null;
+  #producer: TransactionalProducer | undefined;
 
-  constructor(world: ConsumingWorld, name: string) {
+  constructor(world: ConsumingWorld, name: string, deployment: Deployment) {
     this.name = name;
+    this.deployment = deployment;
     this.#world = world;
     const runtime = world.runtime.fork(name);
-    this.process = new SimulatedProcess(runtime);
-    const report = ({ property, message }: Violation) => world.ledger.report(property, `${name}: ${message}`);
-    this.#transport =
-      world.network?.transport(this.process, { requestTimeoutMs: 5_000 }, report) ??
-      world.cluster.transport({ connectTimeoutMs: 2_000, requestTimeoutMs: 5_000 });
+    this.#process = new SimulatedProcess(runtime);
     this.#dice = new Dice(() => runtime.random());
-  }
-
-  get isAlive(): boolean {
-    return this.#consumer !== null && !this.process.isKilled;
   }
 
   /** Rejects when no broker can be reached. */
   async start(): Promise<void> {
-    const { plan, trace } = this.#world;
-    const handling: Pick<ConsumerOptions, 'handle' | 'handleBatch' | 'concurrency'> =
+    const { plan, trace, ledger, database } = this.#world;
+    const { topics, instance, isStatic } = this.deployment;
+    const { runtime, signal } = this.#process;
+    const handling: Pick<Options, 'handle' | 'handleBatch' | 'concurrency'> =
       plan.style === 'in batches'
-        ? { handleBatch: (messages) => this.#handleBatch(messages) }
-        : { handle: (message) => this.#handle(message), concurrency: plan.style === 'by key' ? 3 : 1 };
-    this.#consumer = await createConsumer({
+        ? { handleBatch: (messages, context) => this.#handle(messages, context) }
+        : {
+            handle: (message, context) => this.#handle([message], context),
+            concurrency: plan.style === 'by key' ? 3 : 1,
+          };
+    if (plan.effects === 'transactions') {
+      this.#producer = await createProducer(
+        { transport: this.#connect(), runtime, transactionalId: instance, logger: quiet },
+        { signal },
+      );
+    }
+    const store = plan.effects === 'database' ? database.connect(this.#process) : undefined;
+    const options: Options = {
       ...handling,
-      transport: this.#watch(this.process.wrapProtocol(this.#transport)),
-      groupId: 'ledger',
-      topics: ['payments'],
+      transport: watchCommits(this.#connect(), ledger, this.name),
+      groupId,
+      topics,
+      from: plan.from,
+      groupInstanceId: isStatic ? instance : undefined,
       groupProtocol: plan.groupProtocol,
-      runtime: this.process.runtime,
+      transactions: this.#producer,
+      dedup: store && createDeduplicator({ store, namespace: groupId, commitOffsets: true, logger: quiet }),
+      runtime,
       sessionTimeoutMs: plan.sessionTimeoutMs,
       heartbeatIntervalMs: plan.heartbeatIntervalMs,
       drainTimeoutMs: plan.drainTimeoutMs,
       commitIntervalMs: plan.commitIntervalMs,
       fetchAheadBytes: plan.fetchAheadBytes,
       metadataMaxAgeMs: 5_000,
-      onFailure: ({ message, attempt }) => {
+      onFailure: ({ message, attempt, error }) => {
+        if (error !== handlerFailure)
+          ledger.report("only a handler's own failure reaches the failure policy", `${this.name}: ${String(error)}`);
         if (attempt < 4) return { outcome: 'retry', afterMs: this.#dice.scale(1, 200) };
-        this.#world.ledger.skips(message.partition, Number(message.offset));
+        ledger.skips(message);
         return { outcome: 'skipped' };
       },
-      hooks: {
-        onEvent: ({ type, ...event }) => {
-          this.#world.coverage.add(`event: ${type}`);
-          trace.note(this.name, () => `${type} ${JSON.stringify(event, showBigInt)}`);
-        },
-      },
-      logger: { info: () => {}, warn: () => {} },
-    });
-    trace.note(this.name, () => 'has started');
+      hooks: { onEvent: (event) => this.#onEvent(event) },
+      logger: quiet,
+    };
+    this.#consumer = await createConsumer(options);
+    trace.note(this.name, () => `has started: ${JSON.stringify(this.deployment)}`);
   }
 
   async close(): Promise<void> {
@@ -75,72 +110,63 @@ export class Member {
     await consumer?.close();
     const tookMs = this.#world.runtime.monotonicMs() - beganMs;
     this.#world.trace.note(this.name, () => `closed in ${Math.round(tookMs)} ms`);
+    await this.#producer?.close();
   }
 
   /** The process dies, and its connections with it. */
   kill(): void {
-    this.process.kill();
-    void this.#transport.close();
+    this.#process.kill();
+    for (const transport of this.#transports) void transport.close();
     this.#world.trace.note(this.name, () => 'is killed');
   }
 
   freeze(durationMs: number): void {
     this.#world.trace.note(this.name, () => `freezes for ${durationMs} ms`);
-    this.process.freeze(durationMs);
+    this.#process.freeze(durationMs);
   }
 
-  async #handle({ partition, offset, key }: ConsumerMessage): Promise<void> {
-    const { ledger, plan, trace } = this.#world;
-    const at = Number(offset);
-    ledger.begins(this.name, partition, at, key === null ? null : String(key));
-    await this.#work();
-    if (this.#dice.chance(plan.failing)) throw new Error('by chance');
-    ledger.ends(partition, at);
-    trace.note(this.name, () => `handled ${partition}:${at}`);
+  #connect(): ProtocolTransport {
+    const { network, cluster, ledger } = this.#world;
+    const report = ({ property, message }: Violation) => ledger.report(property, `${this.name}: ${message}`);
+    const transport =
+      network?.transport(this.#process, { requestTimeoutMs: 5_000 }, report) ??
+      cluster.transport({ connectTimeoutMs: 2_000, requestTimeoutMs: 5_000 });
+    this.#transports.push(transport);
+    return this.#process.wrapProtocol(transport);
   }
 
-  /** All of it or nothing, as a transaction does it. */
-  async #handleBatch(messages: readonly ConsumerMessage[]): Promise<void> {
+  /** All of the messages or none, as a transaction does it. */
+  async #handle(messages: readonly ConsumerMessage[], { client, tx }: EffectContext): Promise<void> {
     const { ledger, plan, trace } = this.#world;
-    const { partition, offset } = messages[0]!;
-    ledger.begins(this.name, partition, Number(offset), null);
-    await this.#work();
-    if (this.#dice.chance(plan.failing)) throw new Error('by chance');
+    const first = messages[0]!;
+    if (!this.deployment.topics.includes(first.topic))
+      ledger.report('a member handles only topics it subscribes to', `${this.name} got ${first.topic}`);
+    ledger.begins(this.name, first);
+    const durationMs = this.#dice.int(0, plan.handlingMaxMs);
+    if (durationMs > 0) await new Promise<void>((resolve) => this.#process.runtime.schedule(durationMs, resolve));
+    if (this.#dice.chance(plan.failing)) throw handlerFailure;
     for (const message of messages) {
-      ledger.begins(this.name, partition, Number(message.offset), null);
-      ledger.ends(partition, Number(message.offset));
+      if (message !== first) ledger.begins(this.name, message);
+      client?.insert(String(message.value));
+      void tx?.send({ topic: resultsTopic, value: message.value });
+      ledger.ends(message);
     }
-    trace.note(this.name, () => `handled ${partition}:${offset} to ${messages.at(-1)!.offset}`);
+    trace.note(this.name, () => {
+      const handled = messages.map(({ offset, value }) => `${offset} (record ${value})`);
+      return `handled ${first.topic}-${first.partition}:${handled.join(', ')}`;
+    });
   }
 
-  async #work(): Promise<void> {
-    const { handlingMaxMs } = this.#world.plan;
-    const durationMs = this.#dice.int(0, handlingMaxMs);
-    if (durationMs > 0) await new Promise<void>((resolve) => this.process.runtime.schedule(durationMs, resolve));
-  }
-
-  /** Sees commits as they leave, and what was answered. */
-  #watch(transport: ProtocolTransport): ProtocolTransport {
-    const { ledger } = this.#world;
-    const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
-      if (api.key !== offsetCommit.key) return transport.request(brokerId, api, body, options);
-      const { topics } = body as unknown as {
-        topics: { partitions: { partitionIndex: number; committedOffset: bigint }[] }[];
-      };
-      const commits = new Map(
-        topics.flatMap(({ partitions }) =>
-          partitions.map(({ partitionIndex, committedOffset }) => [partitionIndex, Number(committedOffset)] as const),
-        ),
+  #onEvent(event: ConsumerEvent): void {
+    const { coverage, trace, ledger, database } = this.#world;
+    const { type, ...details } = event;
+    coverage.add(`event: ${type}`);
+    trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
+    if (event.type === 'store-behind' && !database.hasLostOffsetOf(event))
+      ledger.report(
+        'no loss is reported that did not happen',
+        `${this.name}: ${type} of ${ledger.partition(event).name}`,
       );
-      for (const [partition, offset] of commits) ledger.commits(this.name, partition, offset);
-      const answer = await transport.request(brokerId, api, body, options);
-      const { topics: answered } = answer.body as unknown as ReturnType<typeof offsetCommit.decodeResponse>['body'];
-      for (const { partitions } of answered)
-        for (const { partitionIndex, errorCode } of partitions)
-          ledger.answered(partitionIndex, commits.get(partitionIndex)!, errorCode === 0);
-      return answer;
-    };
-    return { ...transport, request };
   }
 }
 

@@ -1,131 +1,127 @@
+import type { ConsumerMessage, TopicPartition } from '@sendonce/consumer';
+import type { MemoryCluster, PartitionHandle } from '@sendonce/transport-memory';
 import type { Violation } from '../evidence.ts';
+import { readLoggedBatch } from '../log-reader.ts';
+import { type LedgerRecord, PartitionLedger } from './partition-ledger.ts';
+import type { ConsumingPlan } from './plan.ts';
 
-/** A message as the ledger knows it: by its place in the log. */
-interface Entry {
-  readonly key: string | null;
-  /** Handlers that ended well. */
-  handled: number;
-  /** Somebody decided to pass it over. */
-  isSkipped: boolean;
-}
-
-/**
- * What handlers did and what members committed, held against the promises as it happens. It sees handlers begin and end, and commits as they
- * leave, and shares no code with the consumer.
- */
+/** What was produced and what handlers did with it, checked as it happens. Shares no code with the consumer. */
 export class MessageLedger {
   readonly violations: Violation[] = [];
-  readonly #partitions = new Map<number, Entry[]>();
-  /** The furthest that a member was told of. */
-  readonly #committed = new Map<number, number>();
-  /** Commits that left and that nobody answered, each as `partition:offset`, with how often. */
-  readonly #unanswered = new Map<string, number>();
-  /** Of those that are handled with others at once, only messages of the same key wait for each other. */
-  readonly #orderByKey: boolean;
+  readonly #plan: ConsumingPlan;
+  readonly #cluster: MemoryCluster;
+  /** By id. */
+  readonly #records: LedgerRecord[] = [];
+  readonly #topics = new Map<string, PartitionLedger[]>();
   repeats = 0;
 
-  constructor(orderByKey: boolean) {
-    this.#orderByKey = orderByKey;
+  constructor(plan: ConsumingPlan, cluster: MemoryCluster) {
+    this.#plan = plan;
+    this.#cluster = cluster;
+    for (const topic of plan.topics) {
+      this.#topics.set(topic, []);
+      for (let count = 0; count < plan.partitions; count++) this.addPartition(topic, plan.from === 'earliest');
+    }
   }
 
   report(property: string, message: string): void {
     this.violations.push({ property, message });
   }
 
-  begins(member: string, partition: number, offset: number, key: string | null): void {
-    const entries = this.#entries(partition);
-    entries[offset] ??= { key, handled: 0, isSkipped: false };
-    for (let before = 0; before < offset; before++) {
-      const entry = entries[before];
-      if (entry !== undefined && isDone(entry)) continue;
-      // What was not begun has a key that nobody knows: only the next commit shows whether it was passed over.
-      if (this.#orderByKey && (entry === undefined || key === null || entry.key !== key)) continue;
-      this.report(
-        'H2 a message begins when all before it have their outcome',
-        `${member} began ${partition}:${offset}, and ${before} was not done`,
-      );
-      return;
-    }
+  partitionsOf(topics: readonly string[]): PartitionLedger[] {
+    return topics.flatMap((topic) => this.#topics.get(topic)!);
   }
 
-  ends(partition: number, offset: number): void {
-    const entry = this.#entries(partition)[offset]!;
-    if (entry.handled++ > 0) this.repeats++;
+  partition({ topic, partition }: TopicPartition): PartitionLedger {
+    return this.#topics.get(topic)![partition]!;
   }
 
-  skips(partition: number, offset: number): void {
-    this.#entries(partition)[offset]!.isSkipped = true;
-  }
-
-  /** A commit leaves. That is not to say that it counts. */
-  commits(member: string, partition: number, offset: number): void {
-    this.#countUnanswered(partition, offset, 1);
-    const missing = this.#missingBefore(partition, offset);
-    if (missing === null) return;
-    this.report(
-      'H2 only what has its outcome is committed',
-      `${member} committed ${partition}:${offset}, and ${missing} was not done`,
+  /** Unless `isReadWhole`, the group's first commit says where it begins. */
+  addPartition(topic: string, isReadWhole: boolean): void {
+    const partitions = this.#topics.get(topic)!;
+    const partition = partitions.length;
+    const handle = this.#cluster.partition(topic, partition);
+    partitions.push(
+      new PartitionLedger(
+        { topic, partition },
+        isReadWhole ? 0 : Number.POSITIVE_INFINITY,
+        (from) => idsIn(handle, from).map((id) => this.#records[id]!),
+        (violation) => this.violations.push(violation),
+      ),
     );
   }
 
-  /** The group has told a member whether it committed that. */
-  answered(partition: number, offset: number, isCommitted: boolean): void {
-    this.#countUnanswered(partition, offset, -1);
-    if (isCommitted) this.#committed.set(partition, Math.max(offset, this.#committed.get(partition) ?? 0));
+  /** Returns the value of a record that is about to be produced. */
+  produces(key: string | null): string {
+    const id = this.#records.length;
+    this.#records.push({ id, key, handled: 0, isSkipped: false, wasTruncated: false });
+    return String(id);
   }
 
-  /**
-   * What the group says now. A commit that nobody was told of may be lost with its broker. One whose connection broke may still arrive, behind
-   * a newer one, and the group takes what comes last: no client can prevent it.
-   */
-  finds(partition: number, committed: number): void {
-    const before = this.#committed.get(partition) ?? 0;
-    if (committed >= before) return;
-    if ((this.#unanswered.get(`${partition}:${committed}`) ?? 0) > 0) {
-      this.#countUnanswered(partition, committed, -1);
-      this.#committed.set(partition, committed);
-      return;
-    }
-    this.report('H2 commits never go back', `${partition} went from ${before} back to ${committed}`);
-  }
-
-  #countUnanswered(partition: number, offset: number, change: 1 | -1): void {
-    const commit = `${partition}:${offset}`;
-    this.#unanswered.set(commit, (this.#unanswered.get(commit) ?? 0) + change);
-  }
-
-  /** Nothing happens any more. `end` is where the log ends. */
-  checkEnd(partition: number, end: number, committed: number | null, exactlyOnce: boolean): void {
-    const missing = this.#missingBefore(partition, end);
-    if (missing !== null) this.report('H1 every message has its outcome', `${partition}:${missing} never had one`);
-    if (committed !== end && end > 0)
-      this.report('H2 what is handled gets committed', `${partition} ends at ${end}, and ${committed} is committed`);
-    if (!exactlyOnce) return;
-    const repeated = this.#entries(partition).findIndex(({ handled }) => handled > 1);
-    if (repeated >= 0)
+  begins(member: string, message: ConsumerMessage): void {
+    const { style, from, history } = this.#plan;
+    const record = this.#recordOf(message);
+    const partition = this.partition(message);
+    partition.begins(member, Number(message.offset), record, style === 'by key');
+    if (from === 'latest' && record.id < history)
       this.report(
-        'H5 where members come and go in order, nothing is handled twice',
-        `${partition}:${repeated} was handled ${this.#entries(partition)[repeated]!.handled} times`,
+        "from: 'latest' skips what was written before the group began",
+        `${member} began ${partition.name}:${message.offset}`,
       );
   }
 
-  #missingBefore(partition: number, offset: number): number | null {
-    const entries = this.#entries(partition);
-    for (let before = 0; before < offset; before++) {
-      const entry = entries[before];
-      if (entry === undefined || !isDone(entry)) return before;
+  ends(message: ConsumerMessage): void {
+    if (this.#recordOf(message).handled++ > 0) this.repeats++;
+  }
+
+  skips(message: ConsumerMessage): void {
+    this.#recordOf(message).isSkipped = true;
+  }
+
+  checkHandledOnce(): void {
+    const repeated = this.#records.find(({ handled }) => handled > 1);
+    if (repeated === undefined) return;
+    this.report(
+      'H5 where members come and go in order, nothing is handled twice',
+      `record ${repeated.id} was handled ${repeated.handled} times`,
+    );
+  }
+
+  /** `effects`: the record's value for each committed effect. The first required record of `topics` that has none and was not skipped. */
+  missingEffect(topics: readonly string[], effects: readonly string[]): Violation | null {
+    const ids = new Set(effects.map(Number));
+    for (const { name, required } of this.partitionsOf(topics)) {
+      const missing = required.find(({ id, isSkipped }) => !isSkipped && !ids.has(id));
+      if (missing !== undefined)
+        return { property: 'every message has its effect', message: `record ${missing.id} of ${name} has none` };
     }
     return null;
   }
 
-  #entries(partition: number): Entry[] {
-    let entries = this.#partitions.get(partition);
-    if (entries === undefined) {
-      entries = [];
-      this.#partitions.set(partition, entries);
+  checkEffectsOnce(effects: readonly string[]): void {
+    const seen = new Set<string>();
+    for (const value of effects) {
+      // To Kafka's transactions, a record that is written again after a truncation is another one. Its idempotency key is the same.
+      const mayRepeat = this.#plan.effects === 'transactions' && this.#records[Number(value)]!.wasTruncated;
+      if (seen.has(value) && !mayRepeat) this.report('no effect is committed twice', `that of record ${value} is`);
+      seen.add(value);
     }
-    return entries;
+  }
+
+  #recordOf({ value }: ConsumerMessage): LedgerRecord {
+    return this.#records[Number(String(value))]!;
   }
 }
 
-const isDone = ({ handled, isSkipped }: Entry): boolean => handled > 0 || isSkipped;
+/** The ids of the records from an offset to the high watermark. */
+function idsIn(handle: PartitionHandle, from: number): number[] {
+  const end = handle.highWatermark;
+  if (end <= from) return [];
+  const batches = handle.batches();
+  const first = batches.findLastIndex((bytes) => bytes.readBigInt64BE(0) <= from);
+  return batches
+    .slice(first)
+    .map(readLoggedBatch)
+    .flatMap(({ baseOffset, values }) => values.slice(Math.max(0, from - baseOffset), Math.max(0, end - baseOffset)))
+    .map(Number);
+}

@@ -4,10 +4,13 @@ import { Dice } from '../dice.ts';
 /**
  * - `calm`: members come and go in order, and partitions move between brokers. Each message must be handled exactly once.
  * - `rough`: processes die and freeze, brokers die, requests get lost. Each must be handled at least once.
+ * - `operations`: short runs, calm or rough, with what operators do and suffer: redeploys with other subscriptions, static members, added
+ *   partitions, log truncation, late commits and database failover. Effects in transactions or in a database must be there exactly once.
  */
-export type ConsumingMode = 'calm' | 'rough';
+export const consumingModes = ['calm', 'rough', 'operations'] as const;
+export type ConsumingMode = (typeof consumingModes)[number];
 
-export const consumingFaults = [
+const roughFaults = [
   'loseRequest',
   'loseReply',
   'delayRequest',
@@ -19,13 +22,13 @@ export const consumingFaults = [
   'moveLeader',
   'addPartitions',
 ] as const;
-export type ConsumingFault = (typeof consumingFaults)[number];
+export type ConsumingFault = (typeof roughFaults)[number] | 'truncateLog' | 'lateCommit' | 'failOverDatabase';
 
 const harmless: readonly ConsumingFault[] = ['moveLeader', 'addPartitions'];
 
 /** What becomes of a member after a while. */
-export const fates = ['close', 'kill', 'freeze', 'stay'] as const;
-export type MemberFate = (typeof fates)[number];
+const fates = ['close', 'kill', 'freeze', 'stay'] as const;
+export type MemberFate = (typeof fates)[number] | 'redeploy';
 
 /** How a member handles its messages. */
 export type Style = 'in order' | 'by key' | 'in batches';
@@ -34,7 +37,18 @@ export interface ConsumingPlan {
   readonly seed: number;
   readonly mode: ConsumingMode;
   readonly brokers: number;
+  readonly topics: readonly string[];
+  /** Of each topic, at the start. */
   readonly partitions: number;
+  readonly from: 'earliest' | 'latest';
+  /** Records that are written before the first member starts. */
+  readonly history: number;
+  /** Where handlers leave their effects: nowhere, in Kafka's transactions, or in the database of a deduplicator with `commitOffsets`. */
+  readonly effects: 'none' | 'transactions' | 'database';
+  /** Nothing happens that excuses running a handler twice. */
+  readonly handlesOnce: boolean;
+  /** So many of the seats have a `groupInstanceId`. */
+  readonly staticSeats: number;
   /** Members that there are at once, at most. */
   readonly seats: number;
   readonly durationMs: number;
@@ -42,6 +56,8 @@ export interface ConsumingPlan {
   readonly sendGapMs: number;
   /** As many as can be handled in a few minutes. */
   readonly messagesMax: number;
+  /** Messages that are sent at once, at most. */
+  readonly burstMax: number;
   readonly keys: number;
   /** How long a member lives on average. */
   readonly lifeMs: number;
@@ -63,7 +79,11 @@ export interface ConsumingPlan {
 export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan {
   const runtime = createSimulatedRuntime({ seed }).fork('consuming plan');
   const dice = new Dice(() => runtime.random());
-  const kinds = (mode === 'calm' ? harmless : consumingFaults).filter(() => dice.chance(0.4));
+  return mode === 'operations' ? planOperations(seed, dice) : planGroup(seed, mode, dice);
+}
+
+function planGroup(seed: number, mode: 'calm' | 'rough', dice: Dice): ConsumingPlan {
+  const kinds = (mode === 'calm' ? harmless : roughFaults).filter(() => dice.chance(0.4));
   const sessionTimeoutMs = dice.int(3_000, 10_000);
   // Now and then longer than the session: the member must live all the same.
   const handlingMaxMs = dice.pick([0, 0, 5, 50, 50, 500, 500, 12_000]);
@@ -72,6 +92,13 @@ export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan 
     seed,
     mode,
     brokers: dice.int(1, 3),
+    topics: ['payments'],
+    from: 'earliest',
+    history: 0,
+    effects: 'none',
+    handlesOnce: mode === 'calm',
+    staticSeats: 0,
+    burstMax: 20,
     partitions: dice.int(1, 4),
     seats: dice.int(1, 4),
     durationMs: dice.int(10_000, 60_000),
@@ -92,5 +119,47 @@ export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan 
     commitIntervalMs: dice.pick([0, 100, 1_000, 5_000]),
     fetchAheadBytes: dice.pick([1, 1_000, 64_000_000]),
     faultGapsMs: Object.fromEntries(kinds.map((kind) => [kind, dice.scale(300, 20_000)])),
+  };
+}
+
+/** Faults of operations need few records and little time, but rare combinations: many small runs find more than a few large ones. */
+function planOperations(seed: number, dice: Dice): ConsumingPlan {
+  const isRough = dice.chance(0.4);
+  const base = planGroup(seed, isRough ? 'rough' : 'calm', dice);
+  const effects = dice.pick(['none', 'transactions', 'database'] as const);
+  const durationMs = dice.int(6_000, 20_000);
+  const truncates = dice.chance(0.3);
+  const redeploys = dice.chance(0.5);
+  const losses: ConsumingFault[] = [
+    ...(truncates ? (['truncateLog'] as const) : []),
+    ...(dice.chance(effects === 'transactions' ? 0.6 : 0.15) ? (['lateCommit'] as const) : []),
+    ...(effects === 'database' && dice.chance(0.7) ? (['failOverDatabase'] as const) : []),
+  ];
+  const kinds = [...losses, ...(dice.chance(0.4) ? (['addPartitions'] as const) : [])];
+  const messagesMax = dice.int(20, 80);
+  return {
+    ...base,
+    mode: 'operations',
+    brokers: truncates ? dice.pick([2, 2, 3]) : dice.pick([1, 1, 2, 3]),
+    topics: redeploys ? ['payments', 'refunds'] : ['payments'],
+    partitions: dice.int(1, 2),
+    from: dice.pick(['earliest', 'earliest', 'latest']),
+    history: dice.pick([0, 10]),
+    effects,
+    // A rebalance aborts transactions.
+    handlesOnce: !isRough && losses.length === 0 && effects !== 'transactions',
+    seats: dice.int(1, 3),
+    staticSeats: dice.pick([0, 0, 1, 3]),
+    durationMs,
+    messagesMax,
+    burstMax: 8,
+    sendGapMs: Math.round((4 * durationMs) / messagesMax),
+    lifeMs: dice.scale(3_000, 30_000),
+    fates: redeploys ? [...base.fates, 'redeploy', 'redeploy'] : base.fates,
+    // Neither goes with `concurrency`.
+    style: effects !== 'none' && base.style === 'by key' ? 'in batches' : base.style,
+    handlingMaxMs: Math.min(base.handlingMaxMs, 500),
+    heartbeatIntervalMs: Math.max(base.heartbeatIntervalMs, 800),
+    faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, dice.scale(2_000, 12_000)])) },
   };
 }

@@ -1,17 +1,19 @@
-import { createProducer } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { Coverage } from '../coverage.ts';
-import { Dice } from '../dice.ts';
 import type { Violation } from '../evidence.ts';
 import { planWire } from '../plan.ts';
 import { Trace } from '../trace.ts';
+import { committedView } from '../transactions/committed-view.ts';
 import { SimulatedNetwork } from '../wire/simulated-network.ts';
+import { SimulatedDatabase } from './database.ts';
 import { ConsumingFaults } from './faults.ts';
-import { Member } from './member.ts';
 import { MessageLedger } from './message-ledger.ts';
 import { type ConsumingMode, planConsuming } from './plan.ts';
-import { type ConsumingWorld, pauseFor } from './world.ts';
+import { occupySeat, startMember } from './seat.ts';
+import { watchGroupOffsets } from './watch-commits.ts';
+import { Workload } from './workload.ts';
+import { type ConsumingWorld, groupId, pauseFor, resultsTopic } from './world.ts';
 
 export interface ConsumingResult {
   readonly seed: number;
@@ -31,9 +33,7 @@ export interface ConsumingRun {
 /** More than any run needs: who comes here spins. */
 const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
-const catchUpMaxMs = 600_000;
-/** While the coordinator is down, each look reads the group's whole log. */
-const commitsLookMs = 300;
+const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000 };
 /** Beside `drainTimeoutMs`. */
 const closeGraceMs = 40_000;
 
@@ -48,7 +48,10 @@ export async function runConsumingSeed(
   const cluster = createMemoryCluster({
     runtime: runtime.fork('cluster'),
     brokers: plan.brokers,
-    topics: { payments: { partitions: plan.partitions, replicationFactor: plan.brokers } },
+    topics: {
+      ...Object.fromEntries(plan.topics.map((topic) => [topic, { partitions: plan.partitions }])),
+      ...(plan.effects === 'transactions' && { [resultsTopic]: {} }),
+    },
     latencyMs: { minMs: 0, maxMs: 5 },
   });
   const coverage = new Coverage();
@@ -58,10 +61,10 @@ export async function runConsumingSeed(
     runtime,
     cluster,
     network: isOnWire ? new SimulatedNetwork(cluster, plan.brokers, runtime.fork('network'), wire, coverage) : null,
-    ledger: new MessageLedger(plan.style === 'by key'),
+    ledger: new MessageLedger(plan, cluster),
     coverage,
     trace: new Trace(isTraced, () => runtime.monotonicMs()),
-    topic: { partitions: plan.partitions },
+    database: new SimulatedDatabase(runtime.fork('database')),
   };
   const { ledger, trace } = world;
   trace.note('plan', () => JSON.stringify(plan));
@@ -80,111 +83,57 @@ export async function runConsumingSeed(
   for (const { property, message } of ledger.violations) trace.note('VIOLATION', () => `${property}: ${message}`);
   coverage.add('runs');
   coverage.add(`runs: ${plan.groupProtocol} protocol`);
+  coverage.add(`runs: effects ${plan.effects}`);
   coverage.add('messages handled again', ledger.repeats);
   return { seed, violations: ledger.violations, coverage, trace: trace.lines, steps: runtime.steps };
 }
 
 async function live(world: ConsumingWorld): Promise<void> {
-  const { plan, ledger, cluster, topic } = world;
+  const { plan, ledger, runtime, coverage } = world;
+  const workload = await Workload.start(world);
   const faults = new ConsumingFaults(world);
   faults.start();
-  const watching = watchCommits(world);
-  const sending = send(world);
-  const members = (await Promise.all(Array.from({ length: plan.seats }, (_, seat) => occupy(world, seat)))).flat();
+  const watching = watchGroupOffsets(world);
+  const sending = workload.run();
+  const seats = Promise.all(Array.from({ length: plan.seats }, (_, seat) => occupySeat(world, seat)));
+  // A member that starts or closes may wait for the faults to end.
+  await pauseFor(world, plan.durationMs - runtime.monotonicMs());
   faults.stop();
   world.network?.calm();
+  const members = (await seats).flat();
   await sending;
-  await pauseFor(world, plan.sessionTimeoutMs * 2);
-  if (!members.some(({ isAlive }) => isAlive)) members.push(await startMember(world, 'last'));
-  const ends = () =>
-    Array.from({ length: topic.partitions }, (_, index) => cluster.partition('payments', index).highWatermark);
-  const committed = (index: number) => cluster.committedOffset('ledger', 'payments', index);
-  const deadlineMs = world.runtime.monotonicMs() + catchUpMaxMs;
-  while (world.runtime.monotonicMs() < deadlineMs) {
-    if (ends().every((end, index) => end === 0 || committed(index) === end)) break;
-    await pauseFor(world, 100);
-  }
+  await workload.finish();
+  if (members.length === 0)
+    members.push(await startMember(world, 'last', { topics: plan.topics, instance: 'last', isStatic: false }));
+  const subscribed = plan.topics.filter((topic) => members.some(({ deployment }) => deployment.topics.includes(topic)));
+  if (members.some(({ deployment }) => deployment.topics.length < subscribed.length))
+    coverage.add('operation: members ended with different subscriptions');
+  // Frozen members wake up, and the sessions of dead ones end.
+  if (plan.mode !== 'operations') await pauseFor(world, plan.sessionTimeoutMs * 2);
+  const deadlineMs = runtime.monotonicMs() + catchUpMaxMs[plan.mode];
+  while (backlog(world, subscribed).length > 0 && runtime.monotonicMs() < deadlineMs) await pauseFor(world, 250);
+  ledger.violations.push(...backlog(world, subscribed));
   watching.end();
-  const beganMs = world.runtime.monotonicMs();
-  await Promise.all(members.filter(({ isAlive }) => isAlive).map((member) => member.close()));
-  if (world.runtime.monotonicMs() - beganMs > plan.drainTimeoutMs + closeGraceMs)
-    ledger.report('close ends in time', `it took ${world.runtime.monotonicMs() - beganMs} ms`);
-  for (const [index, end] of ends().entries()) ledger.checkEnd(index, end, committed(index), plan.mode === 'calm');
+  const beganMs = runtime.monotonicMs();
+  await Promise.all(members.map((member) => member.close()));
+  if (runtime.monotonicMs() - beganMs > plan.drainTimeoutMs + closeGraceMs)
+    ledger.report('close ends in time', `it took ${runtime.monotonicMs() - beganMs} ms`);
+  if (plan.handlesOnce) ledger.checkHandledOnce();
+  ledger.checkEffectsOnce(effectsOf(world));
 }
 
-/** What the group has committed may only grow, whoever commits, and however late. */
-function watchCommits({ runtime, cluster, ledger, topic }: ConsumingWorld): { end(): void } {
-  const look = (): void => {
-    for (let partition = 0; partition < topic.partitions; partition++)
-      ledger.finds(partition, cluster.committedOffset('ledger', 'payments', partition) ?? 0);
-    timer = runtime.schedule(commitsLookMs, look);
-  };
-  let timer = runtime.schedule(commitsLookMs, look);
-  return { end: () => runtime.cancel(timer) };
+/** What the group has yet to do in these topics. */
+function backlog(world: ConsumingWorld, topics: readonly string[]): Violation[] {
+  const { plan, ledger, cluster } = world;
+  const open = ledger
+    .partitionsOf(topics)
+    .flatMap((each) => each.backlog(cluster.committedOffset(groupId, each.topic, each.partition)) ?? []);
+  if (open.length > 0 || plan.effects === 'none') return open;
+  const missing = ledger.missingEffect(topics, effectsOf(world));
+  return missing === null ? [] : [missing];
 }
 
-/** Messages come all the time, to any partition. */
-async function send(world: ConsumingWorld): Promise<void> {
-  const { plan, runtime, cluster, coverage } = world;
-  const stream = runtime.fork('sending');
-  const dice = new Dice(() => stream.random());
-  const producer = await createProducer({
-    transport: cluster.transport(),
-    runtime: stream,
-    waitForBrokersMs: 60_000,
-    // It has to see that the topic grows.
-    metadataMaxAgeMs: 1_000,
-    logger: { info: () => {}, warn: () => {} },
-  });
-  const endMs = runtime.monotonicMs() + plan.durationMs;
-  for (let sent = 0; runtime.monotonicMs() < endMs && sent < plan.messagesMax; ) {
-    const count = dice.scale(1, Math.min(20, plan.messagesMax));
-    sent += count;
-    for (let index = 0; index < count; index++) {
-      const key = dice.chance(0.1) ? null : `k${dice.int(1, plan.keys)}`;
-      producer.enqueue({ topic: 'payments', key, value: 'x' });
-    }
-    coverage.add('messages sent', count);
-    await pauseFor(world, dice.gapMs(plan.sendGapMs));
-  }
-  await producer.close();
-}
-
-/** One member after the other, until the time is over. Returns those that may still live. */
-async function occupy(world: ConsumingWorld, seat: number): Promise<Member[]> {
-  const { plan, runtime, coverage, trace } = world;
-  const stream = runtime.fork(`seat ${seat}`);
-  const dice = new Dice(() => stream.random());
-  const left: Member[] = [];
-  for (let life = 1; runtime.monotonicMs() < plan.durationMs; life++) {
-    await pauseFor(world, dice.gapMs(500));
-    const member = await startMember(world, `member ${seat}.${life}`);
-    await pauseFor(world, dice.gapMs(plan.lifeMs));
-    if (runtime.monotonicMs() >= plan.durationMs) return [...left, member];
-    const fate = plan.fates.length === 0 ? 'stay' : dice.pick(plan.fates);
-    coverage.add(`fate: ${fate}`);
-    trace.note('fate', () => `${member.name}: ${fate}`);
-    if (fate === 'close') await member.close();
-    if (fate === 'kill') member.kill();
-    if (fate === 'freeze') member.freeze(dice.scale(100, plan.sessionTimeoutMs * 3));
-    if (fate === 'stay' || fate === 'freeze') {
-      left.push(member);
-      await pauseFor(world, Math.max(0, plan.durationMs - runtime.monotonicMs()));
-    }
-  }
-  return left;
-}
-
-/** A member that finds no broker tries again, as whoever restarts a process does. */
-async function startMember(world: ConsumingWorld, name: string): Promise<Member> {
-  for (let attempt = 1; ; attempt++) {
-    const member = new Member(world, `${name}${'’'.repeat(attempt - 1)}`);
-    try {
-      await member.start();
-      return member;
-    } catch (error) {
-      world.trace.note(member.name, () => `can't start: ${String(error)}`);
-      await pauseFor(world, 1_000);
-    }
-  }
+function effectsOf({ plan, cluster, database }: ConsumingWorld): readonly string[] {
+  if (plan.effects !== 'transactions') return database.effects;
+  return committedView(cluster.partition(resultsTopic, 0).batches()).visible.map(({ value }) => value);
 }

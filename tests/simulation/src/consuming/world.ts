@@ -3,8 +3,14 @@ import type { MemoryCluster } from '@sendonce/transport-memory';
 import type { Coverage } from '../coverage.ts';
 import type { Trace } from '../trace.ts';
 import type { SimulatedNetwork } from '../wire/simulated-network.ts';
+import type { SimulatedDatabase } from './database.ts';
 import type { MessageLedger } from './message-ledger.ts';
 import type { ConsumingPlan } from './plan.ts';
+
+export const groupId = 'ledger';
+/** Where handlers write in transactions. */
+export const resultsTopic = 'results';
+export const quiet = { info: (): void => {}, warn: (): void => {} };
 
 /** What the parts of one run share. */
 export interface ConsumingWorld {
@@ -16,8 +22,8 @@ export interface ConsumingWorld {
   readonly ledger: MessageLedger;
   readonly coverage: Coverage;
   readonly trace: Trace;
-  /** The topic grows now and then. */
-  readonly topic: { partitions: number };
+  /** Used where the plan's `effects` are `database`. */
+  readonly database: SimulatedDatabase;
 }
 
 export function pauseFor({ runtime }: ConsumingWorld, durationMs: number): Promise<void> {

@@ -1,0 +1,182 @@
+import type { Violation } from '../evidence.ts';
+
+/** A record that was produced. Its value is its id, because an offset can hold another record after a truncation. */
+export interface LedgerRecord {
+  readonly id: number;
+  readonly key: string | null;
+  /** Handlers that returned normally. */
+  handled: number;
+  /** The failure policy skipped it. */
+  isSkipped: boolean;
+  /** An unclean election removed it from the log. Its producer may have written it again. */
+  wasTruncated: boolean;
+}
+
+/** The partition's log between two truncations. */
+interface LogVersion {
+  /** By offset. */
+  readonly records: LedgerRecord[];
+  /** Records from this offset on must get an outcome. Infinity until the group's first commit says where `from: 'latest'` began. */
+  requiredFrom: number;
+  /** No required record below this offset lacks its outcome. */
+  doneTo: number;
+}
+
+const isDone = ({ handled, isSkipped }: LedgerRecord): boolean => handled > 0 || isSkipped;
+
+/** Checks the order of handlers and the commits of one partition against its log. Shares no code with the consumer. */
+export class PartitionLedger {
+  readonly topic: string;
+  readonly partition: number;
+  readonly name: string;
+  readonly #readLog: (from: number) => readonly LedgerRecord[];
+  readonly #report: (violation: Violation) => void;
+  /** Newest first. Members may still work on records that they fetched before a truncation. */
+  readonly #versions: LogVersion[];
+  /** The highest commit that was acknowledged. */
+  #committed = 0;
+  /** How many commits of each offset got no response. */
+  readonly #unacknowledged = new Map<number, number>();
+  /** The lowest offset to which a truncation or a database failover may rewind the group. */
+  #rewindFloor = Number.POSITIVE_INFINITY;
+
+  /** `readLog` returns the records from an offset to the high watermark. */
+  constructor(
+    { topic, partition }: { readonly topic: string; readonly partition: number },
+    requiredFrom: number,
+    readLog: (from: number) => readonly LedgerRecord[],
+    report: (violation: Violation) => void,
+  ) {
+    this.topic = topic;
+    this.partition = partition;
+    this.name = `${topic}-${partition}`;
+    this.#readLog = readLog;
+    this.#report = report;
+    this.#versions = [{ records: [], requiredFrom, doneTo: 0 }];
+  }
+
+  /** The records of the present log that must get an outcome. */
+  get required(): readonly LedgerRecord[] {
+    const { records, requiredFrom } = this.#readTo(Number.POSITIVE_INFINITY);
+    return records.slice(requiredFrom);
+  }
+
+  get wasTruncated(): boolean {
+    return this.#versions.length > 1;
+  }
+
+  /** With `orderByKey`, only records of the same key wait for each other. */
+  begins(member: string, offset: number, record: LedgerRecord, orderByKey: boolean): void {
+    this.#readTo(offset + 1);
+    const versions = this.#versions.filter(({ records }) => records[offset] === record);
+    const place = `${this.name}:${offset}`;
+    if (versions.length === 0) {
+      this.#report({
+        property: 'a handler gets what the log holds',
+        message: `${member} got ${record.id} at ${place}`,
+      });
+      return;
+    }
+    if (orderByKey && record.key === null) return;
+    const missing = versions.map((version) => firstMissing(version, offset, orderByKey ? record.key : null));
+    if (missing.includes(null)) return;
+    this.#report({
+      property: 'H2 a message begins when all before it have their outcome',
+      message: `${member} began ${place}, and ${missing[0]} was not done`,
+    });
+  }
+
+  /** A commit is sent. It may refer to the log as it was before a truncation. */
+  commits(member: string, offset: number): void {
+    this.#countUnacknowledged(offset, 1);
+    this.#readTo(offset);
+    const missing = this.#versions.map((version) => firstMissing(version, offset));
+    if (missing.includes(null)) return;
+    this.#report({
+      property: 'H2 only what has its outcome is committed',
+      message: `${member} committed ${this.name}:${offset}, and ${missing[0]} was not done`,
+    });
+  }
+
+  /** The response to a commit has arrived. */
+  commitEnds(offset: number, isCommitted: boolean): void {
+    this.#countUnacknowledged(offset, -1);
+    if (isCommitted) this.#committed = Math.max(offset, this.#committed);
+  }
+
+  /**
+   * The group's offset now. A plain commit without a response may be lost with its broker, or arrive after a newer one, which no client can
+   * prevent. With transactions there is no such excuse: each step back repeats results.
+   */
+  finds(committed: number | null, isTransactional: boolean): void {
+    const [version] = this.#versions;
+    if (committed !== null && version!.requiredFrom === Number.POSITIVE_INFINITY) version!.requiredFrom = committed;
+    const offset = committed ?? 0;
+    if (offset >= this.#committed) return;
+    const isLateCommit = !isTransactional && (this.#unacknowledged.get(offset) ?? 0) > 0;
+    if (isLateCommit) this.#countUnacknowledged(offset, -1);
+    else if (offset < this.#rewindFloor)
+      this.#report({
+        property: 'H2 commits never go back',
+        message: `${this.name} went from ${this.#committed} back to ${offset}`,
+      });
+    this.#committed = offset;
+  }
+
+  /** `elect` holds an unclean election, and returns where the log ends afterwards. Returns how many records that removed. */
+  truncate(elect: () => number): number {
+    const { records, requiredFrom } = this.#readTo(Number.POSITIVE_INFINITY);
+    const end = elect();
+    if (end >= records.length) return 0;
+    for (const record of records.slice(end)) record.wasTruncated = true;
+    this.#versions.unshift({
+      records: records.slice(0, end),
+      requiredFrom: Number.isFinite(requiredFrom) ? Math.min(requiredFrom, end) : requiredFrom,
+      doneTo: 0,
+    });
+    this.allowRewindTo(end);
+    return records.length - end;
+  }
+
+  allowRewindTo(offset: number): void {
+    this.#rewindFloor = Math.min(this.#rewindFloor, offset);
+  }
+
+  /** What must hold once a group that subscribes to the partition has caught up. */
+  backlog(committed: number | null): Violation | null {
+    const version = this.#readTo(Number.POSITIVE_INFINITY);
+    const end = version.records.length;
+    const missing = firstMissing(version, end);
+    if (missing !== null)
+      return { property: 'H1 every message has its outcome', message: `${this.name}:${missing} never had one` };
+    if (committed === end || end === 0) return null;
+    return {
+      property: 'H2 what is handled gets committed',
+      message: `${this.name} ends at ${end}, and ${committed} is committed`,
+    };
+  }
+
+  /** The present log, read up to `end` if it is that long. */
+  #readTo(end: number): LogVersion {
+    const version = this.#versions[0]!;
+    if (version.records.length < end) version.records.push(...this.#readLog(version.records.length));
+    return version;
+  }
+
+  #countUnacknowledged(offset: number, change: 1 | -1): void {
+    this.#unacknowledged.set(offset, (this.#unacknowledged.get(offset) ?? 0) + change);
+  }
+}
+
+/** The first required offset below `end` without an outcome; with a `key`, among the records of that key. */
+function firstMissing(version: LogVersion, end: number, key: string | null = null): number | null {
+  const { records, requiredFrom } = version;
+  if (end > records.length) return records.length;
+  while (version.doneTo < end && isDone(records[version.doneTo]!)) version.doneTo++;
+  if (requiredFrom < end) version.doneTo = Math.max(version.doneTo, requiredFrom);
+  for (let offset = Math.max(version.doneTo, requiredFrom); offset < end; offset++) {
+    const record = records[offset]!;
+    if (!isDone(record) && (key === null || record.key === key)) return offset;
+  }
+  return null;
+}

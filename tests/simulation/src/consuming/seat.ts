@@ -1,0 +1,51 @@
+import { Dice } from '../dice.ts';
+import { type Deployment, Member } from './member.ts';
+import { type ConsumingWorld, pauseFor } from './world.ts';
+
+/** Runs one member after the other, as a supervisor does, until the plan's time is over. Returns the last one, unless it has ended. */
+export async function occupySeat(world: ConsumingWorld, seat: number): Promise<Member[]> {
+  const { plan, runtime, coverage, trace } = world;
+  const stream = runtime.fork(`seat ${seat}`);
+  const dice = new Dice(() => stream.random());
+  const subscription = (): readonly string[] =>
+    plan.topics.length === 1 ? plan.topics : dice.pick([plan.topics, ...plan.topics.map((topic) => [topic])]);
+  let deployment: Deployment = { topics: subscription(), instance: `seat-${seat}`, isStatic: seat < plan.staticSeats };
+  for (let life = 1; ; life++) {
+    await pauseFor(world, dice.gapMs(500));
+    const member = await startMember(world, `member ${seat}.${life}`, deployment);
+    if (deployment.isStatic && life > 1) coverage.add('operation: static member restarted');
+    await pauseFor(world, Math.min(dice.gapMs(plan.lifeMs), plan.durationMs - runtime.monotonicMs()));
+    if (runtime.monotonicMs() >= plan.durationMs) return [member];
+    const fate = plan.fates.length === 0 ? 'stay' : dice.pick(plan.fates);
+    coverage.add(`fate: ${fate}`);
+    trace.note('fate', () => `${member.name}: ${fate}`);
+    if (fate === 'close' || fate === 'redeploy') await member.close();
+    if (fate === 'kill') member.kill();
+    if (fate === 'freeze') member.freeze(dice.scale(100, plan.sessionTimeoutMs * 3));
+    if (fate === 'stay' || fate === 'freeze') {
+      await pauseFor(world, plan.durationMs - runtime.monotonicMs());
+      return [member];
+    }
+    if (runtime.monotonicMs() >= plan.durationMs) return [];
+    if (fate !== 'redeploy') continue;
+    const topics = subscription();
+    if (String(topics) !== String(deployment.topics))
+      coverage.add(`operation: ${deployment.isStatic ? 'static' : 'dynamic'} member redeployed with other topics`);
+    deployment = { ...deployment, topics };
+  }
+}
+
+/** A member that finds no broker is started again. */
+export async function startMember(world: ConsumingWorld, name: string, deployment: Deployment): Promise<Member> {
+  for (let attempt = 1; ; attempt++) {
+    const member = new Member(world, `${name}${'’'.repeat(attempt - 1)}`, deployment);
+    try {
+      await member.start();
+      return member;
+    } catch (error) {
+      world.trace.note(member.name, () => `can't start: ${String(error)}`);
+      member.kill();
+      await pauseFor(world, 1_000);
+    }
+  }
+}

@@ -1,0 +1,68 @@
+import { idempotencyKeyHeader } from '@sendonce/consumer-dedup';
+import { createProducer, type Producer, type ProducerRecord } from '@sendonce/producer-core';
+import { Dice } from '../dice.ts';
+import { type ConsumingWorld, pauseFor, quiet } from './world.ts';
+
+/** Produces the records that the group consumes. */
+export class Workload {
+  readonly #world: ConsumingWorld;
+  readonly #producer: Producer;
+  readonly #dice: Dice;
+
+  private constructor(world: ConsumingWorld, producer: Producer, dice: Dice) {
+    this.#world = world;
+    this.#producer = producer;
+    this.#dice = dice;
+  }
+
+  /** Resolves when the plan's history is in the log. */
+  static async start(world: ConsumingWorld): Promise<Workload> {
+    const runtime = world.runtime.fork('sending');
+    const producer = await createProducer({
+      transport: world.cluster.transport(),
+      runtime,
+      // It has to see that topics grow.
+      metadataMaxAgeMs: 1_000,
+      logger: quiet,
+    });
+    const workload = new Workload(world, producer, new Dice(() => runtime.random()));
+    workload.#enqueue(world.plan.history);
+    await producer.flush();
+    return workload;
+  }
+
+  /** Records come all the time, to any partition. */
+  async run(): Promise<void> {
+    const { plan, runtime } = this.#world;
+    for (let sent = 0; runtime.monotonicMs() < plan.durationMs && sent < plan.messagesMax; ) {
+      const count = this.#dice.scale(1, Math.min(plan.burstMax, plan.messagesMax));
+      sent += count;
+      this.#enqueue(count);
+      await pauseFor(this.#world, this.#dice.gapMs(plan.sendGapMs));
+    }
+  }
+
+  /** Ends with one record in each partition, so that a partition that nobody reads shows. */
+  async finish(): Promise<void> {
+    const { plan, ledger } = this.#world;
+    for (const { topic, partition } of ledger.partitionsOf(plan.topics))
+      this.#producer.enqueue({ ...this.#record(topic, null), partition });
+    await this.#producer.close();
+  }
+
+  #enqueue(count: number): void {
+    const { plan } = this.#world;
+    const dice = this.#dice;
+    for (let index = 0; index < count; index++) {
+      const key = dice.chance(0.1) ? null : `k${dice.int(1, plan.keys)}`;
+      this.#producer.enqueue(this.#record(dice.pick(plan.topics), key));
+    }
+  }
+
+  #record(topic: string, key: string | null): ProducerRecord {
+    const { ledger, coverage, plan } = this.#world;
+    const value = ledger.produces(key);
+    coverage.add('messages sent');
+    return { topic, key, value, ...(plan.effects === 'database' && { headers: { [idempotencyKeyHeader]: value } }) };
+  }
+}
