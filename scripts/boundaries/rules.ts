@@ -39,6 +39,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   '@sendonce/simulation': {
     imports: [
       '@sendonce/consumer',
+      '@sendonce/consumer-dedup',
       '@sendonce/kafka-protocol',
       '@sendonce/producer-core',
       '@sendonce/producer-core/*',
