@@ -7,11 +7,20 @@ import {
 } from '@sendonce/producer-core/transport';
 import type { TopicPartition } from '../model/topic-partition.ts';
 
+export interface Leader {
+  /** -1 while there is none. */
+  readonly brokerId: number;
+  /** -1: unknown. */
+  readonly epoch: number;
+}
+
+const noLeader: Leader = { brokerId: -1, epoch: -1 };
+
 interface KnownTopic {
   readonly errorCode: number;
   readonly topicId: string | undefined;
-  /** Broker id of each partition's leader; -1 while there is none. */
-  readonly leaders: readonly number[];
+  /** By partition. */
+  readonly leaders: readonly Leader[];
 }
 
 /** What the cluster last said about the consumer's topics. A question never makes a topic. */
@@ -51,8 +60,12 @@ export class ClusterView {
   }
 
   /** -1: nobody leads it, as far as is known. */
-  leaderOf({ topic, partition }: TopicPartition): number {
-    return this.#known.get(topic)?.leaders[partition] ?? -1;
+  leaderOf(partition: TopicPartition): number {
+    return this.leaderAndEpochOf(partition).brokerId;
+  }
+
+  leaderAndEpochOf({ topic, partition }: TopicPartition): Leader {
+    return this.#known.get(topic)?.leaders[partition] ?? noLeader;
   }
 
   topicIdOf(topic: string): string | undefined {
@@ -126,7 +139,11 @@ export class ClusterView {
     return new Map(
       metadata.topics.map(({ topic, errorCode, topicId, partitions }) => [
         topic,
-        { errorCode, topicId, leaders: partitions.map(({ leader }) => leader) },
+        {
+          errorCode,
+          topicId,
+          leaders: partitions.map(({ leader, leaderEpoch }) => ({ brokerId: leader, epoch: leaderEpoch })),
+        },
       ]),
     );
   }

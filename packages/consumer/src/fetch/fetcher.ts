@@ -1,20 +1,24 @@
 import { fetch } from '@sendonce/kafka-protocol';
 import {
+  type ProtocolRequestOptions,
   type ProtocolTransport,
+  protocolErrorCodes,
   protocolErrorName,
   type Runtime,
   SendonceError,
 } from '@sendonce/producer-core/transport';
-import type { ClusterView } from '../cluster/cluster-view.ts';
+import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
 import { groupByTopic } from '../model/topic-partition.ts';
 import type { Observer } from '../observe/observer.ts';
 import { clusterPlace, fetchingPlaceOf } from '../observe/places.ts';
 import type { Troubles } from '../observe/troubles.ts';
+import { LeaderEpochs, type Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Patience } from '../time/patience.ts';
 import { within } from '../time/within.ts';
+import { epochEnds } from './epoch-ends.ts';
 import { fetchActionFor } from './fetch-table.ts';
 import { splitBatches } from './split-batches.ts';
 
@@ -24,6 +28,8 @@ export interface FetcherOptions {
 }
 
 type FetchAnswer = ReturnType<typeof fetch.decodeResponse>['body']['responses'][number]['partitions'][number];
+
+type RequestOptions = Pick<ProtocolRequestOptions, 'timeoutMs' | 'connection'>;
 
 /** A request waits at the broker for records that long. */
 const longPollMs = 500;
@@ -43,6 +49,8 @@ const newestVersion = 18;
 const patienceMs = 5_000;
 /** Who owes an answer for longer may not lead any more, as a broker that is frozen. */
 const lateAfterMs = 1_000;
+/** A leader in an earlier epoch than the position is taken to be stale for so many tries. After that, the epoch is taken to be another log's. */
+const staleLeaderTries = 30;
 
 interface BrokerState {
   readonly busyLanes: Set<number>;
@@ -123,7 +131,7 @@ export class Fetcher {
     for (const partition of this.#partitions.values()) {
       this.#compareTopic(partition);
       if (partition.state !== 'running' || partition.isPaused || this.#unsure.has(partition)) continue;
-      const leader = this.#cluster.leaderOf(partition);
+      const leader = this.#leaderOf(partition).brokerId;
       if (this.#isAsked(partition, leader) || partition.bufferedBytes >= roomBytes) continue;
       if (leader < 0) {
         this.#unsure.add(partition);
@@ -161,15 +169,17 @@ export class Fetcher {
     this.#observer.event({ type: 'topic-recreated', topic, partition: index });
   }
 
-  async #fetch(brokerId: number, partitions: readonly Partition[]): Promise<void> {
+  /** Sends one request on a free connection: positions are validated first, and fetched from on the next turn. */
+  async #fetch(brokerId: number, wanting: readonly Partition[]): Promise<void> {
     const { busyLanes, patience } = this.#brokerOf(brokerId);
     const lane = Array.from({ length: lanesPerBroker }, (_, index) => index).find((index) => !busyLanes.has(index));
     if (lane === undefined) return;
     busyLanes.add(lane);
+    const unvalidated = wanting.filter((partition) => this.#needsValidation(partition));
+    const isValidation = unvalidated.length > 0;
+    const partitions = isValidation ? unvalidated : wanting;
     for (const partition of partitions) partition.askedBroker = brokerId;
-    const asked = partitions.map((partition) => ({ partition, from: partition.fetchOffset }));
     const askedAtMs = this.#runtime.monotonicMs();
-    const areIdsKnown = partitions.every(({ topicId }) => topicId !== undefined);
     const maxWaitMs = this.#isEverythingOf(brokerId, partitions) ? longPollMs : shortPollMs;
     const doubt = (): void => {
       this.#refresh();
@@ -178,30 +188,10 @@ export class Fetcher {
     let lateTimer = this.#runtime.schedule(maxWaitMs + lateAfterMs, doubt);
     const isAwaited = ({ askedBroker }: Partition): boolean => askedBroker === brokerId;
     try {
-      const { version, body } = await this.#transport.request(
-        brokerId,
-        fetch,
-        this.#requestFor(partitions, maxWaitMs),
-        {
-          timeoutMs: maxWaitMs + patience.ms,
-          connection: `fetch ${lane}`,
-          versions: { min: 4, max: areIdsKnown ? newestVersion : lastVersionWithNames },
-        },
-      );
+      const options = { timeoutMs: maxWaitMs + patience.ms, connection: `fetch ${lane}` };
+      if (isValidation) await this.#validate(brokerId, partitions, options);
+      else await this.#read(brokerId, partitions, maxWaitMs, options);
       patience.answered(this.#runtime.monotonicMs() - askedAtMs - maxWaitMs);
-      const answers = new Map(
-        body.responses.flatMap(({ topic, topicId, partitions: members }) =>
-          members.map((answer) => [
-            `${version > lastVersionWithNames ? topicId : topic} ${answer.partitionIndex}`,
-            answer,
-          ]),
-        ),
-      );
-      for (const { partition, from } of asked) {
-        const { topic, topicId, partition: index } = partition;
-        const answer = answers.get(`${version > lastVersionWithNames ? topicId : topic} ${index}`);
-        if (answer !== undefined && isAwaited(partition)) this.#take(partition, from, answer);
-      }
     } catch (error) {
       patience.failed(this.#runtime.monotonicMs() - askedAtMs);
       for (const partition of partitions.filter(isAwaited)) this.#failed(partition, error);
@@ -210,6 +200,93 @@ export class Fetcher {
       busyLanes.delete(lane);
       for (const partition of partitions.filter(isAwaited)) partition.askedBroker = null;
       this.wake();
+    }
+  }
+
+  /** Metadata from a broker that lags behind does not replace a newer leader while fetches from it succeed. */
+  #leaderOf(partition: Partition): Leader {
+    const leader = this.#cluster.leaderAndEpochOf(partition);
+    const { validatedBy } = partition;
+    return validatedBy !== null && leader.epoch >= 0 && leader.epoch < validatedBy.epoch ? validatedBy : leader;
+  }
+
+  /** Only another leader can have truncated the log, and only known epochs can show it (KIP-320). */
+  #needsValidation(partition: Partition): boolean {
+    const { epoch } = this.#leaderOf(partition);
+    const { last } = partition.epochs;
+    return epoch >= 0 && last >= 0 && epoch !== last && epoch !== partition.validatedBy?.epoch;
+  }
+
+  async #validate(brokerId: number, partitions: readonly Partition[], options: RequestOptions): Promise<void> {
+    const asked = partitions.map((each) => ({ each, epochs: each.epochs, leader: this.#leaderOf(each) }));
+    const queries = asked.map(({ each: { topic, partition }, epochs, leader }) => ({
+      topic,
+      partition,
+      currentLeaderEpoch: leader.epoch,
+      leaderEpoch: epochs.last,
+    }));
+    const ends = await epochEnds(this.#transport, brokerId, queries, options);
+    for (const { each, epochs, leader } of asked) {
+      // It may have been revoked or moved by a seek meanwhile.
+      if (each.askedBroker !== brokerId || each.state !== 'running' || each.epochs !== epochs) continue;
+      const end = ends.get(each.name);
+      if (end?.errorCode === protocolErrorCodes.NONE) this.#takeEpochEnd(each, leader, end);
+      else this.#refused(each, end?.errorCode ?? protocolErrorCodes.UNKNOWN_SERVER_ERROR);
+    }
+  }
+
+  #takeEpochEnd(partition: Partition, leader: Leader, end: Position): void {
+    if (end.offset >= 0) {
+      const agreed = partition.epochs.agreesUntil(end);
+      if (agreed.offset >= partition.fetchOffset) partition.validatedBy = leader;
+      else this.#leavePosition(partition, agreed);
+      return;
+    }
+    const { last } = partition.epochs;
+    if (last > leader.epoch && (this.#strikes.get(partition) ?? 0) < staleLeaderTries) {
+      const reason = `The position is of leader epoch ${last}, but broker ${leader.brokerId} leads in epoch ${leader.epoch}.`;
+      this.#failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
+    } else partition.epochs = new LeaderEpochs(-1);
+  }
+
+  /** The fetch position is not in the leader's log. What was fetched is handled first: it may be gone from there. */
+  #leavePosition(partition: Partition, truncatedAt: Position | null): void {
+    if (partition.handledTo < partition.fetchOffset) {
+      this.#postpone(partition);
+      return;
+    }
+    this.#recovered(partition);
+    partition.truncatedAt = truncatedAt;
+    partition.restart();
+  }
+
+  async #read(
+    brokerId: number,
+    partitions: readonly Partition[],
+    maxWaitMs: number,
+    options: RequestOptions,
+  ): Promise<void> {
+    for (const partition of partitions) partition.validatedBy = this.#leaderOf(partition);
+    const asked = partitions.map((partition) => ({ partition, epochs: partition.epochs, from: partition.fetchOffset }));
+    const areIdsKnown = partitions.every(({ topicId }) => topicId !== undefined);
+    const { version, body } = await this.#transport.request(brokerId, fetch, this.#requestFor(partitions, maxWaitMs), {
+      ...options,
+      versions: { min: 4, max: areIdsKnown ? newestVersion : lastVersionWithNames },
+    });
+    const answers = new Map(
+      body.responses.flatMap(({ topic, topicId, partitions: members }) =>
+        members.map((answer) => [
+          `${version > lastVersionWithNames ? topicId : topic} ${answer.partitionIndex}`,
+          answer,
+        ]),
+      ),
+    );
+    for (const { partition, epochs, from } of asked) {
+      const { topic, topicId, partition: index } = partition;
+      const answer = answers.get(`${version > lastVersionWithNames ? topicId : topic} ${index}`);
+      // After a restart the same offset may be another position, which has to be validated first.
+      const isAwaited = partition.askedBroker === brokerId && partition.epochs === epochs;
+      if (answer !== undefined && isAwaited) this.#take(partition, from, answer);
     }
   }
 
@@ -224,7 +301,7 @@ export class Fetcher {
   /** Then nothing else could want that connection meanwhile, but what runs dry. */
   #isEverythingOf(brokerId: number, partitions: readonly Partition[]): boolean {
     let led = 0;
-    for (const partition of this.#partitions.values()) if (this.#cluster.leaderOf(partition) === brokerId) led++;
+    for (const partition of this.#partitions.values()) if (this.#leaderOf(partition).brokerId === brokerId) led++;
     return led === partitions.length;
   }
 
@@ -238,8 +315,9 @@ export class Fetcher {
       topics: groupByTopic(partitions).map(({ topic, partitions: members }) => ({
         topic,
         topicId: members[0]!.topicId,
-        partitions: members.map(({ partition, fetchOffset }) => ({
+        partitions: members.map(({ partition, fetchOffset, validatedBy }) => ({
           partition,
+          currentLeaderEpoch: validatedBy?.epoch ?? -1,
           fetchOffset: BigInt(fetchOffset),
           partitionMaxBytes,
         })),
@@ -252,18 +330,16 @@ export class Fetcher {
     if (partition.state !== 'running' || partition.fetchOffset !== from) return;
     const action = fetchActionFor(answer.errorCode);
     if (action === 'find-offset') {
-      // What was fetched is handled first: it may be gone from the log.
-      if (partition.handledTo >= from) partition.restart();
-      else this.#postpone(partition);
+      this.#leavePosition(partition, null);
       return;
     }
     if (action !== 'take') {
-      const place = this.#cluster.faultOf(partition.topic);
-      const reason = place ?? `The broker answered ${protocolErrorName(answer.errorCode)}.`;
-      this.#failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
+      this.#refused(partition, answer.errorCode);
       return;
     }
-    if (this.#strikes.delete(partition)) this.#troubles.ended(fetchingPlaceOf(partition));
+    // The position is in this leader's log, so the next leader can validate it even if no record comes.
+    partition.epochs.assume(partition.validatedBy?.epoch ?? -1);
+    this.#recovered(partition);
     const { highWatermark, lastStableOffset, logStartOffset, abortedTransactions, records } = answer;
     const isCommittedOnly = this.#options.isolation === 'read_committed' && lastStableOffset >= 0n;
     partition.readableTo = Number(isCommittedOnly ? lastStableOffset : highWatermark);
@@ -273,6 +349,15 @@ export class Fetcher {
       const bytes = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
       partition.add(splitBatches(bytes, abortedTransactions ?? []));
     }
+  }
+
+  #recovered(partition: Partition): void {
+    if (this.#strikes.delete(partition)) this.#troubles.ended(fetchingPlaceOf(partition));
+  }
+
+  #refused(partition: Partition, errorCode: number): void {
+    const reason = this.#cluster.faultOf(partition.topic) ?? `The broker answered ${protocolErrorName(errorCode)}.`;
+    this.#failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
   }
 
   #failed(partition: Partition, error: unknown): void {
@@ -285,6 +370,7 @@ export class Fetcher {
   #postpone(partition: Partition): void {
     this.#strikes.set(partition, (this.#strikes.get(partition) ?? 0) + 1);
     this.#unsure.add(partition);
+    partition.validatedBy = null;
   }
 
   /** After a pause that grows with the failures, so that a partition without a leader costs next to nothing. */

@@ -48,7 +48,9 @@ export function splitBatches(records: Buffer, named: readonly AbortedTransaction
     const { isControl, isTransactional, producerId } = header;
     const isAborted = isTransactional && !isControl && open.has(producerId);
     if (isControl && endsInAbort(records, at, header)) open.delete(producerId);
-    batches.push({ bytes: records.subarray(at, end), baseOffset, nextOffset, isSilent: isControl || isAborted });
+    const leaderEpoch = header.magic === recordBatchMagic ? header.partitionLeaderEpoch : -1;
+    const isSilent = isControl || isAborted;
+    batches.push({ bytes: records.subarray(at, end), baseOffset, nextOffset, leaderEpoch, isSilent });
     at = end;
   }
   return batches;

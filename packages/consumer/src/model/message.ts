@@ -20,6 +20,8 @@ export interface ConsumerMessage {
   readonly topic: string;
   readonly partition: number;
   readonly offset: bigint;
+  /** Epoch of the leader that appended it; -1 where unknown. `tx.consumed` commits it with the offset, so that log truncation is detected. */
+  readonly leaderEpoch?: number | undefined;
   /** Milliseconds since 1970-01-01 UTC: the sender's, or the broker's where the topic uses LogAppendTime. */
   readonly timestamp: number;
   /** A view of what was fetched: to be read, not to be changed. */

@@ -50,6 +50,11 @@ export type ConsumerEvent =
   /** Messages that nobody handled are gone: retention removed them, or the log was cut. `from` to `to`, which is the next one that is there. */
   | ({ readonly type: 'messages-missed'; readonly from: bigint; readonly to: bigint } & TopicPartition)
   /**
+   * The log was truncated, as by an unclean leader election (KIP-320): records that were consumed are lost, and others take their offsets. The
+   * partition rewinds from offset `from` to `to`, where the logs diverge. Effects of the lost records are not undone.
+   */
+  | ({ readonly type: 'log-truncated'; readonly from: bigint; readonly to: bigint } & TopicPartition)
+  /**
    * The database of `dedup` has lost offsets, and so maybe effects: it had `had`, and has `has`. What lies between is read again. Where it has
    * none (`null`), the partition goes on at the group's offset.
    */

@@ -120,9 +120,10 @@ export class Committer {
           generationIdOrMemberEpoch: generation,
           topics: groupByTopic(partitions).map(({ topic, partitions: members }) => ({
             name: topic,
-            partitions: members.map(({ partition, handledTo, reading }) => ({
+            partitions: members.map(({ partition, handledTo, epochs, reading }) => ({
               partitionIndex: partition,
               committedOffset: BigInt(handledTo),
+              committedLeaderEpoch: epochs.before(handledTo),
               committedMetadata: metadataOf(reading),
             })),
           })),

@@ -4,6 +4,8 @@ export interface FetchedBatch {
   readonly baseOffset: number;
   /** Offset after its last record, also where compaction removed that one. */
   readonly nextOffset: number;
+  /** Of the leader that appended it; -1: unknown. */
+  readonly leaderEpoch: number;
   /** Nothing in it is a message: a transaction's marker, or records of one that was aborted. */
   readonly isSilent: boolean;
 }

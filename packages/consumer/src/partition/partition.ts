@@ -1,9 +1,11 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import type { Leader } from '../cluster/cluster-view.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { Alarm } from '../time/alarm.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
+import { LeaderEpochs, type Position } from './leader-epochs.ts';
 import type { Reading } from './reading.ts';
 import { untilDueMs } from './until-due.ts';
 
@@ -69,6 +71,11 @@ export class Partition implements TopicPartition {
   logStartOffset = -1;
   /** Where a deduplicator commits offsets; another one each time that it begins or is set elsewhere. */
   reading: Reading | null = null;
+  epochs = new LeaderEpochs(-1);
+  /** The leader whose log is known to contain the fetch position. Fetches name its epoch, so that no later leader serves them. */
+  validatedBy: Leader | null = null;
+  /** While it is starting: from where the leader's log differs from what was consumed. */
+  truncatedAt: Position | null = null;
 
   /** `onChange`: others may have something to do for it now: find out where it begins, fetch, commit. */
   constructor({ topic, partition }: TopicPartition, group: GroupMetadata, runtime: Runtime, onChange: () => void) {
@@ -173,8 +180,11 @@ export class Partition implements TopicPartition {
   // ---- its life
 
   /** Begins at `offset`, or goes on there. */
-  startAt(offset: number): void {
+  startAt(offset: number, leaderEpoch: number): void {
     this.#become('running');
+    this.epochs = new LeaderEpochs(leaderEpoch);
+    this.validatedBy = null;
+    this.truncatedAt = null;
     this.#readTo = offset;
     this.#isOfNewTopic = false;
     this.#fetchOffset = offset;
@@ -249,6 +259,7 @@ export class Partition implements TopicPartition {
       this.#batches.push(batch);
       this.#bufferedBytes += batch.bytes.length;
       this.#fetchOffset = batch.nextOffset;
+      this.epochs.add(batch.baseOffset, batch.leaderEpoch);
     }
     if (batches.length > 0) this.alarm.ring();
   }

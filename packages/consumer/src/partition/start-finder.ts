@@ -11,9 +11,10 @@ import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { within } from '../time/within.ts';
+import type { Position } from './leader-epochs.ts';
 import type { Partition } from './partition.ts';
 import { newReading } from './reading.ts';
-import { committedOffsets, type GroupOffset, offsetsAt, type StartPosition } from './start-offsets.ts';
+import { committedOffsets, type GroupOffset, positionsAt, type StartPosition } from './start-offsets.ts';
 import { storedStart } from './stored-start.ts';
 
 export interface StartOptions {
@@ -26,11 +27,24 @@ export interface StartOptions {
 }
 
 /**
- * Where a partition goes on whose next offset is not in the log. Below it: retention removed messages that nobody handled. Above it: the log
- * was cut, as by an unclean election, and what comes next is new.
+ * Where a partition continues whose position is not in the log. Below it: retention removed records that nobody handled. Above it, or beyond
+ * `truncatedAt`: the log was truncated, as by an unclean election, and the records from there on are new.
  */
-function offsetInLog(wanted: number, earliest: number, latest: number): number {
-  return Math.min(Math.max(wanted, earliest), latest);
+function positionInLog({ handledTo, epochs, truncatedAt }: Partition, earliest: Position, latest: Position): Position {
+  const wanted = truncatedAt ?? { offset: handledTo, leaderEpoch: epochs.before(handledTo) };
+  if (wanted.offset < earliest.offset) return earliest;
+  return truncatedAt === null && wanted.offset > latest.offset ? latest : wanted;
+}
+
+/**
+ * The database stores no leader epoch. If the leader has changed since the group's commit, the log may have been truncated between that and the
+ * stored `offset`, so the partition starts at the commit, and the stored keys suppress what was already handled.
+ */
+function verifiable(offset: number, committed: Position | undefined, end: Position): Position {
+  if (committed === undefined) return { offset, leaderEpoch: -1 };
+  const { leaderEpoch } = committed;
+  const hasNewLeader = leaderEpoch >= 0 && leaderEpoch < end.leaderEpoch;
+  return { offset: hasNewLeader ? Math.min(offset, committed.offset) : offset, leaderEpoch };
 }
 
 /** Rejects with the first failure, but not before the others have ended. */
@@ -109,14 +123,19 @@ export class StartFinder {
     this.#troubles.ended(place);
   }
 
+  /** Starts at an offset whose leader epoch is not known. */
+  start(partition: Partition, offset: number, storedTo?: number): void {
+    this.#startAt(partition, { offset, leaderEpoch: -1 }, storedTo);
+  }
+
   /** Whatever was wrong with its messages was about others. */
-  start(partition: Partition, offset: number, storedTo = partition.reading?.storedTo ?? 0): void {
+  #startAt(partition: Partition, position: Position, storedTo = partition.reading?.storedTo ?? 0): void {
     if (this.#options.dedup?.commitsOffsets) {
       partition.reading = newReading(storedTo, this.#runtime);
       // The group has to name the new reading, also where its offset stays.
       partition.committedTo = -1;
     }
-    partition.startAt(offset);
+    partition.startAt(position.offset, position.leaderEpoch);
     this.#troubles.ended(placeOf(partition));
   }
 
@@ -170,10 +189,10 @@ export class StartFinder {
     const committed = await committedOffsets(this.#coordinator, groupId, partitions);
     if (this.#options.dedup?.commitsOffsets) return this.#beginWithStore(partitions, committed);
     for (const partition of partitions) {
-      const offset = committed.get(partition.name)?.offset;
-      if (offset === undefined || partition.state !== 'starting') continue;
-      partition.committedTo = offset;
-      this.start(partition, offset);
+      const position = committed.get(partition.name);
+      if (position === undefined || partition.state !== 'starting') continue;
+      partition.committedTo = position.offset;
+      this.#startAt(partition, position);
     }
     const unknown = partitions.filter(({ name }) => !committed.has(name));
     await allEnded(this.#ofEachLeader(unknown, (led) => this.#beginAt(led, this.#fromOf(led[0]!))));
@@ -187,7 +206,7 @@ export class StartFinder {
     const present = offsets.filter(({ topic, topicId }) => topicId === (this.#cluster.topicIdOf(topic) ?? null));
     const stored = new Map(present.map((each) => [nameOf(each), each]));
     const begin = async (led: readonly Partition[]): Promise<void> => {
-      const ends = await this.#offsetsAt(led, 'latest');
+      const ends = await this.#positionsAt(led, 'latest');
       const unknown: Partition[] = [];
       for (const partition of led) {
         const end = ends.get(partition.name);
@@ -195,9 +214,11 @@ export class StartFinder {
         const ofGroup = committed.get(partition.name);
         const ofStore = stored.get(partition.name);
         const offset =
-          ofStore === undefined ? (ofGroup?.offset ?? null) : storedStart(ofStore, ofGroup, end, this.#options.groupId);
+          ofStore === undefined
+            ? (ofGroup?.offset ?? null)
+            : storedStart(ofStore, ofGroup, end.offset, this.#options.groupId);
         if (offset === null) unknown.push(partition);
-        else this.start(partition, offset, Number(ofStore?.nextOffset ?? 0));
+        else this.#startAt(partition, verifiable(offset, ofGroup, end), Number(ofStore?.nextOffset ?? 0));
         this.#tellIfBehind(partition, BigInt(ofGroup?.reading?.storedTo ?? 0), ofStore?.nextOffset ?? null);
       }
       await this.#beginAt(unknown, this.#fromOf(led[0]!));
@@ -240,40 +261,50 @@ export class StartFinder {
   }
 
   async #beginAt(partitions: readonly Partition[], position: StartPosition): Promise<void> {
-    const offsets = await this.#offsetsAt(partitions, position);
+    const positions = await this.#positionsAt(partitions, position);
     for (const partition of partitions) {
-      const offset = offsets.get(partition.name);
-      if (offset !== undefined && partition.state === 'starting') this.start(partition, offset);
+      const found = positions.get(partition.name);
+      if (found !== undefined && partition.state === 'starting') this.#startAt(partition, found);
     }
   }
 
-  #offsetsAt(partitions: readonly Partition[], position: StartPosition) {
-    return offsetsAt(this.#transport, this.#cluster, partitions, position, this.#options.isolation, this.#timeoutMs);
+  #positionsAt(partitions: readonly Partition[], position: StartPosition) {
+    return positionsAt(this.#transport, this.#cluster, partitions, position, this.#options.isolation, this.#timeoutMs);
   }
 
   /** Their next offsets are not in the log. */
   async #goOn(partitions: readonly Partition[]): Promise<void> {
     const { onRemovedMessages } = this.#options;
-    const ask = (position: StartPosition) => this.#offsetsAt(partitions, position);
+    const ask = (position: StartPosition) => this.#positionsAt(partitions, position);
     const [earliest, latest] = await Promise.all([ask('earliest'), ask('latest')]);
     for (const partition of partitions) {
       const first = earliest.get(partition.name);
       const end = latest.get(partition.name);
       if (first === undefined || end === undefined || partition.state !== 'starting') continue;
+      const position = positionInLog(partition, first, end);
       const from = partition.handledTo;
-      const to = offsetInLog(from, first, end);
-      const what = `Messages of ${partition.name} from offset ${from} on are gone, and nobody has handled them; the next one that is there is ${to}.`;
+      const to = position.offset;
+      const isTruncated = to < from || partition.truncatedAt !== null;
+      const what = isTruncated
+        ? `The log of ${partition.name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
+        : `Messages of ${partition.name} from offset ${from} on are gone, and nobody has handled them; the next one that is there is ${to}.`;
       if (to !== from && onRemovedMessages === 'block') {
         const advice = 'Decide where to go on with seek().';
         this.#troubles.failed(placeOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
         continue;
       }
       if (to !== from) {
-        const { topic, partition: index } = partition;
-        this.#observer.event({ type: 'messages-missed', topic, partition: index, from: BigInt(from), to: BigInt(to) });
-        this.#troubles.happened(placeOf(partition), what, 'SENDONCE_MESSAGES_MISSED');
+        const moved = { topic: partition.topic, partition: partition.partition, from: BigInt(from), to: BigInt(to) };
+        const isOutOfRange = from < first.offset || from > end.offset;
+        if (isOutOfRange) this.#observer.event({ type: 'messages-missed', ...moved });
+        if (isTruncated) this.#observer.event({ type: 'log-truncated', ...moved });
+        this.#troubles.happened(
+          placeOf(partition),
+          what,
+          isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED',
+        );
       }
-      this.start(partition, to);
+      this.#startAt(partition, position);
     }
   }
 }

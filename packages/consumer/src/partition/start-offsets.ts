@@ -9,14 +9,14 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import type { Position } from './leader-epochs.ts';
 import { type Reading, readingIn } from './reading.ts';
 
 /** The oldest message that is there, the next one that comes, or the first that is not older than a time. */
 export type StartPosition = 'earliest' | 'latest' | Date;
 
 /** What a group has committed of a partition. */
-export interface GroupOffset {
-  readonly offset: number;
+export interface GroupOffset extends Position {
   readonly reading: Reading | null;
 }
 
@@ -57,11 +57,12 @@ export async function committedOffsets(
   };
   check(answer.errorCode);
   for (const { name, partitions: members } of answer.topics) {
-    for (const { partitionIndex, committedOffset, metadata, errorCode } of members) {
+    for (const { partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode } of members) {
       check(errorCode);
       if (committedOffset < 0n) continue;
       found.set(nameOf({ topic: name, partition: partitionIndex }), {
         offset: Number(committedOffset),
+        leaderEpoch: committedLeaderEpoch,
         reading: readingIn(metadata),
       });
     }
@@ -70,16 +71,16 @@ export async function committedOffsets(
 }
 
 /** Asks the leaders where a position is in each partition. Those that did not say are missing: another broker may lead them now. */
-export async function offsetsAt(
+export async function positionsAt(
   transport: ProtocolTransport,
   cluster: ClusterView,
   partitions: readonly TopicPartition[],
   position: StartPosition,
   isolation: 'read_committed' | 'read_uncommitted',
   timeoutMs = requestTimeoutMs,
-): Promise<Map<string, number>> {
+): Promise<Map<string, Position>> {
   const timestamp = timestampOf(position);
-  const found = new Map<string, number>();
+  const found = new Map<string, Position>();
   const ask = async (brokerId: number, led: readonly TopicPartition[]): Promise<void> => {
     const { body } = await transport.request(
       brokerId,
@@ -96,9 +97,10 @@ export async function offsetsAt(
       { timeoutMs, connection: 'offsets' },
     );
     for (const { name, partitions: members } of body.topics) {
-      for (const { partitionIndex, errorCode, offset } of members) {
+      for (const { partitionIndex, errorCode, offset, leaderEpoch } of members) {
         const partition = { topic: name, partition: partitionIndex };
-        if (errorCode === protocolErrorCodes.NONE) found.set(nameOf(partition), Number(offset));
+        if (errorCode === protocolErrorCodes.NONE)
+          found.set(nameOf(partition), { offset: Number(offset), leaderEpoch });
         else if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED)
           throw new SendonceError(
             `${nameOf(partition)} can't be read: the broker answered ${protocolErrorName(errorCode)}.`,
@@ -111,10 +113,15 @@ export async function offsetsAt(
   byLeader.delete(-1);
   await Promise.all([...byLeader].map(([brokerId, led]) => ask(brokerId, led)));
   const isTime = position instanceof Date;
-  const beyond = isTime ? partitions.filter((partition) => found.get(nameOf(partition)) === -1) : [];
+  const beyond = isTime ? partitions.filter((partition) => found.get(nameOf(partition))?.offset === -1) : [];
   if (beyond.length === 0) return found;
   // Nothing is as new as that yet: what comes next is.
-  const ends = await offsetsAt(transport, cluster, beyond, 'latest', isolation, timeoutMs);
+  const ends = await positionsAt(transport, cluster, beyond, 'latest', isolation, timeoutMs);
   for (const partition of beyond) found.delete(nameOf(partition));
   return new Map([...found, ...ends]);
+}
+
+/** As {@link positionsAt}, without the leader epochs. */
+export async function offsetsAt(...request: Parameters<typeof positionsAt>): Promise<Map<string, number>> {
+  return new Map(Array.from(await positionsAt(...request), ([name, { offset }]) => [name, offset]));
 }

@@ -52,7 +52,7 @@ export class BatchReader {
    * Begins to read a batch, from where its partition was read to.
    * @throws {RecordBatchError} when the bytes are not what was written.
    */
-  open({ bytes, baseOffset: first }: FetchedBatch, { topic, partition, readTo }: Partition): OpenBatch {
+  open({ bytes, baseOffset: first, leaderEpoch }: FetchedBatch, { topic, partition, readTo }: Partition): OpenBatch {
     const header = readBatchHeader(bytes);
     if (header.magic !== recordBatchMagic) {
       throw new RecordBatchError(
@@ -71,6 +71,7 @@ export class BatchReader {
       topic,
       partition,
       offset: baseOffset + BigInt(fields.offsetDelta),
+      leaderEpoch,
       timestamp: logAppendTimeMs ?? baseTimestampMs + fields.timestampDeltaMs,
       key: fields.key,
       value: fields.value,

@@ -9,6 +9,8 @@ export interface ConsumerGroupMetadata {
   /** The group's generation when the records were read, or the member's epoch (KIP-848). -1 without a member. */
   readonly generationId: number;
   readonly groupInstanceId?: string | null | undefined;
+  /** Commit metadata for the offsets of the records that are passed with it. Default `''`. */
+  readonly offsetMetadata?: string | undefined;
 }
 
 /** A record that was consumed: what a consumer hands out fits, and so does `{ topic, partition, offset }`. */
@@ -17,18 +19,24 @@ export interface ConsumedRecord {
   readonly partition: number;
   /** Of the record itself: the group goes on behind it. */
   readonly offset: bigint | string;
+  /** Committed instead of `offset + 1`: for a position that follows no record, such as offset 0. */
+  readonly nextOffset?: bigint | undefined;
+  /** The record's leader epoch, with which the group's next consumer detects log truncation (KIP-320). Default -1: unknown. */
+  readonly leaderEpoch?: number | null | undefined;
 }
 
 /** What one group's offsets become when the transaction commits. */
 export interface ConsumedOffsets {
   readonly group: ConsumerGroupMetadata;
-  readonly offsets: readonly { readonly topic: string; readonly partition: number; readonly nextOffset: bigint }[];
+  readonly offsets: readonly Position[];
 }
 
 interface Position {
   readonly topic: string;
   readonly partition: number;
-  nextOffset: bigint;
+  readonly nextOffset: bigint;
+  readonly leaderEpoch: number;
+  readonly metadata: string;
 }
 
 /** Gathers what was consumed in one transaction: for each partition the position behind the last of its records. */
@@ -45,7 +53,10 @@ export class ConsumedPositions {
         ['records'],
       );
     }
-    const behind = Array.from(records, readPosition);
+    const { offsetMetadata = '' } = group;
+    if (typeof offsetMetadata !== 'string')
+      throw new ConfigError(`offsetMetadata must be a string, not ${describe(offsetMetadata)}.`, ['offsetMetadata']);
+    const behind = Array.from(records, (record, index) => readPosition(record, index, offsetMetadata));
     if (behind.length === 0) return;
     const id = JSON.stringify([read.groupId, read.memberId, read.generationId, read.groupInstanceId]);
     const known = this.#groups.get(id) ?? { group: read, positions: new Map<string, Position>() };
@@ -86,11 +97,14 @@ function readGroup(given: ConsumerGroupMetadata): ConsumerGroupMetadata {
   );
 }
 
-function readPosition(given: ConsumedRecord, index: number): Position {
-  const { topic, partition, offset } = given ?? {};
+function readPosition(given: ConsumedRecord, index: number, metadata: string): Position {
+  const { topic, partition, nextOffset, leaderEpoch: epoch } = given ?? {};
+  const isGiven = typeof nextOffset === 'bigint';
+  const offset = isGiven ? nextOffset : given?.offset;
   const isOffset = typeof offset === 'bigint' ? offset >= 0n : typeof offset === 'string' && /^\d+$/.test(offset);
   if (typeof topic === 'string' && topic !== '' && fitsInt32(partition) && isOffset && BigInt(offset) < offsetMax) {
-    return { topic, partition, nextOffset: BigInt(offset) + 1n };
+    const leaderEpoch = typeof epoch === 'number' && fitsInt32(epoch) ? epoch : -1;
+    return { topic, partition, nextOffset: isGiven ? nextOffset : BigInt(offset) + 1n, leaderEpoch, metadata };
   }
   throw new ConfigError(
     `records[${index}] must have the topic, partition and offset of a record that was consumed, the offset as a bigint or in digits.`,

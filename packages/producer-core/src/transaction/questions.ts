@@ -106,10 +106,11 @@ export const offsetsQuestion = (
       groupInstanceId: group.groupInstanceId ?? null,
       topics: byTopic(offsets).map(([name, own]) => ({
         name,
-        partitions: own.map(({ partition, nextOffset }) => ({
+        partitions: own.map(({ partition, nextOffset, leaderEpoch, metadata }) => ({
           partitionIndex: partition,
           committedOffset: nextOffset,
-          committedMetadata: '',
+          committedLeaderEpoch: leaderEpoch,
+          committedMetadata: metadata,
         })),
       })),
     },

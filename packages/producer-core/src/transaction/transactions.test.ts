@@ -386,6 +386,22 @@ describe('X7: offsets of what was consumed', () => {
     },
   );
 
+  test('leader epoch, metadata and an explicit next offset are committed as given', async () => {
+    const bench = await transactionBench(2);
+    await run(bench, (tx) => {
+      tx.consumed({ ...group, offsetMetadata: 'note' }, [
+        { topic: 'orders', partition: 0, offset: 4n, leaderEpoch: 7 },
+      ]);
+      tx.consumed(group, [{ topic: 'orders', partition: 1, offset: -1n, nextOffset: 0n }]);
+    });
+    const partitions = [
+      { committedOffset: 5n, committedLeaderEpoch: 7, committedMetadata: 'note' },
+      { committedOffset: 0n, committedLeaderEpoch: -1, committedMetadata: '' },
+    ];
+    const { body } = bench.transport.bodies.find(({ name }) => name === 'TxnOffsetCommit')!;
+    expect(body).toMatchObject({ topics: [{ partitions }] });
+  });
+
   test('a partition or an offset that the wire has no room for is the caller’s mistake', async () => {
     const bench = await transactionBench(2);
     for (const wrong of [{ partition: 2 ** 31 }, { offset: 2n ** 63n }]) {

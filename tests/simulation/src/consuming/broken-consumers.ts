@@ -47,8 +47,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: '({ partition, handledTo, reading }) => ({',
-        replace: '({ partition, fetchOffset: handledTo, reading }) => ({',
+        find: '({ partition, handledTo, epochs, reading }) => ({',
+        replace: '({ partition, fetchOffset: handledTo, epochs, reading }) => ({',
       },
     ],
   },
