@@ -132,7 +132,7 @@ test('H3: a message is parked with its whole story, and its offset moves only wh
 });
 
 test('H3: a hopeless message is parked at once, also when another copy of this package says that it is', async () => {
-  const otherCopy = (await import(`./unprocessable-error.ts?copy=${'other'}`)) as typeof import('../index.ts');
+  const otherCopy = (await import(`../model/unprocessable-error.ts?copy=${'other'}`)) as typeof import('../index.ts');
   expect(otherCopy.UnprocessableError).not.toBe(UnprocessableError);
   const group = new SimulatedGroup(1, { topics: { payments: {}, 'payments.failed': {} } });
   await group.play(async () => {

@@ -85,20 +85,24 @@ test('H1, H5: who is told to lead a group that nobody has says so, and joins whe
   });
 });
 
-test('H2: an answer to a commit that goes on and on about partitions is listened to once for each', async () => {
+test('H2: of a commit response that repeats a partition, only the first entry counts', async () => {
   const group = new SimulatedGroup(1);
+  let responses = 0;
   await group.play(async () => {
     let isLying = true;
-    const refused = new Array(1_000_000).fill({ partitionIndex: 0, errorCode: 15 });
-    const topics = [forged, 'payments'].map((name) => ({ name, topicId: '', partitions: refused }));
+    const topics = [
+      { name: forged, topicId: '', partitions: [{ partitionIndex: 0, errorCode: 0 }] },
+      { name: 'payments', topicId: '', partitions: [15, 0, 0].map((errorCode) => ({ partitionIndex: 0, errorCode })) },
+    ];
     const transport = lying(group.cluster.transport(), offsetCommit, (body) => {
+      responses++;
       if (isLying) body.topics = topics;
+      isLying = false;
     });
-    await group.send(['one']);
     const consumer = await group.consume({ transport, handle: () => {} });
-    await group.pause(500);
-    isLying = false;
-    await group.until(() => group.committed() === 1);
-    await consumer.close();
+    await consumer.ready();
+    await group.pause(30_000);
   });
-}, 10_000);
+  // The first entry is an error, so the commit is sent again. The successes behind it would have prevented that.
+  expect(responses).toBe(2);
+});

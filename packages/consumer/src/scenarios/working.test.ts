@@ -114,3 +114,24 @@ test('H1: with concurrency, too, a handler that does not return is told', async 
     await group.until(() => group.committed() === 10 && consumer.health().blocked.length === 0);
   });
 });
+
+test('H2: at a handover, a record does not overtake an unfinished one of its key', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: string[] = [];
+  await group.play(async () => {
+    for (const value of ['a1', 'a2', 'b1']) await group.send([value], 0, { key: value[0]! });
+    const consumer = await group.consume({
+      concurrency: 2,
+      async handle(message, { signal }) {
+        if (textOf(message) === 'a1') await new Promise((_, reject) => signal.addEventListener('abort', reject));
+        handled.push(textOf(message));
+      },
+    });
+    // With b1 done, a2 is among those that a closing consumer still runs, if its key allows.
+    await group.until(() => handled.includes('b1'));
+    await consumer.close();
+    await group.consume({ handle: (message) => void handled.push(textOf(message)) });
+    await group.until(() => group.committed() === 3);
+  });
+  expect(handled.filter((value) => value.startsWith('a'))).toEqual(['a1', 'a2']);
+});
