@@ -11,14 +11,7 @@ import {
 import { createFingerprintReader, type FingerprintReader } from './key/fingerprint.ts';
 import { createKeyReader, type KeyReader, positionKey } from './key/key.ts';
 import { createKeyScope, type KeyScope } from './key/key-scope.ts';
-import {
-  DedupConfigError,
-  DedupError,
-  KeyError,
-  networkCode,
-  ResultError,
-  StoreUnavailableError,
-} from './model/errors.ts';
+import { DedupConfigError, DedupError, KeyError, networkCode, StoreUnavailableError } from './model/errors.ts';
 import type {
   BatchHandler,
   Handler,
@@ -34,6 +27,7 @@ import { type Failed, isCommittable, type Outcome } from './model/outcome.ts';
 import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
 import { type DeduplicatorOptions, resolveOptions, type Settings } from './options.ts';
 import { type Found, failed, groupByKey, nextOffsets, type Read, spread } from './run/batch-plan.ts';
+import { batchResults } from './run/batch-results.ts';
 import { LeaseRunner } from './run/lease-runner.ts';
 import type { Job, Runner } from './run/runner.ts';
 import { withTimeout } from './run/timeout.ts';
@@ -171,12 +165,8 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     checkIsolation(isolate);
     return this.#track(
       this.#run<T, R | undefined, BatchContextOf<S>>(messages, at, isolate, async (fresh, context) => {
-        const results: unknown = await handler(fresh, context);
-        if (!Array.isArray(results)) return fresh.map(() => undefined);
-        if (results.length === fresh.length) return results as readonly R[];
-        throw new ResultError(
-          `the handler was given ${fresh.length} messages and returned ${results.length} results; return one each, or nothing`,
-        );
+        const given = [...fresh];
+        return batchResults<T, R>(fresh, given, await handler(given, context));
       }),
     );
   }

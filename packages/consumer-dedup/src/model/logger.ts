@@ -20,7 +20,18 @@ const maxReasonCharacters = 300;
 
 /** An error's message as part of one line: whoever wrote the text in it can't begin another, nor fill the log. */
 export function reasonOf(error: unknown): string {
-  const text = error instanceof Error ? error.message || error.name : String(error);
-  const line = text.replace(/[\p{Cc}\p{Zl}\p{Zp}]+/gu, ' ').trim();
+  const line = textOf(error)
+    .replace(/[\p{Cc}\p{Zl}\p{Zp}]+/gu, ' ')
+    .trim();
   return line.length <= maxReasonCharacters ? line : `${line.slice(0, maxReasonCharacters)}…`;
+}
+
+/** A handler can throw anything, also what `String` refuses. */
+function textOf(error: unknown): string {
+  try {
+    const reason: unknown = error instanceof Error ? error.message || error.name : error;
+    return typeof reason === 'object' ? String(JSON.stringify(reason)) : String(reason);
+  } catch {
+    return 'an object that cannot be printed';
+  }
 }
