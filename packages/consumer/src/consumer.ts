@@ -9,6 +9,7 @@ import { Coordinator } from './group/coordinator.ts';
 import type { GroupMember } from './group/group-member.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
+import { withCopies } from './middleware/with-copies.ts';
 import { withDedup } from './middleware/with-dedup.ts';
 import { withDelays } from './middleware/with-delays.ts';
 import { withTransactions } from './middleware/with-transactions.ts';
@@ -294,5 +295,5 @@ export async function createConsumer<
   const resolved = resolveOptions(options);
   const { transport, waitForBrokersMs, runtime, hooks, logger } = resolved;
   await connect(transport, waitForBrokersMs, runtime, new Observer(hooks, logger));
-  return new Consumer(withDedup(withTransactions(withDelays(resolved))));
+  return new Consumer(withDedup(withTransactions(withDelays(withCopies(resolved)))));
 }

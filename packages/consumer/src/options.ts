@@ -7,6 +7,7 @@ import {
   type FieldReader,
   type FieldReaders,
   fail,
+  limit,
   longestTimerMs,
   oneOf,
   optional,
@@ -46,6 +47,11 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
    * partition's whole order holds (rule H2).
    */
   readonly concurrency?: number | undefined;
+  /**
+   * The most handler calls that run at once, across all partitions. Set it below the size of a connection pool that the handler uses.
+   * @defaultValue `Infinity`
+   */
+  readonly maxConcurrentHandlers?: number | undefined;
   /**
    * Has each business event handled once, though the log may hold it twice and messages may be read again: a deduplicator of
    * `@sendonce/consumer-dedup`. With Postgres its transaction is open while the handler runs, and `context.client` writes in it. The
@@ -145,6 +151,15 @@ const startPosition: FieldReader<StartPosition> = (given = 'earliest', field) =>
   return fail(field, '"earliest", "latest" or a Date', given);
 };
 
+function handler<T extends (...args: never[]) => unknown>(signature: string): FieldReader<T> {
+  return (given, field) => {
+    if (!Object.prototype.toString.call(given).endsWith('GeneratorFunction]'))
+      return callback<T>(signature)(given, field);
+    const problem = `${field} is a generator function, whose body would never run. Write async ${signature}`;
+    throw new ConfigError(problem, [field]);
+  };
+}
+
 const readHooks: FieldReader<ConsumerHooks> = (given = {}, field) => {
   checkFields(field, given, ['onEvent']);
   const hooks = given as ConsumerHooks;
@@ -162,10 +177,11 @@ const readers: FieldReaders<GivenOptions> = {
   },
   groupId: text,
   topics: (given, field) => [...new Set(arrayOf('topic names', text, { min: 1 })(given, field))],
-  handle: optional(callback('(message, context) => …')),
-  handleBatch: optional(callback('(messages, context) => …')),
+  handle: optional(handler('(message, context) => …')),
+  handleBatch: optional(handler('(messages, context) => …')),
   maxBatchMessages: wholeNumber(500, { min: 1 }),
   concurrency: wholeNumber(1, { min: 1 }),
+  maxConcurrentHandlers: limit(Number.POSITIVE_INFINITY, { min: 1 }),
   dedup: optional(withMethods('process', 'processBatch')),
   transactions: (given, field) => {
     if (given === undefined || typeof (given as Partial<TransactionRunner> | null)?.transaction === 'function')

@@ -1,8 +1,8 @@
-import type { SendonceError } from '@sendonce/producer-core/transport';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord, ParkingProducer } from '../model/moved-record.ts';
+import { fieldOf, namedMessageOf } from '../model/thrown.ts';
 
 /**
  * What headers that tell a message's story begin with: where it is parked, and where it waits to be tried again. They have different names, since
@@ -44,7 +44,7 @@ export async function moveTo(topic: string, failure: Failure, producer: ParkingP
 function movedRecord(topic: string, failure: Failure): MovedRecord {
   const { message, error, attempt, groupId, delays } = failure;
   const from = firstPlaceOf(message, delays);
-  const code = (error as Partial<SendonceError> | null | undefined)?.code;
+  const code = fieldOf(error, 'code');
   const isDelayed = delays.some((delay) => delay.topic === topic);
   const prefix = isDelayed ? delayedPrefix : parkedPrefix;
   const story: (readonly [name: string, value: string])[] = [
@@ -54,7 +54,7 @@ function movedRecord(topic: string, failure: Failure): MovedRecord {
     ['timestamp', String(from.timestamp)],
     ['group', groupId],
     ['attempts', String(attempt)],
-    ['error', String(error).slice(0, errorTextMax)],
+    ['error', namedMessageOf(error).slice(0, errorTextMax)],
   ];
   if (typeof code === 'string') story.push(['error-code', code]);
   const own = message.headers.filter(

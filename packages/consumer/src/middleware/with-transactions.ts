@@ -1,13 +1,14 @@
 import { type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
+import { isUnknownCommitOfConsumer, noteCommitFailure } from '../failure/unknown-commit.ts';
 import { Waits } from '../failure/waits.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
+import { fieldOf } from '../model/thrown.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { changedContext, withEither } from '../work/context.ts';
-import { isOutcomeUnknown } from '../work/settler.ts';
 
 /**
  * Runs handlers in transactions, which also commit how far the group got (rule X7). Partitions are worked on at the same time, and a single
@@ -66,7 +67,7 @@ class InTransactions {
     } catch (error) {
       // A handler may outlive its transaction. The next try must not run beside it.
       const ended: Run | null = await run;
-      if (!isOutcomeUnknown(error) && !isOfMessage(ended)) this.waits.add(first!, error, context.attempt);
+      if (!isUnknownCommitOfConsumer(error) && !isOfMessage(ended)) this.waits.add(first!, error, context.attempt);
       throw error;
     }
   }
@@ -89,8 +90,20 @@ class InTransactions {
 
   #run(work: (tx: OffsetTransaction) => Promise<void>): Promise<unknown> {
     const transactions = this.#transactions;
-    if (transactions.begin === undefined) return transactions.transaction(work);
-    const run = this.#last.then(() => transactions.transaction(work));
+    const transact = async (): Promise<void> => {
+      let isCommitting = false;
+      try {
+        await transactions.transaction(async (tx) => {
+          await work(tx);
+          isCommitting = true;
+        });
+      } catch (error) {
+        if (isCommitting) noteCommitFailure(error);
+        throw error;
+      }
+    };
+    if (transactions.begin === undefined) return transact();
+    const run = this.#last.then(transact);
     this.#last = run.catch(() => {});
     return run;
   }
@@ -136,11 +149,11 @@ function isOfMessage(run: Run | null): boolean {
   const lostBy = codeOf(reason);
   // One that waited for its records to be stored was not slow itself: they fail with that code when the transaction's time is over.
   const wasSlow = isLate && codeOf(failure?.error) !== 'TRANSACTION_ABORTED';
-  const { errorName } = ((reason as Error | undefined)?.cause ?? {}) as { readonly errorName?: unknown };
+  const errorName = fieldOf(fieldOf(reason, 'cause'), 'errorName');
   const isRefused = recordCodes.includes(lostBy) || (lostBy === 'REFUSED' && recordAnswers.includes(errorName));
   return isRefused || (lostBy === 'TRANSACTION_TIMEOUT' && wasSlow);
 }
 
 function codeOf(error: unknown): unknown {
-  return (error as { readonly code?: unknown } | null | undefined)?.code;
+  return fieldOf(error, 'code');
 }

@@ -40,7 +40,7 @@ export type Verdict =
 
 /**
  * Decides about a message that failed (rule H3). While it can't, since it throws or what it returns rejects, the partition waits, and it is
- * asked again.
+ * asked again. If it returns anything but a {@link Verdict}, the record is retried and the mistake is reported as `INVALID_VERDICT`.
  */
 export interface FailurePolicy {
   (failure: Failure): Verdict | Promise<Verdict>;

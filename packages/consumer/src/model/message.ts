@@ -24,9 +24,35 @@ export interface ConsumerMessage {
   readonly leaderEpoch?: number | undefined;
   /** Milliseconds since 1970-01-01 UTC: the sender's, or the broker's where the topic uses LogAppendTime. */
   readonly timestamp: number;
-  /** A view of what was fetched: to be read, not to be changed. */
+  /**
+   * With `onFailure`, `dedup` or `transactions`, each handler call gets its own copy of the bytes. Otherwise this is a view of the fetch
+   * response, and a retry sees what the handler overwrote in it.
+   */
   readonly key: Buffer | null;
   /** As `key`. `null` is a tombstone. */
   readonly value: Buffer | null;
   readonly headers: MessageHeaders;
+}
+
+/** Shares headers and bytes with the original. */
+export function shallowCopyOf(message: ConsumerMessage): ConsumerMessage {
+  // Spelled out, since a spread is slower and this runs for each record.
+  const { topic, partition, offset, timestamp, key, value, headers } = message;
+  return { topic, partition, offset, timestamp, key, value, headers };
+}
+
+/** Shares nothing with the original. */
+export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
+  const { topic, partition, offset, timestamp, key, value } = message;
+  const headers = new MessageHeaders();
+  for (const [name, bytes] of message.headers) headers.push([name, bytes && Buffer.from(bytes)]);
+  return {
+    topic,
+    partition,
+    offset,
+    timestamp,
+    key: key && Buffer.from(key),
+    value: value && Buffer.from(value),
+    headers,
+  };
 }

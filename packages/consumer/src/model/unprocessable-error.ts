@@ -1,4 +1,5 @@
 import { SendonceError } from '@sendonce/producer-core/transport';
+import { fieldOf } from './thrown.ts';
 
 export interface UnprocessableErrorOptions extends ErrorOptions {
   /** Default `UNPROCESSABLE`. */
@@ -26,6 +27,6 @@ Object.defineProperty(UnprocessableError, Symbol.hasInstance, {
   value(this: unknown, value: unknown): boolean {
     // A caller's own subclass inherits this function, and not the meaning of the mark.
     if (this !== UnprocessableError) return Function.prototype[Symbol.hasInstance].call(this, value);
-    return typeof value === 'object' && value !== null && mark in value;
+    return fieldOf(value, mark) === true;
   },
 });

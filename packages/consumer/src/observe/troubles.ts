@@ -1,4 +1,5 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
+import { messageOf } from '../model/thrown.ts';
 import type { Observer } from './observer.ts';
 
 /** Said again after so long, while it lasts. */
@@ -45,7 +46,7 @@ export class Troubles {
     const trouble: Known = {
       place,
       sinceMs,
-      reason: error instanceof Error ? error.message : String(error),
+      reason: messageOf(error),
       error,
       patientUntilMs: sinceMs + patienceMs,
       toldAtMs: known?.toldAtMs ?? null,

@@ -20,7 +20,7 @@ import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack } from '../failure/parked-message.ts';
 import type { Failure, Verdict } from '../model/failure-policy.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
-import type { ConsumerMessage } from '../model/message.ts';
+import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { textOf } from '../observe/error-text.ts';
@@ -257,7 +257,7 @@ class Return {
 
   async #isWanted(message: ConsumerMessage): Promise<boolean> {
     try {
-      return await this.#given.select(message);
+      return await this.#given.select(deepCopyOf(message));
     } catch (error) {
       this.stop(error);
       throw error;

@@ -32,7 +32,7 @@ class PartitionContext implements MessageContext {
       );
     }
     this.#partition.isInTransactions = true;
-    return this.#partition.group;
+    return { ...this.#partition.group };
   }
 }
 

@@ -7,6 +7,7 @@ import type { Partition } from '../partition/partition.ts';
 import { Turns } from '../time/turns.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
+import { HandlerLimit } from './handler-limit.ts';
 import type { Handling } from './handling.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
@@ -25,22 +26,41 @@ export function createWork(
   onRoom: () => void,
 ): (partition: Partition) => Promise<void> {
   const { codecs, delays, groupId, onFailure, runtime, handle, handleBatch, concurrency, maxBatchMessages } = options;
+  const runsTransactions = options.transactions !== undefined;
   const onHandled = (): void => committer.schedule();
   const reader = new BatchReader(codecs, options.maxDecompressedBytes);
   const turns = new Turns(runtime);
   const putAside = new PutAside(runtime, observer);
+  const limit = new HandlerLimit(options.maxConcurrentHandlers);
   const handlingOf = (partition: Partition, settler: Settler): Handling => {
     if (handle === undefined)
-      return new InBatches(partition, handleBatch!, settler, turns, onHandled, maxBatchMessages);
+      return new InBatches(
+        partition,
+        limit.around(partition, handleBatch!),
+        settler,
+        turns,
+        onHandled,
+        maxBatchMessages,
+      );
+    const limited = limit.around(partition, handle);
     if (concurrency > 1)
-      return new ByKey(partition, handle, settler, onHandled, concurrency, options.maxDecompressedBytes);
-    return new InOrder(partition, handle, settler, turns, onHandled);
+      return new ByKey(partition, limited, settler, onHandled, concurrency, options.maxDecompressedBytes);
+    return new InOrder(partition, limited, settler, turns, onHandled);
   };
   return (partition) => {
-    if (options.transactions !== undefined) partition.isInTransactions = true;
+    if (runsTransactions) partition.isInTransactions = true;
     const delay = delays.findIndex(({ topic }) => topic === partition.topic);
     if (delay >= 0) partition.delay(delays[delay]!.afterMs, delay + 1);
-    const settler = new Settler(partition, { groupId, delays, onFailure, runtime, observer, troubles, putAside });
+    const settler = new Settler(partition, {
+      groupId,
+      delays,
+      onFailure,
+      runsTransactions,
+      runtime,
+      observer,
+      troubles,
+      putAside,
+    });
     return new Worker(partition, reader, handlingOf(partition, settler), settler, committer, onRoom).run();
   };
 }

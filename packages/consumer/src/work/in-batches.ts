@@ -4,7 +4,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { Turns } from '../time/turns.ts';
 import { contextOf } from './context.ts';
 import type { Handling } from './handling.ts';
-import { isOutcomeUnknown, type Settler } from './settler.ts';
+import type { Settler } from './settler.ts';
 
 /** Many messages in one call, in the order of the log. */
 export class InBatches implements Handling {
@@ -59,7 +59,7 @@ export class InBatches implements Handling {
       await this.#handle(messages, this.#firstAttempt);
     } catch (error) {
       const isWanted = partition.interruptions === interruptions;
-      if (isWanted && messages.length > 1 && !isOutcomeUnknown(error)) {
+      if (isWanted && messages.length > 1 && !this.#settler.isOutcomeUnknown(error)) {
         const half = messages.length >> 1;
         return (
           (await this.#work(messages.slice(0, half), interruptions)) &&

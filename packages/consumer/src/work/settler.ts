@@ -1,8 +1,11 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { readVerdict } from '../failure/read-verdict.ts';
+import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import type { Failure, FailurePolicy, Verdict } from '../model/failure-policy.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import { printed } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -17,6 +20,8 @@ export interface SettlerSurroundings {
   readonly groupId: string;
   readonly delays: readonly DelayTopic[];
   readonly onFailure: FailurePolicy;
+  /** Whether the option `transactions` is set. */
+  readonly runsTransactions: boolean;
   readonly runtime: Runtime;
   readonly observer: Observer;
   readonly troubles: Troubles;
@@ -25,11 +30,6 @@ export interface SettlerSurroundings {
 
 /** Whoever parks a message is heard of when it takes longer. */
 const slowVerdictMs = 5_000;
-
-/** What a transaction throws when no answer came to its commit. */
-export function isOutcomeUnknown(error: unknown): boolean {
-  return (error as { readonly outcome?: unknown } | null | undefined)?.outcome === 'unknown';
-}
 
 /** Sees to it that a message that failed gets its outcome all the same, and that people hear of it meanwhile (rules H1, H3). */
 export class Settler {
@@ -71,6 +71,12 @@ export class Settler {
     return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#around.runtime), interruptions);
   }
 
+  /** Whether a transaction may have committed this partition's offset. A transaction that has none of its offsets is the handler's own matter. */
+  isOutcomeUnknown(error: unknown): boolean {
+    if (this.#around.runsTransactions) return isUnknownCommitOfConsumer(error);
+    return this.#partition.isInTransactions === true && isUnknownCommit(error);
+  }
+
   recovered(): void {
     this.#around.troubles.ended(placeOf(this.#partition));
   }
@@ -87,13 +93,15 @@ export class Settler {
     let error = firstError;
     for (let failures = 1; ; failures++) {
       const attempt = triesBefore + failures;
-      if (isOutcomeUnknown(error)) {
+      if (this.isOutcomeUnknown(error)) {
         // Tried again, its effect might be there twice. If the transaction was committed, the group's offset says so.
         this.#partition.askAnew();
         return false;
       }
-      const verdict = await this.#judge({ message, error, attempt, groupId, delays }, interruptions);
-      if (verdict === null) return false;
+      const judged = await this.#judge({ message, error, attempt, groupId, delays }, interruptions);
+      if (judged === null) return false;
+      const valid = readVerdict(judged.returned);
+      const verdict = valid ?? { outcome: 'retry' };
       if (verdict.outcome !== 'retry') {
         // One that was put elsewhere in time, though its partition is given up, needs not be put there again.
         if (!this.#partition.isCountedBy(interruptions)) return false;
@@ -111,8 +119,11 @@ export class Settler {
       const { retryBackoffMs, retryBackoffMaxMs = retryBackoff.longestMs } = verdict;
       const retryInMs = verdict.afterMs ?? backoffMs(failures, retryBackoffMaxMs, runtime, retryBackoffMs);
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
-      this.#failed(`The message at offset ${offset} failed: ${textOf(error)}`, 'MESSAGE_FAILED', error);
-      if (!(await this.#pause(retryInMs, interruptions))) return false;
+      const what = `The message at offset ${offset} failed: ${textOf(error)}`;
+      if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error);
+      else this.#failed(`${what}. ${invalidVerdictText(judged.returned)}`, 'INVALID_VERDICT', error);
+      // Without a timer, a handler that keeps failing would starve the event loop.
+      if (!(await this.#pause(retryInMs || 1, interruptions))) return false;
       try {
         await retry(contextOf(this.#partition, attempt + 1));
         return true;
@@ -127,19 +138,19 @@ export class Settler {
   #isInterrupted(interruptions: number, error: unknown): boolean {
     const partition = this.#partition;
     if (partition.interruptions === interruptions) return false;
-    if (isOutcomeUnknown(error) && partition.isCountedBy(interruptions)) partition.askAnew();
+    if (this.isOutcomeUnknown(error) && partition.isCountedBy(interruptions)) partition.askAnew();
     return true;
   }
 
   /** Asks until there is a verdict: a parking topic may be missing for a while. `null` when the partition was interrupted before. */
-  async #judge(failure: Failure, interruptions: number): Promise<Verdict | null> {
+  async #judge(failure: Failure, interruptions: number): Promise<{ readonly returned: unknown } | null> {
     for (let failures = 1; ; failures++) {
       try {
         const verdict = this.#around.onFailure(failure);
         // Later on people know already, and why.
-        return await (failures === 1 ? this.#tellIfSlow(verdict, failure) : verdict);
+        return { returned: await (failures === 1 ? this.#tellIfSlow(verdict, failure) : verdict) };
       } catch (error) {
-        if (isOutcomeUnknown(error)) {
+        if (this.isOutcomeUnknown(error)) {
           // It may have been put elsewhere. The group's offset says so.
           if (!this.#isInterrupted(interruptions, error)) this.#partition.askAnew();
           return null;
@@ -181,4 +192,8 @@ export class Settler {
     }
     return this.#partition.interruptions === interruptions;
   }
+}
+
+function invalidVerdictText(returned: unknown): string {
+  return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is no verdict. Return { outcome: 'retry' }, optionally with afterMs as a number, or { outcome: 'parked' } or { outcome: 'skipped' }.`;
 }

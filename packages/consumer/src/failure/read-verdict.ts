@@ -1,0 +1,21 @@
+import type { Verdict } from '../model/failure-policy.ts';
+import { fieldOf } from '../model/thrown.ts';
+
+const isDuration = (value: unknown): value is number => typeof value === 'number' && value >= 0;
+
+/** What a failure policy returned, or `null` if that is no verdict. Only an explicit outcome lets a partition move past a record. */
+export function readVerdict(returned: unknown): Verdict | null {
+  const outcome = fieldOf(returned, 'outcome');
+  if (outcome === 'parked' || outcome === 'skipped') return { outcome };
+  const afterMs = fieldOf(returned, 'afterMs');
+  // The record is in the retry topic already, and `afterMs` is only reported.
+  if (outcome === 'delayed') return { outcome, afterMs: isDuration(afterMs) ? afterMs : 0 };
+  if (outcome !== 'retry') return null;
+  const pauses: { afterMs?: number; retryBackoffMs?: number; retryBackoffMaxMs?: number } = {};
+  for (const field of ['afterMs', 'retryBackoffMs', 'retryBackoffMaxMs'] as const) {
+    const given = fieldOf(returned, field);
+    if (isDuration(given)) pauses[field] = given;
+    else if (given !== undefined && given !== null) return null;
+  }
+  return { outcome, ...pauses };
+}

@@ -1,0 +1,34 @@
+import { retryForever } from '../model/failure-policy.ts';
+import { deepCopyOf, shallowCopyOf } from '../model/message.ts';
+import type { ResolvedOptions } from '../options.ts';
+
+/**
+ * The innermost layer: application code gets its own records and arrays, so that what it assigns, sorts or removes changes neither the offset
+ * that is committed nor the record that is retried or dead-lettered.
+ */
+export function withCopies(options: ResolvedOptions): ResolvedOptions {
+  const { handle, handleBatch, onFailure, dedup, transactions } = options;
+  // Copying the bytes halves the rate of an empty handler, so it is left out where only the handler ever reads them.
+  const isOnlyReader = onFailure === retryForever && dedup === undefined && transactions === undefined;
+  const copyOf = isOnlyReader ? shallowCopyOf : deepCopyOf;
+  return {
+    ...options,
+    handle: handle && ((message, context) => handle(copyOf(message), context)),
+    handleBatch:
+      handleBatch && (async (messages, context) => awaitEach(await handleBatch(messages.map(copyOf), context))),
+    onFailure: (failure) =>
+      onFailure({
+        ...failure,
+        message: deepCopyOf(failure.message),
+        delays: failure.delays.map((delay) => ({ ...delay })),
+      }),
+  };
+}
+
+/** `messages.map(async …)` without `Promise.all` would otherwise be committed before it has run. */
+async function awaitEach(returned: unknown): Promise<void> {
+  if (!Array.isArray(returned)) return;
+  // All of them end before a failure counts, or the retry would run beside them.
+  const failed = (await Promise.allSettled(returned)).find((result) => result.status === 'rejected');
+  if (failed !== undefined) throw failed.reason;
+}
