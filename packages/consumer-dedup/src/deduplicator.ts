@@ -12,6 +12,7 @@ import { createFingerprintReader, type FingerprintReader } from './key/fingerpri
 import { createKeyReader, type KeyReader, positionKey } from './key/key.ts';
 import { createKeyScope, type KeyScope } from './key/key-scope.ts';
 import { DedupConfigError, DedupError, KeyError, networkCode, StoreUnavailableError } from './model/errors.ts';
+import { checkExpectedOffset, expectedOffsetOf } from './model/expected-offset.ts';
 import type {
   BatchHandler,
   Handler,
@@ -87,6 +88,10 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
   ready(): Promise<void>;
   /** Whether the option `commitOffsets` is on. */
   readonly commitsOffsets: boolean;
+  /** True: `process` and `processBatch` check `at.expectedOffset`. */
+  readonly checksOffsets?: boolean | undefined;
+  /** The option `namespace`. */
+  readonly namespace?: string | undefined;
   /**
    * What `commitOffsets` has stored: where to go on reading each partition. Name the topic's present id where you know it: offsets of an
    * earlier topic of that name are left out then.
@@ -111,6 +116,7 @@ const maintainMostMs = 60_000;
 const maintainLooksPerRetention = 50;
 
 class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> implements Deduplicator<S, M> {
+  readonly checksOffsets = true;
   readonly #store: DedupStore;
   readonly #settings: Settings;
   readonly #readKey: KeyReader;
@@ -192,6 +198,10 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     return this.#opened;
   }
 
+  get namespace(): string {
+    return this.#settings.namespace;
+  }
+
   get commitsOffsets(): boolean {
     return this.#settings.commitOffsets;
   }
@@ -234,6 +244,10 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       this.#read(message, sources[index]!, at, index, watches === null ? null : noteOf(watches[index])),
     );
     const groups = groupByKey(reads, this.#store.kind === 'lease' ? 'by-message' : 'by-key');
+    const checked =
+      this.#settings.commitOffsets && at?.expectedOffset !== undefined
+        ? { ...at, expectedOffset: expectedOffsetOf(sources.map(placeOf), at) }
+        : undefined;
     const job: Job<T, R, Context> = {
       groups,
       isolate,
@@ -243,25 +257,38 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
           context,
         ),
       offsetsAfter: (found) =>
-        this.#settings.commitOffsets ? nextOffsets(sources, spread(reads, groups, found), at) : [],
+        this.#settings.commitOffsets ? nextOffsets(sources, spread(reads, groups, found), checked ?? at) : [],
     };
     const watch = watches?.length === 1 ? watches[0] : undefined;
-    const outcomes = spread(reads, groups, await runWatched(watch, () => this.#find(job)));
+    const outcomes = spread(reads, groups, await runWatched(watch, () => this.#find(job, checked)));
     this.#report(sources, outcomes, performance.now() - startMs, watches);
     return outcomes;
   }
 
-  async #find<T, R, Context>(job: Job<T, R, Context>): Promise<Found<T, R>> {
+  async #find<T, R, Context>(job: Job<T, R, Context>, checked: TopicPartition | undefined): Promise<Found<T, R>> {
     if (job.groups.length === 0) return new Map();
     try {
       if (this.#closed) throw new DedupError('the deduplicator is closed; create a new one', { code: 'CLOSED' });
       await this.ready();
+      if (checked?.expectedOffset !== undefined && !this.#storeChecksOffsets) await this.#checkOffset(checked);
     } catch (error) {
       return new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
     }
     const found = await (this.#runner as Runner<Context>).run(job);
     this.#maintainWhenDue();
     return found;
+  }
+
+  get #storeChecksOffsets(): boolean {
+    return this.#store.kind === 'transaction' && this.#store.checksOffsets === true;
+  }
+
+  /** For a store that does not check the expected offset in its transaction. */
+  async #checkOffset(at: TopicPartition): Promise<void> {
+    const { topic, topicId } = at;
+    const reading = this.offsets([topicId === undefined ? topic : { topic, topicId }]);
+    const stored = await withTimeout(reading, this.#settings.storeTimeoutMs, 'reading the stored offsets');
+    checkExpectedOffset(at, stored.find(({ partition }) => partition === at.partition)?.nextOffset ?? 0n);
   }
 
   async #open(): Promise<void> {

@@ -27,8 +27,10 @@ export {
   InProgressError,
   KeyError,
   LeaseLostError,
+  type OffsetGap,
   PartitionBlockedError,
   ResultError,
+  StoreBehindError,
   StoreSetupError,
   StoreUnavailableError,
 } from './model/errors.ts';

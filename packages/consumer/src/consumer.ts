@@ -24,6 +24,7 @@ import type { Partition } from './partition/partition.ts';
 import type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
 import { StartFinder } from './partition/start-finder.ts';
 import { committedOffsets, offsetsAt, type StartPosition } from './partition/start-offsets.ts';
+import { StoreWatch } from './partition/store-watch.ts';
 import { Alarm } from './time/alarm.ts';
 import { within } from './time/within.ts';
 import { createWork } from './work/create-work.ts';
@@ -61,6 +62,7 @@ export class Consumer implements AsyncDisposable {
   readonly #cluster: ClusterView;
   readonly #coordinator: Coordinator;
   readonly #stalls: StallWatch;
+  readonly #storeWatch: StoreWatch;
   /** Rings when the group was joined, when partitions begin, and at the end. */
   readonly #changes: Alarm;
   #closing: Promise<void> | null = null;
@@ -122,7 +124,10 @@ export class Consumer implements AsyncDisposable {
       options,
       partitions,
     );
-    const work = createWork(options, observer, this.#troubles, this.#committer, () => this.#fetcher.wake());
+    this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
+    const work = createWork(withDedup(options, this.#storeWatch), observer, this.#troubles, this.#committer, () =>
+      this.#fetcher.wake(),
+    );
     this.#holdings = new Holdings(partitions, this.#committer, runtime, observer, this.#troubles, work, onChange);
     this.#group = new GroupLoop(
       this.#member,
@@ -135,7 +140,7 @@ export class Consumer implements AsyncDisposable {
       this.#changes,
     );
     this.#stalls = new StallWatch(runtime, this.#troubles, partitions);
-    this.#running = Promise.all([this.#group.run(), this.#stalls.run()]);
+    this.#running = Promise.all([this.#group.run(), this.#stalls.run(), this.#storeWatch.run()]);
   }
 
   /** The partitions that this consumer has now, without those that it is giving up. */
@@ -259,6 +264,7 @@ export class Consumer implements AsyncDisposable {
   async #close(timeoutMs: number): Promise<void> {
     this.#group.close();
     this.#stalls.close();
+    this.#storeWatch.close();
     this.#changes.ring();
     await this.#holdings.release(this.#holdings.list, timeoutMs);
     this.#group.end();
@@ -295,5 +301,5 @@ export async function createConsumer<
   const resolved = resolveOptions(options);
   const { transport, waitForBrokersMs, runtime, hooks, logger } = resolved;
   await connect(transport, waitForBrokersMs, runtime, new Observer(hooks, logger));
-  return new Consumer(withDedup(withTransactions(withDelays(withCopies(resolved)))));
+  return new Consumer(withTransactions(withDelays(withCopies(resolved))));
 }

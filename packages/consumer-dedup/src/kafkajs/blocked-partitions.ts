@@ -29,6 +29,6 @@ export class BlockedPartitions {
   }
 }
 
-function nameOf({ topic, partition }: TopicPartition): string {
+export function nameOf({ topic, partition }: TopicPartition): string {
   return `${partition} ${topic}`;
 }

@@ -1,10 +1,11 @@
 import { checkIsolation, checkOptions, maxBatchMessages } from '../call-checks.ts';
-import { DedupConfigError, PartitionBlockedError } from '../model/errors.ts';
+import { DedupConfigError, PartitionBlockedError, StoreBehindError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
 import { reasonOf } from '../model/logger.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
 import { type Block, BlockedPartitions } from './blocked-partitions.ts';
+import { StoredOffsets } from './stored-offsets.ts';
 
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {
@@ -35,6 +36,12 @@ export interface EachMessageOptions<M> {
   onUncommittable?:
     | ((outcome: Uncommittable, message: M, at: TopicPartition) => Verdict | Promise<Verdict>)
     | undefined;
+  /**
+   * With `commitOffsets`: rewinds a partition when the database has lost transactions, as in a failover. Write
+   * `(position) => consumer.seek(position)`. Default: the partition is blocked with {@link StoreBehindError} until the application seeks back.
+   * `onUncommittable` is not asked in either case.
+   */
+  seek?: ((position: { topic: string; partition: number; offset: string }) => unknown) | undefined;
 }
 
 export type Verdict = 'throw' | 'commit';
@@ -63,12 +70,14 @@ export function createEachMessage<M extends ConsumedMessage>(
   onBlocked: OnBlocked,
   options: EachMessageOptions<M> = {},
 ): EachMessage<M> {
-  checkOptions(options, ['onUncommittable']);
+  checkOptions(options, ['onUncommittable', 'seek']);
   const settler = new Settler(onBlocked, options);
   return async (payload) => {
     const { topic, topicId, partition, message } = payload;
     const at = { topic, topicId, partition };
-    const outcome = await withHeartbeats(payload, () => process(message, at));
+    const expectedOffset = settler.stored.expectedBefore(message, at);
+    const outcome = await withHeartbeats(payload, () => process(message, { ...at, expectedOffset }));
+    settler.stored.record([message], [outcome], at);
     await settler.settle(outcome, message, at, payload);
   };
 }
@@ -82,7 +91,7 @@ export function createEachBatch<M extends ConsumedMessage>(
   onBlocked: OnBlocked,
   given: EachBatchOptions<M> = {},
 ): EachBatch<M> {
-  checkOptions(given, ['onUncommittable', 'isolate', 'maxMessages']);
+  checkOptions(given, ['onUncommittable', 'seek', 'isolate', 'maxMessages']);
   const { isolate = 'batch', maxMessages = defaultMaxMessages, ...options } = given;
   checkIsolation(isolate);
   if (!Number.isInteger(maxMessages) || maxMessages < 1 || maxMessages > maxBatchMessages) {
@@ -97,7 +106,11 @@ export function createEachBatch<M extends ConsumedMessage>(
     const at = { topic, topicId, partition };
     for (let from = 0; from < messages.length; from += maxMessages) {
       const part = messages.slice(from, from + maxMessages);
-      const outcomes = await withHeartbeats(payload, () => processBatch(part, { isolate, at }));
+      const expectedOffset = settler.stored.expectedBefore(part[0]!, at);
+      const outcomes = await withHeartbeats(payload, () =>
+        processBatch(part, { isolate, at: { ...at, expectedOffset } }),
+      );
+      settler.stored.record(part, outcomes, at);
       for (const [index, outcome] of outcomes.entries()) {
         const message = part[index]!;
         await settler.settle(outcome, message, at, payload);
@@ -136,11 +149,15 @@ async function withHeartbeats<T>(
 
 /** Lets a message pass, or blocks its partition and no other. */
 class Settler<M extends ConsumedMessage> {
+  readonly stored = new StoredOffsets();
   readonly #blocked = new BlockedPartitions();
   readonly #onBlocked: OnBlocked;
   readonly #options: EachMessageOptions<M>;
 
   constructor(onBlocked: OnBlocked, options: EachMessageOptions<M>) {
+    if (options.seek !== undefined && typeof options.seek !== 'function') {
+      throw new DedupConfigError('seek: must be a function: (position) => consumer.seek(position)', ['seek']);
+    }
     this.#onBlocked = onBlocked;
     this.#options = options;
   }
@@ -172,11 +189,20 @@ class Settler<M extends ConsumedMessage> {
   /** Why the message may not be passed, or `null` when the caller has decided that it may. */
   async #objection(outcome: Uncommittable, message: M, at: TopicPartition): Promise<{ cause: unknown } | null> {
     try {
+      if (outcome.error instanceof StoreBehindError) return { cause: await this.#rewind(outcome.error, message, at) };
       const verdict = await this.#options.onUncommittable?.(outcome, message, at);
       return verdict === 'commit' ? null : { cause: outcome.error };
     } catch (cause) {
       // The message could not be put aside, say.
       return { cause };
     }
+  }
+
+  async #rewind(error: StoreBehindError, message: M, at: TopicPartition): Promise<StoreBehindError> {
+    const offset = String(this.stored.gapBefore(message, error));
+    if (this.#options.seek === undefined) return error;
+    await this.#options.seek({ topic: at.topic, partition: at.partition, offset });
+    this.stored.forget(at);
+    return error;
   }
 }

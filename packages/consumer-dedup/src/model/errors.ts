@@ -55,6 +55,40 @@ export class StoreUnavailableError extends DedupError {
   }
 }
 
+/** A partition whose stored offset is lower than it was. */
+export interface OffsetGap {
+  readonly topic: string;
+  readonly partition: number;
+  /** What the store is known to have had. */
+  readonly expected: bigint;
+  /** What it has now; `null` for no offset. */
+  readonly stored: bigint | null;
+}
+
+/**
+ * The store has lost committed transactions, typically in a failover to a replica that lagged. Nothing was committed. Read the partition again
+ * from `stored`. Code `STORE_BEHIND`.
+ */
+export class StoreBehindError extends DedupError implements OffsetGap {
+  override readonly name = 'StoreBehindError';
+  readonly topic: string;
+  readonly partition: number;
+  readonly expected: bigint;
+  readonly stored: bigint | null;
+
+  constructor({ topic, partition, expected, stored }: OffsetGap) {
+    const from = stored === null ? 'the first offset that was processed' : `offset ${stored}`;
+    super(
+      `the store has lost transactions: it had offset ${expected} of ${topic}-${partition} and now has ${stored ?? 'none'}; seek back to ${from}`,
+      { code: 'STORE_BEHIND', retriable: true },
+    );
+    this.topic = topic;
+    this.partition = partition;
+    this.expected = expected;
+    this.stored = stored;
+  }
+}
+
 /** What the system said of a connection, for a message: ` (ECONNREFUSED)`. Its own text could hold more than a log may have. */
 export function networkCode(cause: unknown): string {
   const code = (cause as { code?: unknown } | null | undefined)?.code;

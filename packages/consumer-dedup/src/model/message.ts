@@ -47,6 +47,11 @@ export interface TopicPartition {
   readonly topicId?: string | undefined;
   /** Who reads it. `commitOffsets` keeps that with the offset, so that whoever finds one knows whose it is. */
   readonly reader?: string | undefined;
+  /**
+   * With `commitOffsets`: the offset that earlier calls have stored for this partition. If the store has less, it has lost transactions: the
+   * messages fail with {@link StoreBehindError}, and the offset does not move past the gap. Default: no check.
+   */
+  readonly expectedOffset?: bigint | undefined;
   /** Where the topic holds messages of others, to be tried again: as the option `originalTopics` says it. */
   readonly originalTopic?: OriginalTopic | undefined;
 }

@@ -107,6 +107,8 @@ export interface StoredOffset {
 export interface NextOffset extends StoredOffset {
   /** The first offset whose effect is done in this transaction, for the first time; `null` for none. */
   readonly processedFrom: bigint | null;
+  /** What the stored offset is known to have reached: above 0 and below `nextOffset`. See {@link TransactionStore.checksOffsets}. */
+  readonly expectedOffset?: bigint | undefined;
 }
 
 export interface TransactionSettings {
@@ -159,6 +161,11 @@ export interface TransactionStore<Client> {
   readonly kind: 'transaction';
   /** For events and messages: `postgres`, `pglite`. */
   readonly name: string;
+  /**
+   * True if `storeOffsets` rejects with {@link StoreBehindError} when the stored offset is below `expectedOffset`, missing, or of another topic
+   * id. Otherwise `offsets` is called before each transaction, which costs a request and misses a failover between the two. Default: false.
+   */
+  readonly checksOffsets?: boolean | undefined;
   /**
    * Called before the first use, and again after it rejected. Makes sure that keys are kept for at least `retentionMs`. Resolves to what the store can't
    * promise the way it is set up, in sentences for the log.

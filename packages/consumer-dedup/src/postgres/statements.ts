@@ -44,7 +44,12 @@ export function claimStatements({ keys, claims }: TableNames, epoch: number): Cl
 }
 
 export interface OffsetStatements {
-  /** 1 namespace, 2 topics, 3 partitions, 4 next offsets, 5 topic ids, 6 first offsets that were processed, 7 readers. */
+  /**
+   * 1 namespace, 2 topics, 3 partitions, 4 next offsets, 5 topic ids, 6 first offsets that were processed, 7 readers, 8 expected offsets.
+   * Returns the rows that it wrote. `found` is below the expected offset where the row was: then it is the row's offset, or 0 for no row of this
+   * topic, and the transaction must roll back. The check is part of the upsert: under `serializable`, a SELECT on so small a table would make
+   * the transactions of all partitions conflict.
+   */
   readonly store: string;
   /** 1 namespace, 2 topics. */
   readonly read: string;
@@ -54,12 +59,18 @@ export function offsetStatements({ offsets }: TableNames): OffsetStatements {
   return {
     store: `INSERT INTO ${offsets} AS stored (namespace, topic, partition, next_offset, topic_id, reader)
 SELECT $1, given.* FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$4::pg_catalog.int8[]', '$5::pg_catalog.text[]', '$7::pg_catalog.text[]')} AS given
-ON CONFLICT (namespace, topic, partition) DO UPDATE SET next_offset = excluded.next_offset, reader = excluded.reader, updated_at = pg_catalog.now(),
+ON CONFLICT (namespace, topic, partition) DO UPDATE SET reader = excluded.reader, updated_at = pg_catalog.now(),
+  next_offset = coalesce((
+    SELECT CASE WHEN stored.topic_id ${differs} excluded.topic_id THEN 0 WHEN stored.next_offset ${less} given.expected THEN stored.next_offset END
+    FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$8::pg_catalog.int8[]')} AS given (topic, partition, expected)
+    WHERE given.topic ${equals} excluded.topic AND given.partition ${equals} excluded.partition AND given.expected IS NOT NULL
+  ), excluded.next_offset),
   topic_id = CASE WHEN stored.next_offset ${less} excluded.next_offset THEN coalesce(excluded.topic_id, stored.topic_id) ELSE excluded.topic_id END
 WHERE stored.next_offset ${less} excluded.next_offset OR stored.topic_id ${differs} excluded.topic_id OR EXISTS (
   SELECT FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$6::pg_catalog.int8[]')} AS given (topic, partition, processed_from)
   WHERE given.topic ${equals} excluded.topic AND given.partition ${equals} excluded.partition AND given.processed_from ${less} stored.next_offset
-)`,
+)
+RETURNING topic, partition::pg_catalog.text AS partition, (CASE WHEN stored.xmax ${equals} 0 THEN 0 ELSE next_offset END)::pg_catalog.text AS found`,
     read: `SELECT topic, topic_id, partition, next_offset::pg_catalog.text AS next_offset, reader FROM ${offsets} WHERE namespace ${equals} $1 AND topic ${equals} ANY ($2::pg_catalog.text[]) ORDER BY topic, partition`,
   };
 }

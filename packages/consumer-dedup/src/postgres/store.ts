@@ -55,6 +55,7 @@ function epochOf(names: TableNames, epoch: number): EpochInUse {
 /** The store on a {@link Database}, which is all that tells PostgreSQL and PGlite apart. */
 export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly kind = 'transaction';
+  readonly checksOffsets = true;
   readonly #database: Database<Client>;
   readonly #names: TableNames;
   readonly #isolationLevel: IsolationLevel;

@@ -6,6 +6,7 @@ import {
   StoreSetupError,
   StoreUnavailableError,
 } from '../model/errors.ts';
+import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { ClaimRequest, DedupTransaction, NextOffset, StoredRecord, TransactionSettings } from '../model/store.ts';
 import { ArrayParameter } from './array-parameter.ts';
 import type { ClaimAnswer, RefusedKey } from './claim-function.ts';
@@ -126,14 +127,19 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   async storeOffsets(offsets: readonly NextOffset[]): Promise<void> {
-    await this.#query(this.#offsets.store, [
+    const rows = await this.#query(this.#offsets.store, [
       ArrayParameter.text(offsets.map(({ topic }) => topic)),
       ArrayParameter.int4(offsets.map(({ partition }) => partition)),
       ArrayParameter.int8(offsets.map(({ nextOffset }) => nextOffset)),
       ArrayParameter.text(offsets.map(({ topicId }) => topicId)),
       ArrayParameter.int8(offsets.map(({ processedFrom }) => processedFrom)),
       ArrayParameter.text(offsets.map(({ reader }) => reader)),
+      ArrayParameter.int8(offsets.map(({ expectedOffset }) => expectedOffset ?? null)),
     ]);
+    for (const next of offsets) {
+      const row = rows.find(({ topic, partition }) => topic === next.topic && partition === String(next.partition));
+      if (row !== undefined) checkExpectedOffset(next, BigInt(row.found as string));
+    }
   }
 
   async savepoint<T>(work: () => Promise<T>): Promise<T> {

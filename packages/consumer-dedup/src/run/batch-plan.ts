@@ -136,6 +136,7 @@ export function nextOffsets(
     partitions.set(name, partition);
     if (!isCommittable(outcome)) partition.stopped = true;
     if (partition.stopped) continue;
+    const isAt = source.topic === at?.topic && source.partition === at.partition;
     partition.next = {
       topic: source.topic!,
       topicId: (source.topic === at?.topic ? at?.topicId : null) ?? null,
@@ -143,6 +144,7 @@ export function nextOffsets(
       nextOffset: source.offset! + 1n,
       reader: at?.reader ?? null,
       processedFrom: partition.next?.processedFrom ?? (outcome.status === 'processed' ? source.offset : null),
+      expectedOffset: isAt ? at.expectedOffset : undefined,
     };
   }
   const offsets = [...partitions.values()].flatMap(({ next }) => (next === null ? [] : [next]));

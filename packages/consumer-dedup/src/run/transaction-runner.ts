@@ -122,9 +122,10 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
     const waitedInVain = error instanceof InProgressError;
     if (waitedInVain && job.isolate === 'message' && job.groups.length > 1) {
       // Which of the keys is held is not known: those that aren't need not wait for it.
-      const found: Found<M, R> = new Map();
+      const found: Found<M, R> = new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
+      const offsetsAfter: typeof job.offsetsAfter = (own) => job.offsetsAfter(new Map([...found, ...own]));
       for (const group of job.groups) {
-        const alone = { ...job, groups: [group], offsetsAfter: () => [] };
+        const alone = { ...job, groups: [group], offsetsAfter };
         for (const [key, outcome] of await this.run(alone)) found.set(key, outcome);
       }
       return found;

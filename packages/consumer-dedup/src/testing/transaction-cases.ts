@@ -1,3 +1,4 @@
+import { StoreBehindError } from '../model/errors.ts';
 import type { ConformanceCase, StoreTraits } from './environment.ts';
 import { expectEqual, expectStatuses } from './expect.ts';
 import { messageOf, uniqueName } from './messages.ts';
@@ -78,6 +79,35 @@ export const transactionCases: readonly ConformanceCase[] = [
       expectEqual(await readersAfter(1n, 'second'), ['second']);
       expectEqual(await readersAfter(0n, 'late'), ['second']);
       expectEqual(await readersAfter(2n), [null]);
+    },
+  },
+  {
+    name: 'nothing commits while the stored offset is below the expected one, missing, or of another topic id',
+    rule: 'D3',
+    applies: onTransactions,
+    async run(environment) {
+      const name = uniqueName('behind');
+      const dedup = consumer(environment, name, { commitOffsets: true });
+      const process = async (offset: bigint, expectedOffset?: bigint, topicId = 'first') => {
+        const outcome = await dedup.process(
+          messageOf(`key-${offset}`, { offset }),
+          (_, context) => environment.effect(context, name),
+          { topic: 'payments', partition: 0, topicId, expectedOffset },
+        );
+        return outcome.status === 'failed' && outcome.error instanceof StoreBehindError
+          ? outcome.error.stored
+          : outcome.status;
+      };
+      expectEqual(await process(9n, 9n), null);
+      expectEqual(await process(4n), 'processed');
+      expectEqual(await process(9n, 9n), 5n);
+      expectEqual(await process(9n, 5n, 'second'), null);
+      expectEqual(await environment.effects(name), 1);
+      // What is being read again is no gap, and neither are offsets without a message.
+      expectEqual(await process(5n, 9n), 'processed');
+      expectEqual(await process(9n, 6n), 'processed');
+      expectEqual(await process(4n, 10n), 'duplicate');
+      expectEqual((await dedup.offsets(['payments']))[0]?.nextOffset, 10n);
     },
   },
   {

@@ -7,18 +7,21 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { Partition } from '../partition/partition.ts';
 import { readerOf } from '../partition/reading.ts';
-import { changedContext, readingOf, topicIdOf, withEither } from '../work/context.ts';
+import type { StoreWatch } from '../partition/store-watch.ts';
+import { changedContext, partitionOf, withEither } from '../work/context.ts';
+import { OffsetGuard } from './offset-guard.ts';
 
 /**
  * Puts a deduplicator around a handler (rules H1, H4). A duplicate is passed over, and told. A message whose key belongs to another payload, or
  * that has none, is one that can never be processed: the failure policy parks it, or it blocks its partition. While the keys can't be looked up,
  * or another consumer has this one's, the message waits: that is no try, and nothing that a policy may decide.
  */
-export function withDedup(options: ResolvedOptions): ResolvedOptions {
+export function withDedup(options: ResolvedOptions, storeWatch: StoreWatch): ResolvedOptions {
   const { dedup, handle, handleBatch, onFailure } = options;
   if (dedup === undefined) return options;
-  const once = new Once(dedup, options);
+  const once = new Once(dedup, options, storeWatch);
   return {
     ...options,
     handle: handle && ((message, context) => once.handle(message, context, handle)),
@@ -31,14 +34,16 @@ class Once {
   /** Of messages whose keys can't be looked up, or belong to another consumer now. */
   readonly waits: Waits;
   readonly #dedup: MessageDeduplicator<object, object>;
+  readonly #guard: OffsetGuard | null;
   readonly #groupId: string;
   readonly #observer: Observer;
   readonly #delays: readonly DelayTopic[];
   /** Of batches that failed: what needs not be asked about again when their halves are tried. */
   readonly #passed = new WeakSet<ConsumerMessage>();
 
-  constructor(dedup: MessageDeduplicator<object, object>, options: ResolvedOptions) {
+  constructor(dedup: MessageDeduplicator<object, object>, options: ResolvedOptions, storeWatch: StoreWatch) {
     this.#dedup = dedup;
+    this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, storeWatch, options.runtime) : null;
     this.#groupId = options.groupId;
     this.#delays = options.delays;
     this.waits = new Waits(options.runtime);
@@ -47,32 +52,32 @@ class Once {
 
   async handle(message: ConsumerMessage, given: MessageContext, handle: MessageHandler): Promise<void> {
     const context = this.#contextOf(message, given);
-    const reading = readingOf(given);
-    const outcome = await this.#dedup.process(
-      message,
-      (_, claim) => withClaim(claim, context, (claimed) => handle(message, claimed)),
-      this.#placeOf(message, given),
-    );
-    if (this.#passes(message, outcome)) {
-      if (reading !== null) reading.storedTo = Number(message.offset) + 1;
-      return;
-    }
+    const outcomes = await this.#guarded([message], given, async (at) => [
+      await this.#dedup.process(
+        message,
+        (_, claim) => withClaim(claim, context, (claimed) => handle(message, claimed)),
+        at,
+      ),
+    ]);
+    const outcome = outcomes[0]!;
+    if (this.#passes(message, outcome)) return;
     if (mustWait(outcome)) this.waits.add(message, outcome.error, given.attempt);
     throw errorOf(outcome);
   }
 
   async handleBatch(messages: readonly ConsumerMessage[], given: MessageContext, handle: BatchHandler): Promise<void> {
-    const reading = readingOf(given);
     // A stored offset stops at a message that is refused. It gets past those behind that one only when they are asked about again.
-    const open = reading === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
+    const open = this.#guard === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
     const [first] = open;
     if (first === undefined) return;
     this.waits.passOn(first, given.attempt);
     const context = this.#contextOf(first, given);
-    const outcomes = await this.#dedup.processBatch(
-      open,
-      (fresh, claim) => withClaim(claim, context, async (claimed) => void (await handle(fresh, claimed))),
-      { at: this.#placeOf(first, given) },
+    const outcomes = await this.#guarded(open, given, (at) =>
+      this.#dedup.processBatch(
+        open,
+        (fresh, claim) => withClaim(claim, context, async (claimed) => void (await handle(fresh, claimed))),
+        { at },
+      ),
     );
     const refused: Refused[] = [];
     for (const [index, message] of open.entries()) {
@@ -83,19 +88,28 @@ class Once {
     const waiting = refused.find(mustWait);
     if (waiting !== undefined) this.waits.add(first, waiting.error, given.attempt);
     if (refused.length > 0) throw errorOf(waiting ?? refused[0]!);
-    if (reading !== null) reading.storedTo = Number(open.at(-1)!.offset) + 1;
+  }
+
+  #guarded(
+    messages: readonly ConsumerMessage[],
+    context: MessageContext,
+    process: (at: ReadPlace) => Promise<readonly DedupOutcome[]>,
+  ): Promise<readonly DedupOutcome[]> {
+    const partition = partitionOf(context)!;
+    const at = this.#placeOf(partition);
+    return this.#guard === null ? process(at) : this.#guard.run(partition, messages, () => process(at));
   }
 
   #contextOf(message: ConsumerMessage, context: MessageContext): MessageContext {
     return changedContext(context, { attempt: this.waits.triesOf(message, context.attempt) });
   }
 
-  #placeOf({ topic, partition }: ConsumerMessage, context: MessageContext): ReadPlace {
+  #placeOf({ topic, partition, topicId, reading }: Partition): ReadPlace {
     const isDelayed = this.#delays.some((delay) => delay.topic === topic);
     const originalTopic = isDelayed ? { header: `${delayedPrefix}topic` } : undefined;
-    const reading = readingOf(context);
     const reader = reading === null ? undefined : readerOf(reading, this.#groupId);
-    return { topic, partition, topicId: topicIdOf(context), originalTopic, reader };
+    const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);
+    return { topic, partition, topicId, originalTopic, reader, expectedOffset };
   }
 
   /** Whether the message's effect was done, now or before. */

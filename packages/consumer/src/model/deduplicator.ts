@@ -30,6 +30,8 @@ export interface ReadPlace extends TopicPartition {
   readonly originalTopic: { readonly header: string } | undefined;
   /** Where the deduplicator commits offsets: to be kept with them. */
   readonly reader: string | undefined;
+  /** Where it commits offsets: the offset that it is known to have stored. See `checksOffsets`. */
+  readonly expectedOffset?: bigint | undefined;
 }
 
 /** How far a partition's effects are done, as their own transaction has stored it. */
@@ -58,5 +60,12 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
   ): Promise<readonly DedupOutcome[]>;
   /** Whether it stores each partition's next offset in the transaction of the effects. Then it must have `offsets`. */
   readonly commitsOffsets?: boolean | undefined;
+  /**
+   * Whether messages fail, with the reason `store` and an error of the code `STORE_BEHIND`, when the stored offset is below both
+   * `at.expectedOffset` and their own. Otherwise the consumer calls `offsets` before each transaction. Default: false.
+   */
+  readonly checksOffsets?: boolean | undefined;
+  /** What its keys and offsets are stored under. Offsets that are missing under another name were not lost. */
+  readonly namespace?: string | undefined;
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
 }

@@ -55,10 +55,16 @@ export type ConsumerEvent =
    */
   | ({ readonly type: 'log-truncated'; readonly from: bigint; readonly to: bigint } & TopicPartition)
   /**
-   * The database of `dedup` has lost offsets, and so maybe effects: it had `had`, and has `has`. What lies between is read again. Where it has
-   * none (`null`), the partition goes on at the group's offset.
+   * The database of `dedup` has lost offsets, and so maybe effects: it had `had`, and has `has` (`null`: none). The partition is read again
+   * from `rewoundTo`. That is `null` when a partition is assigned, has no stored offset and nothing shows that one was lost, as with a renamed
+   * namespace: it continues at the group's offset.
    */
-  | ({ readonly type: 'store-behind'; readonly had: bigint; readonly has: bigint | null } & TopicPartition)
+  | ({
+      readonly type: 'store-behind';
+      readonly had: bigint;
+      readonly has: bigint | null;
+      readonly rewoundTo: bigint | null;
+    } & TopicPartition)
   /** The topic was deleted and made again under its name. The partition is read from its beginning. */
   | ({ readonly type: 'topic-recreated' } & TopicPartition)
   /** `place` is `partition payments-3`, `the group` or `the cluster`, say. Said when it begins, and again every minute while it lasts. */

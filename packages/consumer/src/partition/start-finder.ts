@@ -13,9 +13,9 @@ import { backoffMs } from '../time/backoff.ts';
 import { within } from '../time/within.ts';
 import type { Position } from './leader-epochs.ts';
 import type { Partition } from './partition.ts';
-import { newReading } from './reading.ts';
+import { type InheritedState, namespaceTag, newReading } from './reading.ts';
 import { committedOffsets, type GroupOffset, positionsAt, type StartPosition } from './start-offsets.ts';
-import { storedStart } from './stored-start.ts';
+import { lostFrom, storedStart } from './stored-start.ts';
 
 export interface StartOptions {
   readonly groupId: string;
@@ -124,19 +124,27 @@ export class StartFinder {
   }
 
   /** Starts at an offset whose leader epoch is not known. */
-  start(partition: Partition, offset: number, storedTo?: number): void {
-    this.#startAt(partition, { offset, leaderEpoch: -1 }, storedTo);
+  start(partition: Partition, offset: number, stored?: InheritedState | null): void {
+    this.#startAt(partition, { offset, leaderEpoch: -1 }, stored);
   }
 
   /** Whatever was wrong with its messages was about others. */
-  #startAt(partition: Partition, position: Position, storedTo = partition.reading?.storedTo ?? 0): void {
+  #startAt(partition: Partition, position: Position, stored: InheritedState | null = partition.reading): void {
     if (this.#options.dedup?.commitsOffsets) {
-      partition.reading = newReading(storedTo, this.#runtime);
+      partition.reading = newReading(position.offset, stored, this.#runtime);
       // The group has to name the new reading, also where its offset stays.
       partition.committedTo = -1;
     }
     partition.startAt(position.offset, position.leaderEpoch);
     this.#troubles.ended(placeOf(partition));
+  }
+
+  /** Reads a running partition again from `offset`, because the database has lost transactions and now has `stored`. */
+  rewind(partition: Partition, offset: number, stored: EffectOffset | undefined): void {
+    const { storedTo, created } = partition.reading!;
+    partition.restart();
+    this.start(partition, offset, stored === undefined ? null : { storedTo: Number(stored.nextOffset), created });
+    this.#reportBehind(partition, storedTo, stored, offset);
   }
 
   close(): void {
@@ -213,17 +221,37 @@ export class StartFinder {
         if (end === undefined || partition.state !== 'starting' || partition.isOfNewTopic) continue;
         const ofGroup = committed.get(partition.name);
         const ofStore = stored.get(partition.name);
-        const offset =
-          ofStore === undefined
-            ? (ofGroup?.offset ?? null)
-            : storedStart(ofStore, ofGroup, end.offset, this.#options.groupId);
-        if (offset === null) unknown.push(partition);
-        else this.#startAt(partition, verifiable(offset, ofGroup, end), Number(ofStore?.nextOffset ?? 0));
-        this.#tellIfBehind(partition, BigInt(ofGroup?.reading?.storedTo ?? 0), ofStore?.nextOffset ?? null);
+        if (!this.#resume(partition, ofGroup, ofStore, end)) unknown.push(partition);
       }
       await this.#beginAt(unknown, this.#fromOf(led[0]!));
     };
     await allEnded(this.#ofEachLeader(partitions, begin));
+  }
+
+  /** Starts a partition after what the group and the database have. False if neither says where. */
+  #resume(
+    partition: Partition,
+    ofGroup: GroupOffset | undefined,
+    stored: EffectOffset | undefined,
+    end: Position,
+  ): boolean {
+    const { groupId, dedup } = this.#options;
+    const reading = ofGroup?.reading ?? null;
+    const created = reading?.created?.namespace === namespaceTag(dedup!.namespace) ? reading.created : null;
+    if (stored === undefined) {
+      if (ofGroup === undefined) return false;
+      const offset = Math.min(created?.offset ?? ofGroup.offset, ofGroup.offset);
+      this.#startAt(partition, verifiable(offset, ofGroup, end), null);
+      if (reading !== null && reading.storedTo > 0)
+        this.#reportBehind(partition, reading.storedTo, stored, created === null ? null : offset);
+      return true;
+    }
+    const offset = storedStart(stored, ofGroup, end.offset, groupId);
+    if (offset === null) return false;
+    this.#startAt(partition, verifiable(offset, ofGroup, end), { storedTo: Number(stored.nextOffset), created });
+    if (reading !== null && lostFrom(stored, reading, reading.storedTo, groupId) !== null)
+      this.#reportBehind(partition, reading.storedTo, stored, offset);
+    return true;
   }
 
   /** `null` where the database doesn't say. The partitions wait then: begun at the group's offsets, they would cover up what it has lost. */
@@ -241,14 +269,20 @@ export class StartFinder {
     }
   }
 
-  #tellIfBehind({ topic, partition, name }: Partition, had: bigint, has: bigint | null): void {
-    if ((has ?? 0n) >= had) return;
-    this.#observer.event({ type: 'store-behind', topic, partition, had, has });
-    const now =
-      has === null
-        ? 'has none now. If it has lost effects, set the group back'
-        : `has ${has} now. What lies between is read again`;
-    const what = `The database of dedup had offset ${had} of ${name}, and ${now}.`;
+  #reportBehind(
+    { topic, partition, name }: Partition,
+    had: number,
+    stored: EffectOffset | undefined,
+    from: number | null,
+  ): void {
+    const has = stored?.nextOffset ?? null;
+    const rewoundTo = from === null ? null : BigInt(from);
+    this.#observer.event({ type: 'store-behind', topic, partition, had: BigInt(had), has, rewoundTo });
+    const action =
+      from === null
+        ? 'If it has lost effects, reset the group’s offset'
+        : `The partition is read again from offset ${from}`;
+    const what = `The database of dedup had offset ${had} of ${name}, and has ${has ?? 'none'} now. ${action}.`;
     this.#troubles.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
   }
 

@@ -10,14 +10,14 @@ import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Position } from './leader-epochs.ts';
-import { type Reading, readingIn } from './reading.ts';
+import { type CommittedReading, readingIn } from './reading.ts';
 
 /** The oldest message that is there, the next one that comes, or the first that is not older than a time. */
 export type StartPosition = 'earliest' | 'latest' | Date;
 
 /** What a group has committed of a partition. */
 export interface GroupOffset extends Position {
-  readonly reading: Reading | null;
+  readonly reading: CommittedReading | null;
 }
 
 const requestTimeoutMs = 30_000;

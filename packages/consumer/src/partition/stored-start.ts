@@ -1,5 +1,5 @@
 import type { EffectOffset } from '../model/deduplicator.ts';
-import { isOfGroup, readerOf } from './reading.ts';
+import { type CommittedReading, isOfGroup, type Reading, readerOf } from './reading.ts';
 import type { GroupOffset } from './start-offsets.ts';
 
 /** Where a partition goes on of which the database has an offset. `end` is that of its log. `null`: as if nothing were known of it. */
@@ -17,7 +17,39 @@ export function storedStart(
     return isInLog && stored.topicId !== null && isOfGroup(stored, groupId) ? storedTo : null;
   const { offset, reading } = committed;
   if (reading === null) return offset;
-  if (storedTo < reading.storedTo) return Math.min(storedTo, offset);
+  const lost = lostFrom(stored, reading, reading.storedTo, groupId);
+  if (lost !== null) return Math.min(lost, offset);
   // The group is further where the last messages were put aside: they have no transaction.
   return isInLog && stored.reader === readerOf(reading, groupId) ? Math.max(storedTo, offset) : offset;
+}
+
+/** The first offset whose effect the database may have lost, given that it had reached `expected`. `null` if it has lost nothing. */
+export function lostFrom(
+  stored: EffectOffset,
+  reading: CommittedReading,
+  expected: number,
+  groupId: string,
+): number | null {
+  const storedTo = Number(stored.nextOffset);
+  const { movedBack } = reading;
+  if (movedBack !== null && storedTo <= movedBack.to && stored.reader !== readerOf(reading, groupId))
+    return Math.min(storedTo, movedBack.from);
+  return storedTo < expected ? storedTo : null;
+}
+
+/** Where a running partition, handled up to `position`, has to read again from. `null` if the database has lost nothing before `position`. */
+export function rewindOffset(
+  stored: EffectOffset | undefined,
+  reading: Reading,
+  position: number,
+  groupId: string,
+): number | null {
+  const { startOffset, storedBefore, created } = reading;
+  const expected = Math.min(reading.storedTo, position);
+  if (expected <= 0) return null;
+  if (stored === undefined) return Math.min(created?.offset ?? startOffset, position);
+  const lost = lostFrom(stored, reading, expected, groupId);
+  if (lost === null) return null;
+  // Only transactions of this reading are lost: what a seek skipped before it stays skipped.
+  return Math.min(lost >= storedBefore ? Math.max(lost, startOffset) : lost, position);
 }

@@ -1,7 +1,6 @@
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Reading } from '../partition/reading.ts';
 
 /** The same for all messages of a partition that are tried for the first time. The group's generation changes meanwhile. */
 class PartitionContext implements MessageContext {
@@ -15,12 +14,8 @@ class PartitionContext implements MessageContext {
     this.#partition = partition;
   }
 
-  get topicId(): string | undefined {
-    return this.#partition.topicId;
-  }
-
-  get reading(): Reading | null {
-    return this.#partition.reading;
+  static partitionOf(context: MessageContext): Partition | undefined {
+    return #partition in context ? context.#partition : undefined;
   }
 
   /** Only a transaction needs it, which then commits the offsets. */
@@ -40,14 +35,9 @@ export function contextOf(partition: Partition, attempt: number): MessageContext
   return new PartitionContext(partition, attempt);
 }
 
-/** Which topic of its name the messages are from. A deduplicator wants to know, and no handler. */
-export function topicIdOf(context: MessageContext): string | undefined {
-  return context instanceof PartitionContext ? context.topicId : undefined;
-}
-
-/** To be asked before a message is handled: afterwards its partition may have been set elsewhere. */
-export function readingOf(context: MessageContext): Reading | null {
-  return context instanceof PartitionContext ? context.reading : null;
+/** For middleware, which gets the context that the consumer made. Handlers have no access to the partition. */
+export function partitionOf(context: MessageContext): Partition | undefined {
+  return PartitionContext.partitionOf(context);
 }
 
 /** The group is looked up when a handler asks for it, and not before: whoever asks commits the offsets in a transaction. */

@@ -1,0 +1,57 @@
+import { expect, test } from 'vitest';
+import type { EffectOffset, MessageDeduplicator } from '../index.ts';
+import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+/** A database of one offset, and the offsets of the messages that it has processed. */
+function database() {
+  const state = { row: null as EffectOffset | null, processed: [] as bigint[], isHanging: false };
+  const dedup: MessageDeduplicator<unknown, unknown> = {
+    commitsOffsets: true,
+    checksOffsets: true,
+    offsets: () => (state.isHanging ? new Promise(() => {}) : Promise.resolve(state.row === null ? [] : [state.row])),
+    async process({ offset }, _, { topic, partition, topicId, reader }) {
+      state.processed.push(offset);
+      state.row = { topic, partition, topicId: topicId ?? null, reader: reader ?? null, nextOffset: offset + 1n };
+      return { status: 'processed' };
+    },
+    processBatch: async () => [],
+  };
+  return { state, options: { dedup, handle: () => {} } };
+}
+
+test('an idle partition is rewound without a new message, also after a query that never returned', async () => {
+  const group = new SimulatedGroup(1);
+  const { state, options } = database();
+  await group.play(async () => {
+    await group.send(['a', 'b', 'c']);
+    await group.consume(options);
+    await group.until(() => group.committed() === 3);
+    state.isHanging = true;
+    await group.pause(6_000);
+    state.isHanging = false;
+    state.row = { ...state.row!, nextOffset: 1n };
+    await group.pause(60_000);
+    // Nor does such a query delay close().
+    state.isHanging = true;
+    await group.pause(6_000);
+  });
+  expect(state.processed).toEqual([0n, 1n, 2n, 1n, 2n]);
+  expect(group.eventsOf('store-behind')).toMatchObject([{ had: 3n, has: 1n, rewoundTo: 1n }]);
+});
+
+test('a row that is missing at a restart, long after it was created, is reported and nothing is replayed', async () => {
+  const group = new SimulatedGroup(1);
+  const { state, options } = database();
+  const quiet = { heartbeatIntervalMs: 100_000, sessionTimeoutMs: 300_000 };
+  await group.play(async () => {
+    await group.send(['a']);
+    const first = await group.consume({ ...options, ...quiet, groupProtocol: 'classic' });
+    await group.pause(3_700_000);
+    await first.close();
+    state.row = null;
+    await group.consume(options);
+    await group.pause(20_000);
+  }, 4_000_000);
+  expect(state.processed).toEqual([0n]);
+  expect(group.eventsOf('store-behind')).toMatchObject([{ had: 1n, has: null, rewoundTo: null }]);
+});

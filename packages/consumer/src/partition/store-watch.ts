@@ -1,0 +1,82 @@
+import type { Runtime } from '@sendonce/producer-core/transport';
+import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
+import { Alarm } from '../time/alarm.ts';
+import type { Partition } from './partition.ts';
+import type { StartFinder } from './start-finder.ts';
+import { rewindOffset } from './stored-start.ts';
+
+const checkEveryMs = 5_000;
+const timeoutMs = 30_000;
+/** A row that has existed for this long has reached the replicas. If it is missing later, the tables were replaced on purpose. */
+const replicatedAfterMs = 3_600_000;
+
+export interface StoreWatchOptions {
+  readonly groupId: string;
+  readonly dedup: MessageDeduplicator<object, object> | undefined;
+  readonly runtime: Runtime;
+}
+
+/**
+ * Rewinds partitions whose effects the database of a deduplicator has lost, as in a failover to a replica that lagged. Each transaction checks
+ * its own partition; the periodic check is for partitions that are idle, paused or blocked.
+ */
+export class StoreWatch {
+  readonly #options: StoreWatchOptions;
+  readonly #starts: StartFinder;
+  readonly #partitions: ReadonlyMap<string, Partition>;
+  readonly #alarm: Alarm;
+  #isClosed = false;
+
+  constructor(options: StoreWatchOptions, starts: StartFinder, partitions: ReadonlyMap<string, Partition>) {
+    this.#options = options;
+    this.#starts = starts;
+    this.#partitions = partitions;
+    this.#alarm = new Alarm(options.runtime);
+  }
+
+  async run(): Promise<void> {
+    while (this.#options.dedup?.commitsOffsets && !this.#isClosed) {
+      await this.#alarm.wait(checkEveryMs);
+      if (this.#isClosed) return;
+      // An outage is reported by the messages that wait for the database.
+      this.check([...this.#partitions.values()])
+        .catch(() => {})
+        .then(() => this.#alarm.ring());
+      // A database that does not respond delays neither close() nor, for long, the next check.
+      await this.#alarm.wait(timeoutMs);
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#alarm.ring();
+  }
+
+  /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database can't be read. */
+  async check(partitions: readonly Partition[]): Promise<void> {
+    const { dedup, groupId, runtime } = this.#options;
+    // Copied first: a transaction that commits during the query may be missing from its result.
+    const before = partitions.flatMap((partition) => {
+      const { reading, handledTo, interruptions, state } = partition;
+      if (reading === null || reading.storedTo === 0 || state !== 'running') return [];
+      return [{ partition, reading: { ...reading }, handledTo, interruptions }];
+    });
+    if (before.length === 0) return;
+    const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
+    for (const { partition, reading, handledTo, interruptions } of before) {
+      if (partition.interruptions !== interruptions) continue;
+      const stored = offsets.find((each) => isOffsetOf(each, partition));
+      const offset = rewindOffset(stored, reading, handledTo, groupId);
+      if (offset !== null) this.#starts.rewind(partition, offset, stored);
+      else if (reading.created !== null && runtime.wallClockMs() - reading.created.atMs >= replicatedAfterMs) {
+        partition.reading!.created = null;
+        partition.commitAgain();
+      }
+    }
+  }
+}
+
+function isOffsetOf({ topic, partition, topicId }: EffectOffset, of: Partition): boolean {
+  const isSameTopic = topicId === null || of.topicId === undefined || topicId === of.topicId;
+  return topic === of.topic && partition === of.partition && isSameTopic;
+}

@@ -1,0 +1,155 @@
+import type { MessageDeduplicator } from '@sendonce/consumer';
+import { createDeduplicator } from '@sendonce/consumer-dedup';
+import { postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { createProducer } from '@sendonce/producer-core';
+import { describe, expect, test, vi } from 'vitest';
+import { applyPayment } from './crash-consumer.ts';
+import { type Claim, Ledger, type Options, pool, until, usePostgres, ways } from './ledger.testkit.ts';
+
+usePostgres();
+
+/** A consumer that has handled `kept` and `lost`, and `failOver`, which makes the database lose the second. */
+async function beforeFailover(ledger: Ledger, options: Options, kept: string[], lost: string[]) {
+  const consumer = await ledger.consume(options);
+  const handle = async (...values: string[]): Promise<void> => {
+    await ledger.send(...values);
+    await ledger.reachEnd(consumer);
+  };
+  await handle(...kept);
+  const failOver = await ledger.backUp();
+  await handle(...lost);
+  return { consumer, handle, failOver };
+}
+
+describe.each(ways)('%s', (_, way) => {
+  test.each([
+    ['a new message', ['a'], ['b', 'c'], ['d'], 1n],
+    ['a duplicate', ['a'], ['b', 'c', 'd'], ['a'], 1n],
+    ['a message that is skipped', ['a'], ['b', 'no key', 'a', 'c', 'd'], ['no key'], 1n],
+    ['a new message, when the row is lost altogether', [], ['a', 'b', 'c'], ['d'], null],
+  ])('lost effects are applied again before %s', async (_, kept, lost, next, has) => {
+    const ledger = new Ledger();
+    const { consumer, handle, failOver } = await beforeFailover(ledger, way, kept, lost);
+    await failOver();
+    await handle(...next);
+    expect(await ledger.applied()).toEqual(['a', 'b', 'c', 'd']);
+    expect(ledger.eventsOf('store-behind')).toMatchObject([
+      { had: BigInt(kept.length + lost.length), has, rewoundTo: has ?? 0n },
+    ]);
+    expect(consumer.health().incidents).toMatchObject([{ reason: expect.stringContaining('is read again') }]);
+  });
+
+  test('skipped messages and transaction markers are no gap, and cost no query while messages succeed', async () => {
+    const ledger = new Ledger();
+    const { handle } = await beforeFailover(ledger, way, ['a', 'no key'], ['b', 'no key']);
+    await using producer = await createProducer({ transport: ledger.cluster.transport(), transactionalId: 'one' });
+    await producer.transaction((tx) =>
+      tx.send({ topic: ledger.topic, value: 'c', headers: { 'idempotency-key': 'c' } }),
+    );
+    const offsets = vi.spyOn(ledger.dedup, 'offsets');
+    await handle('d', 'a', 'e', 'f');
+    expect(await ledger.applied()).toEqual(['a', 'b', 'c', 'd', 'e', 'f']);
+    expect(ledger.eventsOf('store-behind')).toEqual([]);
+    // The periodic check may fall into this time.
+    expect(offsets.mock.calls.length).toBeLessThan(3);
+  });
+
+  test.each([
+    ['an offset', ['a'], ['b']],
+    ['the row', [], ['a', 'b']],
+  ])('a failover that loses %s is noticed by the next owner, before or after it starts', async (_, kept, lost) => {
+    for (const isStarted of [false, true]) {
+      const ledger = new Ledger();
+      const { consumer, failOver } = await beforeFailover(ledger, way, kept, lost);
+      await consumer.close();
+      if (!isStarted) await failOver();
+      const next = await ledger.consume(way);
+      await next.ready();
+      if (isStarted) await failOver();
+      await ledger.send('c');
+      await ledger.reachEnd(next);
+      expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+      expect(ledger.eventsOf('store-behind')).toHaveLength(1);
+    }
+  });
+});
+
+test('a handler that fails because an earlier effect is lost does not have its message skipped', async () => {
+  const ledger = new Ledger();
+  const needsB: Options['handle'] = async (message, claim) => {
+    if (String(message.value) === 'c' && !(await ledger.applied()).includes('b')) throw new Error('no such account');
+    await applyPayment(message, claim);
+  };
+  const { handle, failOver } = await beforeFailover(ledger, { handle: needsB }, ['a'], ['b']);
+  await failOver();
+  await handle('c');
+  expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+  expect(ledger.eventsOf('message-skipped')).toEqual([]);
+});
+
+test('what a seek skipped stays skipped', async () => {
+  const ledger = new Ledger();
+  const { consumer, handle, failOver } = await beforeFailover(ledger, {}, ['a'], []);
+  consumer.pause();
+  await ledger.send('unwanted', 'b');
+  await consumer.seek({ ...ledger.place, to: 2n });
+  consumer.resume();
+  await handle();
+  await failOver();
+  await handle('c');
+  expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+});
+
+test.each(['running', 'restarted'])(
+  'a %s consumer notices the loss of an effect that had moved the stored offset back',
+  async (state) => {
+    const ledger = new Ledger();
+    await ledger.send('a', 'b', 'c');
+    await ledger.reset(1n);
+    const { consumer, handle, failOver } = await beforeFailover(ledger, {}, [], []);
+    await consumer.seek({ ...ledger.place, to: 0n });
+    await handle();
+    if (state === 'restarted') await consumer.close();
+    await failOver();
+    await ledger.send('d');
+    await ledger.reachEnd(state === 'restarted' ? await ledger.consume() : consumer);
+    expect(await ledger.applied()).toEqual(['a', 'b', 'c', 'd']);
+    expect(ledger.eventsOf('store-behind')).toMatchObject([{ rewoundTo: 0n }]);
+  },
+);
+
+/** As written before offsets were checked: they ignore what is expected. */
+const unaware: Record<string, (ledger: Ledger) => MessageDeduplicator<Claim, Claim>> = {
+  store() {
+    const store = postgresStore({ pool });
+    const own: Omit<typeof store, 'ensureSchema'> = {
+      kind: 'transaction',
+      name: 'own',
+      open: (retentionMs) => store.open(retentionMs),
+      offsets: (...args) => store.offsets(...args),
+      maintain: () => store.maintain(),
+      transaction: (settings, work) =>
+        store.transaction(settings, (transaction) => {
+          const storeOffsets = transaction.storeOffsets.bind(transaction);
+          transaction.storeOffsets = (offsets) => storeOffsets(offsets.map(({ expectedOffset: _, ...rest }) => rest));
+          return work(transaction);
+        }),
+    };
+    return createDeduplicator({ store: own, namespace: 'ledger', commitOffsets: true });
+  },
+  deduplicator: ({ dedup }) => ({
+    commitsOffsets: true,
+    offsets: (topics) => dedup.offsets(topics),
+    process: (message, handler, { expectedOffset: _, ...at }) => dedup.process(message, handler, at),
+    processBatch: () => Promise.reject(new Error('not used')),
+  }),
+};
+
+test.each(Object.keys(unaware))('a custom %s that does not check offsets is checked from outside', async (kind) => {
+  const ledger = new Ledger();
+  const { handle, failOver } = await beforeFailover(ledger, { dedup: unaware[kind]!(ledger) }, ['a'], ['b']);
+  await failOver();
+  await handle('c');
+  await until(() => ledger.committed === 3);
+  expect(await ledger.applied()).toEqual(['a', 'b', 'c']);
+});
