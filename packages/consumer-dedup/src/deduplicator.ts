@@ -15,6 +15,7 @@ import { DedupConfigError, DedupError, KeyError, networkCode, StoreUnavailableEr
 import { checkExpectedOffset, expectedOffsetOf } from './model/expected-offset.ts';
 import type {
   BatchHandler,
+  BatchMarks,
   Handler,
   Isolation,
   LeaseBatchContext,
@@ -71,7 +72,7 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
    */
   processBatch<T extends M, R>(
     messages: readonly T[],
-    handler: BatchHandler<T, BatchContextOf<S>, R>,
+    handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>,
     options?: BatchOptions,
   ): Promise<Outcome<R | undefined>[]>;
   /**
@@ -81,7 +82,7 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
   eachMessage<T extends M, R>(handler: Handler<T, ContextOf<S>, R>, options?: EachMessageOptions<T>): EachMessage<T>;
   /** A kafkajs `eachBatch`: resolves offsets as it goes, and stops at the first message that may not be committed, as `eachMessage` does. */
   eachBatch<T extends M, R>(
-    handler: BatchHandler<T, BatchContextOf<S>, R>,
+    handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>,
     options?: EachBatchOptions<T>,
   ): EachBatch<T>;
   /** Checks the store, so that a wrong setup shows at start. Rejects with what is wrong; the first `process` does the same check. */
@@ -158,7 +159,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
 
   async processBatch<T extends M, R>(
     messages: readonly T[],
-    handler: BatchHandler<T, BatchContextOf<S>, R>,
+    handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>,
     { isolate = 'batch', at }: BatchOptions = {},
   ): Promise<Outcome<R | undefined>[]> {
     if (!Array.isArray(messages)) throw new DedupConfigError('messages: must be an array', ['messages']);
@@ -172,7 +173,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     return this.#track(
       this.#run<T, R | undefined, BatchContextOf<S>>(messages, at, isolate, async (fresh, context) => {
         const given = [...fresh];
-        return batchResults<T, R>(fresh, given, await handler(given, context));
+        return batchResults<T, R>(fresh, given, await handler(given, { markDone: markInTransaction, ...context }));
       }),
     );
   }
@@ -183,7 +184,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   }
 
   eachBatch<T extends M, R>(
-    handler: BatchHandler<T, BatchContextOf<S>, R>,
+    handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>,
     options?: EachBatchOptions<T>,
   ): EachBatch<T> {
     checkHandler(handler);
@@ -425,6 +426,9 @@ function readSource(message: ConsumedMessage, at: TopicPartition | undefined): M
 function unreadable(error: unknown): Failed {
   return { status: 'failed', key: null, reason: error instanceof DedupConfigError ? 'config' : 'message', error };
 }
+
+/** A transaction's effects commit or roll back together: there is nothing to mark. A lease store's context has its own. */
+const markInTransaction: BatchMarks['markDone'] = () => Promise.resolve();
 
 /** A batch of one, as its handler sees it. */
 function single({ fences, attempts, signal }: LeaseBatchContext): LeaseContext {

@@ -36,6 +36,7 @@ export {
 } from './model/errors.ts';
 export type {
   BatchHandler,
+  BatchMarks,
   Handler,
   Isolation,
   LeaseBatchContext,
@@ -43,6 +44,7 @@ export type {
   TransactionContext,
 } from './model/handler.ts';
 export type {
+  BatchRepeatedEvent,
   ClaimsForgottenEvent,
   DedupHooks,
   LeaseLostEvent,

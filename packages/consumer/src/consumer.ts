@@ -12,6 +12,7 @@ import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
 import { withCopies } from './middleware/with-copies.ts';
 import { withDedup } from './middleware/with-dedup.ts';
 import { withDelays } from './middleware/with-delays.ts';
+import { withMarks } from './middleware/with-marks.ts';
 import { withTransactions } from './middleware/with-transactions.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
@@ -301,5 +302,5 @@ export async function createConsumer<
   const resolved = resolveOptions(options);
   const { transport, waitForBrokersMs, runtime, hooks, logger } = resolved;
   await connect(transport, waitForBrokersMs, runtime, new Observer(hooks, logger));
-  return new Consumer(withTransactions(withDelays(withCopies(resolved))));
+  return new Consumer(withTransactions(withDelays(withMarks(withCopies(resolved)))));
 }

@@ -11,7 +11,7 @@ export {
   retryForever,
   type Verdict,
 } from './model/failure-policy.ts';
-export type { BatchHandler, GroupMetadata, MessageContext, MessageHandler } from './model/handler.ts';
+export type { BatchHandler, BatchMarks, GroupMetadata, MessageContext, MessageHandler } from './model/handler.ts';
 export { type ConsumerMessage, MessageHeaders } from './model/message.ts';
 export type { MovedRecord, ParkingProducer } from './model/moved-record.ts';
 export type { TopicPartition } from './model/topic-partition.ts';

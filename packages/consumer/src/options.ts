@@ -24,7 +24,7 @@ import { ConfigError, type ProtocolTransport, type Runtime } from '@sendonce/pro
 import type { MessageDeduplicator } from './model/deduplicator.ts';
 import { type DelayTopic, delayTopics } from './model/delay-topic.ts';
 import { type FailurePolicy, retryForever } from './model/failure-policy.ts';
-import type { BatchHandler, MessageHandler } from './model/handler.ts';
+import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 import type { ConsumerHooks, ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
@@ -39,7 +39,7 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
   /** Handles one message at a time of each partition. Either this or `handleBatch`. */
   readonly handle?: MessageHandler<Claim & InTransaction<Transaction>> | undefined;
   /** Handles many messages of a partition at once. */
-  readonly handleBatch?: BatchHandler<BatchClaim & InTransaction<Transaction>> | undefined;
+  readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks & InTransaction<Transaction>> | undefined;
   /** The most messages that `handleBatch` gets at once. Default 500. */
   readonly maxBatchMessages?: number | undefined;
   /**

@@ -1,3 +1,5 @@
+import type { ConsumedMessage } from './message.ts';
+
 /** What the handler of one message gets from a store with leases. */
 export interface LeaseContext {
   /**
@@ -17,6 +19,16 @@ export interface LeaseBatchContext {
   readonly attempts: readonly number[];
   /** Aborted when one of the leases is lost. */
   readonly signal: AbortSignal;
+}
+
+/** What the handler of a batch gets from every store. */
+export interface BatchMarks {
+  /**
+   * Says that the effect of one of the handler's messages is done for good. With a lease store the message is then processed even if the handler
+   * throws, and its key is marked at once: await the promise, which never rejects, and a crash does not repeat it either. `result` is for
+   * `keepResult`. A call after the handler has ended is ignored. With a transaction store this does nothing, since a handler that throws has its effects rolled back.
+   */
+  markDone(message: ConsumedMessage, result?: unknown): Promise<void>;
 }
 
 /** What a handler gets from a store with transactions, for one message or for a batch. */
@@ -40,5 +52,8 @@ export type BatchHandler<M, Context, R> =
 /**
  * `batch`: the handler gets all fresh messages at once, and when it fails they all fail. `message`: when it fails, each
  * is tried alone, so that one poison message does not hold up the rest.
+ *
+ * With a lease store a failed handler's effects stay. So messages that were tried before are handed over one at a time, and none is handled
+ * while another consumer holds an earlier one: of the same partition with `batch`, of the same record key with `message`.
  */
 export type Isolation = 'batch' | 'message';

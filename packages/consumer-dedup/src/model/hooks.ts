@@ -71,6 +71,16 @@ export interface ClaimsForgottenEvent {
   readonly keys: readonly Buffer[];
 }
 
+/**
+ * With a lease store, the handler of several messages threw and had marked none as done. They are tried again one at a time, so each effect
+ * that it had finished happens once more.
+ */
+export interface BatchRepeatedEvent {
+  readonly namespace: string;
+  readonly keys: readonly Buffer[];
+  readonly error: unknown;
+}
+
 /** The database ended a transaction for a reason that a new one may not meet; the handler runs again in a fresh one. */
 export interface TransactionRetryEvent {
   readonly namespace: string;
@@ -103,6 +113,7 @@ export interface DedupHooks {
   onLeaseTakeover?: ((event: LeaseTakeoverEvent) => void) | undefined;
   onLeaseLost?: ((event: LeaseLostEvent) => void) | undefined;
   onClaimsForgotten?: ((event: ClaimsForgottenEvent) => void) | undefined;
+  onBatchRepeated?: ((event: BatchRepeatedEvent) => void) | undefined;
   onTransactionRetry?: ((event: TransactionRetryEvent) => void) | undefined;
   onPartitionBlocked?: ((event: PartitionBlockedEvent) => void) | undefined;
 }
@@ -114,6 +125,7 @@ export const hookNames = [
   'onLeaseTakeover',
   'onLeaseLost',
   'onClaimsForgotten',
+  'onBatchRepeated',
   'onTransactionRetry',
   'onPartitionBlocked',
 ] as const satisfies readonly (keyof DedupHooks)[];

@@ -1,7 +1,8 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { LeaseLostError, ResultError } from '../model/errors.ts';
-import type { LeaseBatchContext } from '../model/handler.ts';
+import type { BatchMarks, LeaseBatchContext } from '../model/handler.ts';
 import { callHook } from '../model/hooks.ts';
+import { reasonOf, warn } from '../model/logger.ts';
 import { inProgress, type Outcome } from '../model/outcome.ts';
 import type { LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
@@ -9,16 +10,36 @@ import { type Found, failed, type KeyGroup, repeatOf } from './batch-plan.ts';
 import { LeaseCalls } from './lease-calls.ts';
 import { type KeptLease, LeaseKeeper } from './lease-keeper.ts';
 import { type Held, handled, LeaseMarks } from './lease-marks.ts';
+import { callsOf, HeldBack } from './lease-order.ts';
+import { LeaseProgress } from './lease-progress.ts';
 import { encodeResult, type Job, type Runner } from './runner.ts';
 
 const firstPollMs = 10;
 const maxPollMs = 500;
 
+type LeaseJob<M, R> = Job<M, R, LeaseBatchContext & BatchMarks>;
+
+/** What is known of a job so far. */
+interface Run<M, R> {
+  readonly job: LeaseJob<M, R>;
+  readonly found: Found<M, R>;
+  /** Claims that were released without reaching the handler, which the store counts as attempts too. */
+  readonly unused: Map<KeyGroup<M>, number>;
+  /** With `isolate: 'batch'`, the failure after which no other message is handled. */
+  failure: Failure | null;
+}
+
+interface Failure {
+  readonly reason: 'handler' | 'lease-lost';
+  readonly cause: unknown;
+}
+
 /** Claim under a lease, run the handler while renewing it, mark as done (rule D4). */
-export class LeaseRunner implements Runner<LeaseBatchContext> {
+export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
   readonly #calls: LeaseCalls;
   readonly #marks: LeaseMarks;
   readonly #settings: Settings;
+  #hasWarnedOfRepeats = false;
 
   constructor(store: LeaseStore, settings: Settings) {
     this.#calls = new LeaseCalls(store, settings);
@@ -26,167 +47,233 @@ export class LeaseRunner implements Runner<LeaseBatchContext> {
     this.#settings = settings;
   }
 
-  async run<M, R>(job: Job<M, R, LeaseBatchContext>): Promise<Found<M, R>> {
+  async run<M, R>(job: LeaseJob<M, R>): Promise<Found<M, R>> {
     const found: Found<M, R> = new Map();
+    const run: Run<M, R> = { job, found, unused: new Map(), failure: null };
     const deadlineMs = performance.now() + this.#settings.waitMs;
     let open = job.groups;
+    let asked = open;
     for (let pollMs = firstPollMs; ; pollMs = Math.min(2 * pollMs, maxPollMs)) {
-      // What was claimed is processed and completed before anything is waited for, so that two batches can't wait for each other.
-      const waiting = await this.#claimAndHandle(job, open, found);
+      // Nothing is held while anything is waited for, so that two batches can't wait for each other.
+      const waiting = await this.#claimAndHandle(run, open, asked);
+      open = open.filter((group) => !found.has(group));
+      if (open.length === 0) return found;
       const leftMs = deadlineMs - performance.now();
-      if (waiting.length === 0 || leftMs <= 0) {
-        for (const { group } of waiting) found.set(group, { outcome: inProgress(group.businessKey), record: null });
+      if (run.failure !== null || (waiting.size > 0 && leftMs <= 0)) {
+        for (const group of open) {
+          if (run.failure !== null && !waiting.has(group))
+            found.set(group, failed(group, run.failure.reason, run.failure.cause));
+          else found.set(group, { outcome: inProgress(group.businessKey), record: null });
+        }
         return found;
       }
-      const shortestLeaseMs = Math.min(...waiting.map(({ remainingMs }) => remainingMs));
-      await delay(Math.max(1, Math.min(pollMs, shortestLeaseMs, leftMs)));
-      open = waiting.map(({ group }) => group);
+      if (waiting.size > 0) await delay(Math.max(1, Math.min(pollMs, leftMs, ...waiting.values())));
+      // What is held back is not claimed again until its turn has come.
+      const heldBack = new HeldBack<M>(job.isolate);
+      asked = open.filter((group) => {
+        if (waiting.has(group)) heldBack.add(group);
+        return waiting.has(group) || !heldBack.has(group);
+      });
     }
   }
 
-  /** Returns the groups that another consumer holds. */
+  /** Claims `asked`, which are some of `open`. Returns the groups that another consumer holds, with the rest of their leases in milliseconds. */
   async #claimAndHandle<M, R>(
-    job: Job<M, R, LeaseBatchContext>,
-    groups: readonly KeyGroup<M>[],
-    found: Found<M, R>,
-  ): Promise<{ group: KeyGroup<M>; remainingMs: number }[]> {
+    run: Run<M, R>,
+    open: readonly KeyGroup<M>[],
+    asked: readonly KeyGroup<M>[],
+  ): Promise<ReadonlyMap<KeyGroup<M>, number>> {
+    const { job, found, unused } = run;
+    const waiting = new Map<KeyGroup<M>, number>();
     const sentMs = performance.now();
-    const answers = await this.#calls.claim(groups).catch((error: unknown) => {
-      for (const group of groups) found.set(group, failed(group, 'store', error));
+    const answers = await this.#calls.claim(asked).catch((error: unknown) => {
+      for (const group of open) found.set(group, failed(group, 'store', error));
       return null;
     });
-    if (answers === null) return [];
+    if (answers === null) return waiting;
+    const heldBack = new HeldBack<M>(job.isolate);
     const held: Held<M>[] = [];
-    const waiting: { group: KeyGroup<M>; remainingMs: number }[] = [];
-    for (const [index, group] of groups.entries()) {
-      const answer = answers[index]!;
-      if (answer.state === 'leased') held.push({ group, lease: answer });
-      else if (answer.state === 'held') waiting.push({ group, remainingMs: answer.remainingMs });
-      else found.set(group, { outcome: repeatOf(group, answer.record), record: answer.record });
+    const early: Held<M>[] = [];
+    let next = 0;
+    for (const group of open) {
+      const answer = asked[next] === group ? answers[next++]! : null;
+      if (answer?.state === 'leased') (heldBack.has(group) ? early : held).push({ group, lease: answer });
+      else if (answer?.state === 'done')
+        found.set(group, { outcome: repeatOf(group, answer.record), record: answer.record });
+      else {
+        heldBack.add(group);
+        if (answer !== null) waiting.set(group, answer.remainingMs);
+      }
     }
     this.#reportTakeovers(held);
-    if (held.length > 0) await this.#handle(job, held, sentMs, found);
+    if (early.length > 0) {
+      this.#reportTakeovers(early);
+      for (const { group } of early) unused.set(group, (unused.get(group) ?? 0) + 1);
+      await this.#release(early);
+    }
+    if (held.length > 0) await this.#handle(run, held, sentMs);
     return waiting;
   }
 
-  async #handle<M, R>(
-    job: Job<M, R, LeaseBatchContext>,
-    held: readonly Held<M>[],
-    claimSentMs: number,
-    found: Found<M, R>,
-  ): Promise<void> {
+  async #handle<M, R>(run: Run<M, R>, held: readonly Held<M>[], claimSentMs: number): Promise<void> {
     const { namespace, hooks, leaseMs } = this.#settings;
-    const leases = held.map(leaseOf);
-    const keeper = new LeaseKeeper(this.#calls, leases, leaseMs, claimSentMs, (lost) =>
+    const keeper = new LeaseKeeper(this.#calls, held.map(leaseOf), leaseMs, claimSentMs, (lost) =>
       callHook(hooks, hooks.onLeaseLost, () => ({ namespace, keys: lost.map(({ businessKey }) => businessKey) })),
     );
     try {
-      const error = await this.#invoke(job, held, keeper, found);
-      if (error === null) return;
-      if (job.isolate === 'batch' || held.length === 1) await this.#giveUp(held, keeper, error.cause, found);
-      else await this.#handleEach(job, held, keeper, error.cause, found);
+      const calls = callsOf(held, ({ group, lease }) => lease.attempt > 1 + (run.unused.get(group) ?? 0));
+      const failure = await this.#invokeEach(run, calls, keeper);
+      if (failure === null) return;
+      if (run.job.isolate === 'batch' || failure.reason === 'lease-lost') run.failure = failure;
+      await this.#giveUp(run, held, keeper, failure);
     } finally {
       keeper.stop();
     }
   }
 
-  async #handleEach<M, R>(
-    job: Job<M, R, LeaseBatchContext>,
-    held: readonly Held<M>[],
+  /** Returns the failure that ended the calls early. */
+  async #invokeEach<M, R>(
+    run: Run<M, R>,
+    calls: readonly (readonly Held<M>[])[],
     keeper: LeaseKeeper,
-    cause: unknown,
-    found: Found<M, R>,
-  ): Promise<void> {
-    for (const [index, one] of held.entries()) {
+    before?: Failure,
+  ): Promise<Failure | null> {
+    for (const call of calls) {
       if (keeper.signal.aborted) {
         // Nobody renews them any more: another consumer may be processing them by now.
+        const cause = before?.cause ?? keeper.signal.reason;
         const error = new LeaseLostError('a lease was lost before this message could be tried alone', { cause });
-        await this.#giveUp(held.slice(index), keeper, error, found, 'lease-lost');
-        return;
+        return { reason: 'lease-lost', cause: error };
       }
-      const alone = await this.#invoke(job, [one], keeper, found);
-      if (alone !== null) await this.#giveUp([one], keeper, alone.cause, found);
+      const failure = await this.#invoke(run, call, keeper);
+      if (failure === null) continue;
+      if (run.job.isolate === 'batch') return failure;
+      if (call.length === 1) {
+        await this.#giveUp(run, call, keeper, failure);
+        continue;
+      }
+      const alone = call.filter(({ group }) => !run.found.has(group)).map((one) => [one]);
+      const lost = await this.#invokeEach(run, alone, keeper, failure);
+      if (lost !== null) return lost;
     }
+    return null;
   }
 
-  /** Runs the handler and completes. Returns what the handler threw; what comes after it is in `found`. */
+  /** Runs the handler and completes what is done. Returns what it threw, unless all is done. */
   async #invoke<M, R>(
-    job: Job<M, R, LeaseBatchContext>,
+    { job, found }: Run<M, R>,
     held: readonly Held<M>[],
     keeper: LeaseKeeper,
-    found: Found<M, R>,
-  ): Promise<{ cause: unknown } | null> {
-    const { signal } = keeper;
+  ): Promise<Failure | null> {
+    const { namespace, keepResult, logger } = this.#settings;
+    const progress = new LeaseProgress(held, this.#marks, keeper, keepResult);
     let results: readonly R[];
     let kept: readonly (string | null)[];
     try {
       results = await job.invoke(
         held.map(({ group }) => group),
-        { fences: held.map(({ lease }) => lease.fence), attempts: held.map(({ lease }) => lease.attempt), signal },
+        {
+          fences: held.map(({ lease }) => lease.fence),
+          attempts: held.map(({ lease }) => lease.attempt),
+          signal: keeper.signal,
+          markDone: progress.markDone,
+        },
       );
-      kept = results.map((result) => (this.#settings.keepResult ? encodeResult(result) : null));
+      kept = results.map((result) => (keepResult ? encodeResult(result) : null));
     } catch (cause) {
-      if (!(cause instanceof ResultError)) return { cause };
-      // The handler did its work, outside of any transaction: its keys are done, or the next delivery would do it again.
-      await this.#complete(
-        held,
-        keeper,
-        [],
-        held.map(() => null),
-        found,
-      );
-      for (const { group } of held) {
-        if (found.get(group)?.outcome.status === 'processed') found.set(group, failed(group, 'handler', cause));
+      await progress.end();
+      const marked = held.filter(({ group }) => progress.marked.has(group));
+      if (cause instanceof ResultError && !progress.threw(cause)) {
+        // The handler did its work, outside of any transaction: its keys are done, or the next delivery would do it again.
+        await this.#complete(held, keeper, progress, [], [], found);
+        for (const { group } of held) {
+          if (found.get(group)?.outcome.status === 'processed') found.set(group, failed(group, 'handler', cause));
+        }
+        return null;
       }
+      if (marked.length > 0) await this.#complete(marked, keeper, progress, [], [], found);
+      else if (held.length > 1) this.#reportRepeats(held, cause);
+      if (marked.length < held.length) return { reason: 'handler', cause };
+      const what = `${namespace}: the handler threw after it had marked all its messages as done, so they count as processed`;
+      warn(logger, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonOf(cause)}`);
       return null;
     }
-    await this.#complete(held, keeper, results, kept, found);
+    await this.#complete(held, keeper, progress, results, kept, found);
     return null;
   }
 
   async #complete<M, R>(
     held: readonly Held<M>[],
     keeper: LeaseKeeper,
+    progress: LeaseProgress<M>,
     results: readonly R[],
     kept: readonly (string | null)[],
     found: Found<M, R>,
   ): Promise<void> {
-    const done = held.map((one, index) => handled(one, kept[index]!));
-    keeper.handled(done);
-    let taken: ReadonlyMap<KeyGroup<M>, LeaseLostError>;
+    const { marked } = progress;
+    await progress.end();
+    const done = held.map((one, index) => {
+      const mark = marked.get(one.group);
+      return handled(one, mark === undefined ? (kept[index] ?? null) : mark.kept);
+    });
+    const unsent = marked.size === 0 ? done : done.filter(({ group }) => marked.get(group)?.refusal === undefined);
+    keeper.handled(unsent);
+    let taken: ReadonlyMap<KeyGroup<M>, LeaseLostError> = new Map();
     try {
-      taken = await this.#marks.mark(done);
+      if (unsent.length > 0) taken = await this.#marks.mark(unsent);
     } catch (error) {
-      for (const { group } of held) found.set(group, failed(group, 'store', error));
-      return;
+      for (const { group } of unsent) found.set(group, failed(group, 'store', error));
     }
-    for (const [index, { group, lease }] of held.entries()) {
-      const error = taken.get(group);
+    for (const [index, { group, lease, result: text }] of done.entries()) {
+      if (found.has(group)) continue;
+      const mark = marked.get(group);
+      const error = mark?.refusal ?? taken.get(group);
       if (error !== undefined) {
         found.set(group, failed(group, 'lease-lost', error));
         continue;
       }
       const { businessKey: key, source, fingerprint, note } = group;
-      const outcome: Outcome<R> = { status: 'processed', key, result: results[index] as R, attempt: lease.attempt };
+      const result = (mark?.result === undefined ? results[index] : mark.result) as R;
+      const outcome: Outcome<R> = { status: 'processed', key, result, attempt: lease.attempt };
       found.set(group, {
         outcome,
-        record: { processedAtMs: lease.claimedAtMs, source, fingerprint, note, result: kept[index]! },
+        record: { processedAtMs: lease.claimedAtMs, source, fingerprint, note, result: text },
       });
     }
   }
 
+  /** Fails and releases those of `held` that have no outcome yet. */
   async #giveUp<M, R>(
+    { found }: Run<M, R>,
     held: readonly Held<M>[],
     keeper: LeaseKeeper,
-    error: unknown,
-    found: Found<M, R>,
-    reason: 'handler' | 'lease-lost' = 'handler',
+    { reason, cause }: Failure,
   ): Promise<void> {
-    for (const { group } of held) found.set(group, failed(group, reason, error));
-    const leases = held.map(leaseOf);
-    keeper.handled(leases);
-    // When the store can't be told, the lease ends by itself; the handler's error is what the caller must see.
-    await this.#calls.release(leases).catch(() => undefined);
+    const open = held.filter(({ group }) => !found.has(group));
+    for (const { group } of open) found.set(group, failed(group, reason, cause));
+    keeper.handled(open.map(({ group }) => group));
+    await this.#release(open);
+  }
+
+  /** When the store can't be told, the leases end by themselves; the handler's error is what the caller must see. */
+  async #release<M>(held: readonly Held<M>[]): Promise<void> {
+    await this.#calls.release(held.map(leaseOf)).catch(() => undefined);
+  }
+
+  #reportRepeats<M>(held: readonly Held<M>[], error: unknown): void {
+    const { namespace, hooks, logger } = this.#settings;
+    callHook(hooks, hooks.onBatchRepeated, () => ({
+      namespace,
+      keys: held.map(({ group }) => group.businessKey),
+      error,
+    }));
+    if (this.#hasWarnedOfRepeats) return;
+    this.#hasWarnedOfRepeats = true;
+    warn(
+      logger,
+      'SENDONCE_BATCH_REPEATED',
+      `${namespace}: the handler of ${held.length} messages threw and had marked none as done. They are tried again one at a time, so effects that it had finished happen a second time. Call context.markDone(message) after each effect`,
+    );
   }
 
   #reportTakeovers<M>(held: readonly Held<M>[]): void {

@@ -1,3 +1,4 @@
+import { isCommittable } from '../model/outcome.ts';
 import type { ConformanceCase } from './environment.ts';
 import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.ts';
 import { latch } from './latch.ts';
@@ -191,6 +192,34 @@ export const batchCases: readonly ConformanceCase[] = [
       expectStatuses(outcomes, ['processed', 'in-progress', 'processed']);
       finish.open();
       expectStatus(await holding, 'processed');
+    },
+  },
+  {
+    name: 'a handler that marks messages as done repeats none of them when it fails',
+    rule: 'D7',
+    applies: always,
+    async run(environment) {
+      for (const isolate of ['batch', 'message'] as const) {
+        const name = uniqueName('marks');
+        const dedup = consumer(environment, name);
+        const messages = ['a', 'b', 'flaky', 'c'].map((key) => messageOf(key));
+        let failures = 0;
+        const deliver = () =>
+          dedup.processBatch(
+            messages,
+            async (fresh, context) => {
+              for (const message of fresh) {
+                if (keyOf(message) === 'flaky' && failures++ === 0) throw new Error('flaky');
+                await environment.effect(context, name);
+                await context.markDone(message);
+              }
+            },
+            { isolate },
+          );
+        await deliver();
+        expectTrue((await deliver()).every(isCommittable), 'all are done');
+        expectEqual(await environment.effects(name), 4);
+      }
     },
   },
   {

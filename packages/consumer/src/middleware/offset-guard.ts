@@ -1,6 +1,7 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import { fieldOf } from '../model/thrown.ts';
 import type { Partition } from '../partition/partition.ts';
 import { namespaceTag, recordStored, type StoredRange } from '../partition/reading.ts';
 import type { StoreWatch } from '../partition/store-watch.ts';
@@ -61,7 +62,7 @@ function isDone({ status }: DedupOutcome): boolean {
 
 function isOutage(outcome: DedupOutcome): boolean {
   if (outcome.status !== 'failed' || outcome.reason !== 'store') return false;
-  return (outcome.error as { readonly code?: unknown } | null | undefined)?.code !== 'STORE_BEHIND';
+  return fieldOf(outcome.error, 'code') !== 'STORE_BEHIND';
 }
 
 /** The stored offset stops at the first message that is not done. `null` if no offset was stored for certain. */

@@ -1,6 +1,9 @@
+import { ConfigError } from '@sendonce/producer-core/transport';
 import { retryForever } from '../model/failure-policy.ts';
-import { deepCopyOf, shallowCopyOf } from '../model/message.ts';
+import type { BatchMarks, MessageContext } from '../model/handler.ts';
+import { type ConsumerMessage, deepCopyOf, shallowCopyOf } from '../model/message.ts';
 import type { ResolvedOptions } from '../options.ts';
+import { changedContext } from '../work/context.ts';
 
 /**
  * The innermost layer: application code gets its own records and arrays, so that what it assigns, sorts or removes changes neither the offset
@@ -15,7 +18,11 @@ export function withCopies(options: ResolvedOptions): ResolvedOptions {
     ...options,
     handle: handle && ((message, context) => handle(copyOf(message), context)),
     handleBatch:
-      handleBatch && (async (messages, context) => awaitEach(await handleBatch(messages.map(copyOf), context))),
+      handleBatch &&
+      (async (messages, context) => {
+        const copies = messages.map(copyOf);
+        await awaitEach(await handleBatch([...copies], markingOriginals(context, copies, messages)));
+      }),
     onFailure: (failure) =>
       onFailure({
         ...failure,
@@ -23,6 +30,22 @@ export function withCopies(options: ResolvedOptions): ResolvedOptions {
         delays: failure.delays.map((delay) => ({ ...delay })),
       }),
   };
+}
+
+/** The handler marks its copies, and the outer layers know only the originals. */
+function markingOriginals(
+  context: MessageContext,
+  copies: readonly ConsumerMessage[],
+  messages: readonly ConsumerMessage[],
+): MessageContext {
+  let originals: ReadonlyMap<ConsumerMessage, ConsumerMessage> | undefined;
+  const markDone: BatchMarks['markDone'] = (copy) => {
+    originals ??= new Map(copies.map((each, index) => [each, messages[index]!]));
+    const original = originals.get(copy);
+    if (original !== undefined) return (context as MessageContext & BatchMarks).markDone(original);
+    throw new ConfigError('markDone takes one of the message objects that the handler was given.', ['markDone']);
+  };
+  return changedContext(context, { ...context, markDone });
 }
 
 /** `messages.map(async …)` without `Promise.all` would otherwise be committed before it has run. */

@@ -40,6 +40,8 @@ class Once {
   readonly #delays: readonly DelayTopic[];
   /** Of batches that failed: what needs not be asked about again when their halves are tried. */
   readonly #passed = new WeakSet<ConsumerMessage>();
+  /** Messages that failed in a handler call of their own. That call is their first attempt: halving their batch does not run the handler again. */
+  readonly #failedAlone = new WeakMap<ConsumerMessage, { readonly error: unknown }>();
 
   constructor(dedup: MessageDeduplicator<object, object>, options: ResolvedOptions, storeWatch: StoreWatch) {
     this.#dedup = dedup;
@@ -70,12 +72,21 @@ class Once {
     const open = this.#guard === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
     const [first] = open;
     if (first === undefined) return;
+    const known = this.#failedAlone.get(first);
+    if (known !== undefined) {
+      if (messages.length === 1) this.#failedAlone.delete(first);
+      throw known.error;
+    }
     this.waits.passOn(first, given.attempt);
+    let last: readonly ConsumerMessage[] = [];
     const context = this.#contextOf(first, given);
     const outcomes = await this.#guarded(open, given, (at) =>
       this.#dedup.processBatch(
         open,
-        (fresh, claim) => withClaim(claim, context, async (claimed) => void (await handle(fresh, claimed))),
+        (fresh, claim) => {
+          last = fresh;
+          return withClaim(claim, context, async (claimed) => void (await handle(fresh, claimed)));
+        },
         { at },
       ),
     );
@@ -84,6 +95,9 @@ class Once {
       const outcome = outcomes[index]!;
       if (this.#passes(message, outcome)) this.#passed.add(message);
       else refused.push(outcome);
+      const isAlone = messages.length > 1 && last.length === 1 && last[0] === message;
+      if (isAlone && outcome.status === 'failed' && outcome.reason === 'handler')
+        this.#failedAlone.set(message, outcome);
     }
     const waiting = refused.find(mustWait);
     if (waiting !== undefined) this.waits.add(first, waiting.error, given.attempt);

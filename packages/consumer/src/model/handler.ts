@@ -31,10 +31,21 @@ export interface MessageContext {
  */
 export type MessageHandler<Claim = unknown> = (message: ConsumerMessage, context: MessageContext & Claim) => unknown;
 
+/** What `handleBatch` gets in addition. */
+export interface BatchMarks {
+  /**
+   * Says that the effect of one of the handler's messages is done for good: if the handler throws, it does not get that message again. With a
+   * Redis deduplicator, await the promise, which never rejects, and a crash does not repeat the message either. In a Postgres or Kafka
+   * transaction this does nothing, since the effects roll back. A call after the handler has ended is ignored.
+   */
+  markDone(message: ConsumerMessage): Promise<void>;
+}
+
 /**
  * Handles many messages of one partition, in order. All of them are committed after what it returns has resolved. When it throws, the batch is
- * halved until the message is found that makes it fail; so what it did before it threw should not last, as in a transaction. With the option
- * `dedup` it gets only those that were not handled before, and one that has to wait or to be parked doesn't hold back the others of its batch.
+ * halved until the message is found that makes it fail; so what it did before it threw should either not last, as in a transaction, or be marked with {@link BatchMarks.markDone}.
+ * With the option
+ * `dedup` it gets only those that were not handled before, and one with a conflicting or missing key doesn't hold back the others of its batch.
  */
 export type BatchHandler<Claim = unknown> = (
   messages: readonly ConsumerMessage[],

@@ -33,6 +33,17 @@ export type ConsumerEvent =
         readonly offset: bigint | null;
       };
     } & TopicPartition)
+  /**
+   * With a lease store in `dedup`, `handleBatch` threw and had marked no message as done. The `count` messages from offset `from` to `to`, both
+   * included, are tried again one at a time: each effect that it had finished happens once more.
+   */
+  | ({
+      readonly type: 'batch-repeated';
+      readonly from: bigint;
+      readonly to: bigint;
+      readonly count: number;
+      readonly error: unknown;
+    } & TopicPartition)
   /** The message was put aside, acknowledged by where it lies now, and its partition goes on. */
   | ({
       readonly type: 'message-parked';

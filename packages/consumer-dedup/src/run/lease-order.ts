@@ -1,0 +1,47 @@
+import type { Isolation } from '../model/handler.ts';
+import type { ConsumedMessage } from '../model/message.ts';
+import type { KeyGroup } from './batch-plan.ts';
+
+/** Messages that have to wait, and so hold back the later ones that must stay in order with them. */
+export class HeldBack<M> {
+  readonly #isolate: Isolation;
+  readonly #sequences = new Set<string | null>();
+
+  constructor(isolate: Isolation) {
+    this.#isolate = isolate;
+  }
+
+  add(group: KeyGroup<M>): void {
+    const sequence = this.#sequenceOf(group);
+    if (sequence !== null) this.#sequences.add(sequence);
+  }
+
+  /** Whether `group`, which comes after all that were added, has to wait for one of them. */
+  has(group: KeyGroup<M>): boolean {
+    return this.#sequences.size > 0 && this.#sequences.has(this.#sequenceOf(group));
+  }
+
+  #sequenceOf({ source, message }: KeyGroup<M>): string | null {
+    const partition = `${source.partition} ${source.topic}`;
+    if (this.#isolate === 'batch') return partition;
+    const { key } = message as ConsumedMessage;
+    if (typeof key !== 'string' && !(key instanceof Uint8Array)) return null;
+    return `${partition} ${Buffer.from(key).toString('latin1')}`;
+  }
+}
+
+/** Splits into handler calls, in order. A message that was tried before goes alone, so that no other message's failure repeats it again. */
+export function callsOf<T>(items: readonly T[], wasTried: (item: T) => boolean): T[][] {
+  const calls: T[][] = [];
+  let together: T[] | null = null;
+  for (const item of items) {
+    if (wasTried(item)) {
+      calls.push([item]);
+      together = null;
+    } else if (together === null) {
+      together = [item];
+      calls.push(together);
+    } else together.push(item);
+  }
+  return calls;
+}

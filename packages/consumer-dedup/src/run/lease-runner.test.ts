@@ -1,0 +1,139 @@
+import { expect, test, vi } from 'vitest';
+import { createDeduplicator } from '../deduplicator.ts';
+import { memoryStore } from '../memory/memory-store.ts';
+import type { BatchRepeatedEvent } from '../model/hooks.ts';
+import type { DeduplicatorOptions } from '../options.ts';
+import { latch } from '../testing/latch.ts';
+
+const message = (value: string, key: string | null = null) => ({
+  topic: 'mails',
+  partition: 0,
+  key,
+  value,
+  headers: { 'idempotency-key': value },
+});
+type Message = ReturnType<typeof message>;
+const messages = (...values: string[]): Message[] => values.map((value) => message(value));
+const statuses = (outcomes: readonly { status: string }[]): string[] => outcomes.map(({ status }) => status);
+
+function setUp(options: Partial<DeduplicatorOptions<ReturnType<typeof memoryStore>>> = {}) {
+  const repeated: BatchRepeatedEvent[] = [];
+  const warnings: string[] = [];
+  const store = options.store ?? memoryStore();
+  const dedup = createDeduplicator({
+    store,
+    namespace: 'n',
+    hooks: { onBatchRepeated: (event) => void repeated.push(event) },
+    logger: { warn: (line) => void warnings.push(line) },
+    ...options,
+  });
+  return { dedup, store, repeated, warnings };
+}
+
+test.each(['batch', 'message'] as const)(
+  'without marks, isolate %s repeats an effect once however often the batch is delivered, and reports it',
+  async (isolate) => {
+    const { dedup, repeated, warnings } = setUp();
+    const sent: string[] = [];
+    const send = (fresh: readonly Message[]): void => {
+      for (const { value } of fresh) {
+        if (value === 'bad') throw new Error('refused');
+        sent.push(value);
+      }
+    };
+    for (let delivery = 0; delivery < 4; delivery++)
+      await dedup.processBatch(messages('a', 'b', 'bad', 'c'), send, { isolate });
+    expect(sent).toEqual(['a', 'b', 'a', 'b', ...(isolate === 'message' ? ['c'] : [])]);
+    expect(repeated.map(({ keys }) => keys.join())).toEqual(['a,b,bad,c']);
+    expect(warnings).toEqual([expect.stringContaining('markDone')]);
+  },
+);
+
+test('marked messages are processed, with their results, when the handler throws; marks that are not awaited share a request', async () => {
+  const { dedup, store, repeated } = setUp({ keepResult: true });
+  const complete = vi.spyOn(store, 'complete');
+  const outcomes = await dedup.processBatch(messages('a', 'b', 'c'), (fresh, { markDone }) => {
+    for (const each of [fresh[0]!, fresh[2]!, fresh[2]!]) void markDone(each, `sent ${each.value}`);
+    throw new Error('refused');
+  });
+  expect(outcomes).toMatchObject([{ result: 'sent a' }, { status: 'failed', reason: 'handler' }, { result: 'sent c' }]);
+  expect(complete).toHaveBeenCalledOnce();
+  expect(await dedup.process(message('c'), () => {})).toMatchObject({ first: { result: 'sent c' } });
+  expect(repeated).toEqual([]);
+});
+
+test('an awaited mark is in the store while the handler still runs', async () => {
+  const { dedup } = setUp({ onInProgress: 'report' });
+  let meanwhile: string[] = [];
+  await dedup.processBatch(messages('a', 'b'), async (fresh, { markDone }) => {
+    await markDone(fresh[0]!);
+    meanwhile = statuses(await dedup.processBatch(messages('a', 'b'), () => {}));
+  });
+  expect(meanwhile).toEqual(['duplicate', 'in-progress']);
+});
+
+test('a mark that the store did not take is sent again when the handler ends', async () => {
+  const { dedup, store } = setUp({ storeTimeoutMs: 100 });
+  vi.spyOn(store, 'complete').mockRejectedValueOnce(new Error('connection reset'));
+  const outcomes = await dedup.processBatch(messages('a', 'b'), async (fresh, { markDone }) => {
+    await markDone(fresh[0]!);
+    throw new Error('refused');
+  });
+  expect(statuses(outcomes)).toEqual(['processed', 'failed']);
+  expect(await dedup.process(message('a'), () => {})).toMatchObject({ status: 'duplicate' });
+});
+
+test('markDone refuses a foreign message and a result that can’t be kept, and messages not reached stay open', async () => {
+  const { dedup } = setUp({ keepResult: true });
+  const foreign = await dedup.processBatch(messages('a'), (_, { markDone }) => markDone(message('a')));
+  expect(foreign).toMatchObject([{ status: 'failed', error: { code: 'CONFIG' } }]);
+  const unkept = await dedup.processBatch(messages('b', 'c'), (fresh, { markDone }) => markDone(fresh[0]!, 1n));
+  expect(unkept).toMatchObject([{ status: 'processed' }, { status: 'failed', error: { code: 'RESULT' } }]);
+  expect(await dedup.process(message('c'), () => {})).toMatchObject({ status: 'processed' });
+});
+
+test('an error after the last mark is logged', async () => {
+  const { dedup, warnings } = setUp();
+  const outcomes = await dedup.processBatch(messages('a'), async (fresh, { markDone }) => {
+    await markDone(fresh[0]!);
+    throw new Error('metrics are down');
+  });
+  expect([statuses(outcomes), warnings]).toEqual([['processed'], [expect.stringContaining('metrics are down')]]);
+});
+
+test.each([
+  ['batch', ['before'], [['before'], ['v1'], ['other', 'v2']]],
+  ['message', ['before', 'other'], [['before', 'other'], ['v1'], ['v2']]],
+] as const)('with isolate %s nothing overtakes a message that another consumer holds', async (isolate, early, all) => {
+  const { dedup } = setUp();
+  const [isHeld, isEarlyDone] = [latch(), latch()];
+  const holding = dedup.process(message('v1', 'article'), async () => {
+    isHeld.open();
+    await isEarlyDone.opened;
+    throw new Error('timed out');
+  });
+  await isHeld.opened;
+  const calls: string[][] = [];
+  const batch = [message('before'), message('v1', 'article'), message('other', 'book'), message('v2', 'article')];
+  const outcomes = await dedup.processBatch(
+    batch,
+    (fresh) => {
+      calls.push(fresh.map(({ value }) => value));
+      isEarlyDone.open();
+    },
+    { isolate },
+  );
+  await holding;
+  expect([calls[0], calls]).toEqual([early, all]);
+  expect(statuses(outcomes)).toEqual(batch.map(() => 'processed'));
+});
+
+test('messages behind one that stays held are in progress too, and their keys are free', async () => {
+  const { dedup } = setUp({ onInProgress: 'report' });
+  let outcomes: string[] = [];
+  await dedup.process(message('v1'), async () => {
+    outcomes = statuses(await dedup.processBatch(messages('v0', 'v1', 'v2'), () => {}));
+  });
+  expect(outcomes).toEqual(['processed', 'in-progress', 'in-progress']);
+  expect(await dedup.process(message('v2'), () => {})).toMatchObject({ status: 'processed' });
+});

@@ -1,0 +1,83 @@
+import { ConfigError } from '@sendonce/producer-core/transport';
+import type { BatchHandler, BatchMarks, MessageContext } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { textOf } from '../observe/error-text.ts';
+import { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { changedContext, partitionOf } from '../work/context.ts';
+
+const ignored: BatchMarks['markDone'] = () => Promise.resolve();
+
+const unsupported: BatchMarks['markDone'] = () => {
+  throw new ConfigError('markDone needs a deduplicator that supports it, such as one of createDeduplicator.', [
+    'dedup',
+  ]);
+};
+
+/** Gives `handleBatch` its `markDone`. With a deduplicator the marks are kept in its store; without one, in memory. */
+export function withMarks(options: ResolvedOptions): ResolvedOptions {
+  const { handleBatch, dedup, transactions, hooks, logger } = options;
+  if (handleBatch === undefined) return options;
+  const observer = new Observer(hooks, logger);
+  if (dedup !== undefined) return { ...options, handleBatch: markedInStore(handleBatch, observer) };
+  if (transactions === undefined) return { ...options, handleBatch: markedInMemory(handleBatch, observer) };
+  return { ...options, handleBatch: (messages, context) => handleBatch(messages, marking(context, ignored)) };
+}
+
+function marking(context: MessageContext, markDone: BatchMarks['markDone']): MessageContext {
+  return changedContext(context, { ...context, markDone });
+}
+
+function markedInStore(handle: BatchHandler, observer: Observer): BatchHandler {
+  return async (messages, context) => {
+    const { markDone = unsupported } = context as Partial<BatchMarks>;
+    let hasMarked = false;
+    const mark: BatchMarks['markDone'] = (message) => {
+      const stored = markDone(message);
+      hasMarked = true;
+      return stored;
+    };
+    try {
+      await handle(messages, marking(context, mark));
+    } catch (error) {
+      // Fencing tokens come with leases, under which nothing is rolled back.
+      if (!hasMarked && messages.length > 1 && 'fences' in context) {
+        const { topic, partition, offset: from } = messages[0]!;
+        const to = messages.at(-1)!.offset;
+        observer.event({ type: 'batch-repeated', topic, partition, from, to, count: messages.length, error });
+      }
+      throw error;
+    }
+  };
+}
+
+function markedInMemory(handle: BatchHandler, observer: Observer): BatchHandler {
+  const done = new WeakSet<ConsumerMessage>();
+  return async (messages, context) => {
+    const partition = partitionOf(context)!;
+    const { interruptions } = partition;
+    const open = messages.filter((message) => !done.has(message));
+    if (open.length === 0) return;
+    const marked = new Set<ConsumerMessage>();
+    const mark: BatchMarks['markDone'] = (message) => {
+      marked.add(message);
+      return Promise.resolve();
+    };
+    try {
+      await handle(open, marking(context, mark));
+    } catch (error) {
+      // The handler's own Kafka transaction has rolled back what it marked.
+      if (marked.size === 0 || partition.isInTransactions) throw error;
+      for (const message of marked) done.add(message);
+      const next = messages.find((message) => !done.has(message));
+      if (next === undefined) {
+        const what = 'handleBatch threw after it had marked all its messages as done, so they count as handled';
+        observer.warn(`${what}: ${textOf(error)}`, 'SENDONCE_FAILED_AFTER_DONE');
+        return;
+      }
+      // Committed even if the partition is being revoked, so that its next owner does not repeat them.
+      if (partition.isCountedBy(interruptions)) partition.handled(Number(next.offset));
+      throw error;
+    }
+  };
+}

@@ -1,0 +1,96 @@
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { createProducer } from '@sendonce/producer-core';
+import { expect, test } from 'vitest';
+import { type BatchHandler, type BatchMarks, type MessageDeduplicator, retryThenPark } from '../index.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const leases = () =>
+  createDeduplicator({ store: memoryStore(), namespace: 'n', key: ({ value }) => value, logger: { warn() {} } });
+
+/** Has 20 mails sent, of which the one with the value 13 is always refused. Resolves with each try. */
+async function sendMails(
+  group: SimulatedGroup,
+  dedup: MessageDeduplicator<unknown, unknown> | undefined,
+  marks: boolean,
+) {
+  const tried: string[] = [];
+  await group.play(async () => {
+    await group.send(numbers(20));
+    await group.consume({
+      dedup,
+      onFailure: retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 2 }),
+      async handleBatch(messages, { markDone }) {
+        for (const message of messages) {
+          tried.push(String(message.value));
+          if (String(message.value) === '13') throw new Error('refused');
+          if (marks) await markDone(message);
+        }
+      },
+    });
+    await group.until(() => group.committed() === 20);
+  });
+  expect(group.eventsOf('message-parked')).toMatchObject([{ offset: 13n, attempts: 2 }]);
+  return tried;
+}
+
+const withDeadLetters = () => new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
+
+test.each([
+  ['a lease store', leases],
+  ['no deduplicator', () => undefined],
+])('with %s, a marked message is not handled again', async (_, dedup) => {
+  const group = withDeadLetters();
+  const tried = await sendMails(group, dedup(), true);
+  expect(tried.filter((value) => value !== '13')).toEqual(numbers(20).filter((value) => value !== '13'));
+  expect(group.eventsOf('batch-repeated')).toEqual([]);
+});
+
+test('with a lease store and no marks, each message is repeated at most once, and an event says so', async () => {
+  const group = withDeadLetters();
+  expect(await sendMails(group, leases(), false)).toEqual([...numbers(14), ...numbers(14), ...numbers(7, 13)]);
+  expect(group.eventsOf('batch-repeated')).toMatchObject([{ topic: 'payments', from: 0n, to: 19n, count: 20 }]);
+});
+
+test('what a handler has marked when its partition is revoked is committed', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(numbers(5));
+    const marked = Promise.withResolvers<void>();
+    const consumer = await group.consume({
+      async handleBatch(messages, { markDone, signal }) {
+        for (const index of [0, 1, 3]) await markDone(messages[index]!);
+        marked.resolve();
+        await new Promise((_, reject) => signal.addEventListener('abort', reject));
+      },
+    });
+    await marked.promise;
+    await consumer.close();
+  });
+  expect(group.committed()).toBe(2);
+});
+
+test.each(['the option transactions', 'the handler’s own transaction'])('with %s, marks roll back', async (kind) => {
+  const group = new SimulatedGroup(1);
+  const handled: string[][] = [];
+  await group.play(async () => {
+    await group.send(numbers(2));
+    const { cluster, runtime } = group;
+    await using producer = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'one' });
+    const work: BatchHandler<BatchMarks> = async (messages, { markDone }) => {
+      await markDone(messages[0]!);
+      if (handled.push(messages.map(({ value }) => String(value))) === 1) throw new Error('not yet');
+    };
+    const own: BatchHandler<BatchMarks> = (messages, context) =>
+      producer.transaction(async (tx) => {
+        tx.consumed(context.group, messages);
+        await work(messages, context);
+      });
+    const isOption = kind === 'the option transactions';
+    const consumer = await group.consume(
+      isOption ? { transactions: producer, handleBatch: work } : { handleBatch: own },
+    );
+    await group.until(() => group.committed() === 2);
+    await consumer.close();
+  });
+  expect(handled).toEqual([['0', '1'], ['0'], ['1']]);
+});
