@@ -19,8 +19,11 @@ const committer = 'consumer/src/partition/committer.ts';
 const groupLoop = 'consumer/src/group-loop.ts';
 const assignment = 'consumer/src/group/assignment.ts';
 const fetcher = 'consumer/src/fetch/fetcher.ts';
+const classicMember = 'consumer/src/group/classic-member.ts';
 
 const seedsMax = 100;
+/** Seeds of operations are short, and each fault needs several of them to coincide. */
+const operations = { mode: 'operations', seedsMax: 1_500 } as const;
 
 /** Ways to lose messages, to pass them over or to handle them twice, most of them seen in real clients. */
 export const brokenConsumers: readonly BrokenConsumer[] = [
@@ -202,6 +205,30 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       {
         file: fetcher,
         find: "if (partition.state !== 'running' || partition.fetchOffset !== from) return;",
+        replace: '',
+      },
+    ],
+  },
+  {
+    name: 'a static member that is redeployed with other topics keeps its old assignment',
+    rule: 'H1',
+    ...operations,
+    patches: [{ file: classicMember, find: 'if (isOutdated) return this.join(owned, loseAll);', replace: '' }],
+  },
+  {
+    name: 'the leader ignores topics that only other members subscribe to',
+    rule: 'H1',
+    ...operations,
+    patches: [{ file: groupLoop, find: 'this.#cluster.watch(dealt.keys());', replace: '' }],
+  },
+  {
+    name: 'a static leader misses partitions that were added while it was down',
+    rule: 'H1',
+    ...operations,
+    patches: [
+      {
+        file: classicMember,
+        find: 'if (assignment.basis !== null) this.#dealt = assignment.basis.partitionCounts;',
         replace: '',
       },
     ],

@@ -44,7 +44,10 @@ export class MessageLedger {
     partitions.push(
       new PartitionLedger(
         { topic, partition },
-        isReadWhole ? 0 : Number.POSITIVE_INFINITY,
+        {
+          requiredFrom: isReadWhole ? 0 : Number.POSITIVE_INFINITY,
+          isTransactional: this.#plan.effects === 'transactions',
+        },
         (from) => idsIn(handle, from).map((id) => this.#records[id]!),
         (violation) => this.violations.push(violation),
       ),

@@ -29,12 +29,16 @@ export class PartitionLedger {
   readonly topic: string;
   readonly partition: number;
   readonly name: string;
+  readonly #isTransactional: boolean;
   readonly #readLog: (from: number) => readonly LedgerRecord[];
   readonly #report: (violation: Violation) => void;
   /** Newest first. Members may still work on records that they fetched before a truncation. */
   readonly #versions: LogVersion[];
   /** The highest commit that was acknowledged. */
   #committed = 0;
+  #lastAcknowledged: number | null = null;
+  /** The last commit without a response that was seen to arrive after a newer one. */
+  #lateCommit: number | null = null;
   /** How many commits of each offset got no response. */
   readonly #unacknowledged = new Map<number, number>();
   /** The lowest offset to which a truncation or a database failover may rewind the group. */
@@ -43,13 +47,14 @@ export class PartitionLedger {
   /** `readLog` returns the records from an offset to the high watermark. */
   constructor(
     { topic, partition }: { readonly topic: string; readonly partition: number },
-    requiredFrom: number,
+    { requiredFrom, isTransactional }: { readonly requiredFrom: number; readonly isTransactional: boolean },
     readLog: (from: number) => readonly LedgerRecord[],
     report: (violation: Violation) => void,
   ) {
     this.topic = topic;
     this.partition = partition;
     this.name = `${topic}-${partition}`;
+    this.#isTransactional = isTransactional;
     this.#readLog = readLog;
     this.#report = report;
     this.#versions = [{ records: [], requiredFrom, doneTo: 0 }];
@@ -101,21 +106,21 @@ export class PartitionLedger {
   /** The response to a commit has arrived. */
   commitEnds(offset: number, isCommitted: boolean): void {
     this.#countUnacknowledged(offset, -1);
-    if (isCommitted) this.#committed = Math.max(offset, this.#committed);
+    if (!isCommitted) return;
+    this.#committed = Math.max(offset, this.#committed);
+    this.#lastAcknowledged = offset;
   }
 
-  /**
-   * The group's offset now. A plain commit without a response may be lost with its broker, or arrive after a newer one, which no client can
-   * prevent. With transactions there is no such excuse: each step back repeats results.
-   */
-  finds(committed: number | null, isTransactional: boolean): void {
+  /** The group's offset now. */
+  finds(committed: number | null): void {
     const [version] = this.#versions;
     if (committed !== null && version!.requiredFrom === Number.POSITIVE_INFINITY) version!.requiredFrom = committed;
     const offset = committed ?? 0;
     if (offset >= this.#committed) return;
-    const isLateCommit = !isTransactional && (this.#unacknowledged.get(offset) ?? 0) > 0;
-    if (isLateCommit) this.#countUnacknowledged(offset, -1);
-    else if (offset < this.#rewindFloor)
+    if (this.#mayArriveLate(offset)) {
+      this.#countUnacknowledged(offset, -1);
+      this.#lateCommit = offset;
+    } else if (offset < this.#rewindFloor)
       this.#report({
         property: 'H2 commits never go back',
         message: `${this.name} went from ${this.#committed} back to ${offset}`,
@@ -150,6 +155,8 @@ export class PartitionLedger {
     if (missing !== null)
       return { property: 'H1 every message has its outcome', message: `${this.name}:${missing} never had one` };
     if (committed === end || end === 0) return null;
+    const isLateCommit = committed !== null && (committed === this.#lateCommit || this.#mayArriveLate(committed));
+    if (isLateCommit && this.#lastAcknowledged === end) return null;
     return {
       property: 'H2 what is handled gets committed',
       message: `${this.name} ends at ${end}, and ${committed} is committed`,
@@ -161,6 +168,14 @@ export class PartitionLedger {
     const version = this.#versions[0]!;
     if (version.records.length < end) version.records.push(...this.#readLog(version.records.length));
     return version;
+  }
+
+  /**
+   * A plain commit without a response may arrive after a newer one, and the group takes what comes last: no client can prevent it. With
+   * transactions that would repeat results, so it is no excuse there.
+   */
+  #mayArriveLate(offset: number): boolean {
+    return !this.#isTransactional && (this.#unacknowledged.get(offset) ?? 0) > 0;
   }
 
   #countUnacknowledged(offset: number, change: 1 | -1): void {

@@ -40,7 +40,7 @@ export function watchCommits(transport: ProtocolTransport, ledger: MessageLedger
 export function watchGroupOffsets({ plan, runtime, cluster, ledger }: ConsumingWorld): { end(): void } {
   const poll = (): void => {
     for (const each of ledger.partitionsOf(plan.topics))
-      each.finds(cluster.committedOffset(groupId, each.topic, each.partition), plan.effects === 'transactions');
+      each.finds(cluster.committedOffset(groupId, each.topic, each.partition));
     timer = runtime.schedule(pollMs, poll);
   };
   let timer = runtime.schedule(pollMs, poll);
