@@ -233,4 +233,29 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       },
     ],
   },
+  {
+    name: 'a running consumer does not notice that the database lost its last transactions',
+    rule: 'H1',
+    ...operations,
+    patches: [
+      {
+        file: 'consumer/src/middleware/with-dedup.ts',
+        find: 'const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);',
+        replace: 'const expectedOffset = undefined;',
+      },
+      { file: 'consumer/src/partition/store-watch.ts', find: 'if (before.length === 0) return;', replace: 'return;' },
+    ],
+  },
+  {
+    name: 'a position is not validated after a leader change, so log truncation skips records',
+    rule: 'H1',
+    ...operations,
+    patches: [
+      {
+        file: fetcher,
+        find: 'return epoch >= 0 && last >= 0 && epoch !== last && epoch !== partition.validatedBy?.epoch;',
+        replace: 'return false;',
+      },
+    ],
+  },
 ];

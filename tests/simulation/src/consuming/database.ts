@@ -2,6 +2,7 @@ import {
   type DedupTransaction,
   InProgressError,
   type NextOffset,
+  StoreBehindError,
   type StoredOffset,
   type StoredRecord,
   StoreUnavailableError,
@@ -81,6 +82,7 @@ export class SimulatedDatabase {
     return {
       kind: 'transaction',
       name: 'simulated',
+      checksOffsets: true,
       open: async () => [],
       maintain: async () => 'none',
       offsets: (_, topics) =>
@@ -130,10 +132,14 @@ export class SimulatedDatabase {
     };
   }
 
-  #storeOffset(open: OpenTransaction, { processedFrom, ...offset }: NextOffset): void {
-    const stored = this.#offsets.get(rowOf(offset))?.nextOffset ?? -1n;
-    if (stored < offset.nextOffset || (processedFrom !== null && processedFrom < stored))
-      open.offsets.set(rowOf(offset), offset);
+  #storeOffset(open: OpenTransaction, { processedFrom, expectedOffset, ...offset }: NextOffset): void {
+    const { topic, partition, nextOffset } = offset;
+    const stored = this.#offsets.get(rowOf(offset))?.nextOffset ?? null;
+    const isWritten = stored === null || stored < nextOffset || (processedFrom !== null && processedFrom < stored);
+    if (!isWritten) return;
+    if (expectedOffset !== undefined && (stored ?? 0n) < expectedOffset)
+      throw new StoreBehindError({ topic, partition, expected: expectedOffset, stored });
+    open.offsets.set(rowOf(offset), offset);
   }
 
   #commit(open: OpenTransaction): void {

@@ -162,7 +162,10 @@ export class Member {
     const { type, ...details } = event;
     coverage.add(`event: ${type}`);
     trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
-    if (event.type === 'store-behind' && !database.hasLostOffsetOf(event))
+    if (
+      (event.type === 'store-behind' && !database.hasLostOffsetOf(event)) ||
+      (event.type === 'log-truncated' && !ledger.partition(event).wasTruncated)
+    )
       ledger.report(
         'no loss is reported that did not happen',
         `${this.name}: ${type} of ${ledger.partition(event).name}`,

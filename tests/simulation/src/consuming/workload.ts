@@ -42,10 +42,10 @@ export class Workload {
     }
   }
 
-  /** Ends with one record in each partition, so that a partition that nobody reads shows. */
+  /** Half of the runs end with a record in each partition, which shows one that nobody reads. In the others, idle partitions must recover too. */
   async finish(): Promise<void> {
     const { plan, ledger } = this.#world;
-    for (const { topic, partition } of ledger.partitionsOf(plan.topics))
+    for (const { topic, partition } of this.#dice.chance(0.5) ? ledger.partitionsOf(plan.topics) : [])
       this.#producer.enqueue({ ...this.#record(topic, null), partition });
     await this.#producer.close();
   }
