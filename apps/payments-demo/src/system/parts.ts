@@ -8,6 +8,7 @@ import { openPGlite } from './database/pglite.ts';
 import { openPostgres } from './database/postgres.ts';
 import { ensureSchema } from './database/schema.ts';
 import { createSystemEvents, type SystemEventEmitter } from './events.ts';
+import { Format1Payments } from './format-1-payments.ts';
 import { type NotificationsOption, openNotificationKeys } from './notification-keys.ts';
 import { using } from './part-error.ts';
 import { paymentsPartitions, paymentsTopic } from './payment.ts';
@@ -57,6 +58,7 @@ export async function startParts(options: PartsOptions, log: FastifyBaseLogger, 
       : openPostgres(options.database.postgresUrl, (err) => log.warn({ err }, 'Postgres connection lost'));
   shutdown.add(() => database.close());
   await using('Postgres', () => ensureSchema(database));
+  const format1 = await using('Postgres', () => Format1Payments.open(database));
   const keys = openNotificationKeys(options.notifications, (err) => log.warn({ err }, 'Redis connection lost'));
   shutdown.add(() => keys.close());
   const hasConsumers = options.consumers ?? true;
@@ -75,14 +77,23 @@ export async function startParts(options: PartsOptions, log: FastifyBaseLogger, 
   await using('Kafka', () => producer.start());
 
   const hooks = telemetry.dedupHooks;
-  const ledger = createLedgerConsumer({ cluster, database, events, hooks, logger });
+  const ledger = createLedgerConsumer({ cluster, database, format1, events, hooks, logger });
   const send = mailProvider(database);
-  const notifications = createNotificationConsumer({ cluster, store: keys.store, send, events, hooks, logger });
+  const notifications = createNotificationConsumer({
+    cluster,
+    store: keys.store,
+    send,
+    format1,
+    events,
+    hooks,
+    logger,
+  });
   shutdown.add(() => Promise.all([ledger.close(), notifications.close()]));
   if (hasConsumers) await Promise.all([ledger.start(), notifications.start()]);
 
   const requests = new PaymentRequests(database);
   const desk = new PaymentDesk(requests, producer, events);
+  await using('Kafka', () => format1.resendRefused((clientKey) => desk.resend(clientKey)));
   return { events, telemetry, database, producer, requests, desk, ledger, notifications };
 }
 

@@ -6,6 +6,7 @@ import { paymentRoutes } from './api/payment-routes.ts';
 import { type ApiServerOptions, createApiServer } from './api/server.ts';
 import { type ClientKey, clientOf } from './client-key.ts';
 import type { ConsumerState } from './consume/payment-consumer.ts';
+import { schemaProblem } from './database/schema.ts';
 import type { Place, SystemEventEmitter } from './events.ts';
 import { type Parts, type PartsOptions, startParts } from './parts.ts';
 import type { PaymentOrder } from './payment.ts';
@@ -96,14 +97,11 @@ function systemOf(
 
 /** Whether payments can be taken. A consumer that waits is no reason to send clients elsewhere. */
 async function readiness({ database, producer }: Parts): Promise<Readiness> {
-  const answers = await database.query('SELECT 1').then(
-    () => true,
-    () => false,
-  );
+  const problem = await schemaProblem(database).catch(() => 'does not answer');
   return {
-    isReady: answers && producer.isReady,
+    isReady: problem === null && producer.isReady,
     parts: {
-      database: answers ? 'answers' : 'does not answer',
+      database: problem ?? 'answers',
       producer: producer.stats().state,
     },
   };

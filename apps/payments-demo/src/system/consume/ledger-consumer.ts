@@ -3,6 +3,7 @@ import type { DedupHooks } from '@sendonce/consumer-dedup';
 import type { PaymentsCluster } from '../cluster/payments-cluster.ts';
 import type { Database } from '../database/database.ts';
 import type { SystemEventEmitter } from '../events.ts';
+import type { Format1Payments } from '../format-1-payments.ts';
 import { applyPayment, refuse } from '../ledger/ledger.ts';
 import { readPayment, tryPaymentId } from '../payment.ts';
 import { PaymentConsumer, placeOf } from './payment-consumer.ts';
@@ -10,13 +11,14 @@ import { PaymentConsumer, placeOf } from './payment-consumer.ts';
 export interface LedgerConsumerOptions {
   readonly cluster: PaymentsCluster;
   readonly database: Database;
+  readonly format1: Format1Payments;
   readonly events: SystemEventEmitter;
   readonly hooks: DedupHooks;
   readonly logger: ConsumerLogger;
 }
 
 /** Applies each payment once: its entries and its business key are committed together, or neither is. */
-export function createLedgerConsumer({ database, events, ...options }: LedgerConsumerOptions) {
+export function createLedgerConsumer({ database, format1, events, ...options }: LedgerConsumerOptions) {
   return new PaymentConsumer({
     ...options,
     name: 'ledger',
@@ -26,6 +28,7 @@ export function createLedgerConsumer({ database, events, ...options }: LedgerCon
       const place = placeOf(message);
       const payment = readPayment(message.value);
       const { paymentId, from, to, amountMinor } = payment;
+      if (await format1.hasEffect('entries', paymentId, client)) return () => {};
       const refusal = await applyPayment(client, payment);
       if (refusal === null) {
         const key = keyOf(message);

@@ -3,6 +3,7 @@ import type { DedupHooks, LeaseStore } from '@sendonce/consumer-dedup';
 import type { PaymentsCluster } from '../cluster/payments-cluster.ts';
 import type { Database } from '../database/database.ts';
 import type { SystemEventEmitter } from '../events.ts';
+import type { Format1Payments } from '../format-1-payments.ts';
 import { readPayment } from '../payment.ts';
 import { keyOf } from './ledger-consumer.ts';
 import { PaymentConsumer, placeOf } from './payment-consumer.ts';
@@ -12,6 +13,7 @@ export interface NotificationConsumerOptions {
   /** Redis, or this process's memory. */
   readonly store: LeaseStore;
   readonly send: (paymentId: string) => Promise<void>;
+  readonly format1: Format1Payments;
   readonly events: SystemEventEmitter;
   readonly hooks: DedupHooks;
   readonly logger: ConsumerLogger;
@@ -21,13 +23,14 @@ export interface NotificationConsumerOptions {
  * Tells the payer, once. What is sent can't join a transaction of ours, so the key is claimed with a lease, and marked after the effect:
  * a process that dies in between sends it twice (the crash table in docs/deduplication.md).
  */
-export function createNotificationConsumer({ send, events, ...options }: NotificationConsumerOptions) {
+export function createNotificationConsumer({ send, format1, events, ...options }: NotificationConsumerOptions) {
   return new PaymentConsumer({
     ...options,
     name: 'notifications',
     events,
     async handle(message) {
       const { paymentId } = readPayment(message.value);
+      if (await format1.hasEffect('notifications', paymentId)) return () => {};
       await send(paymentId);
       return () => void events.emit('notification-sent', { paymentId, key: keyOf(message), ...placeOf(message) });
     },

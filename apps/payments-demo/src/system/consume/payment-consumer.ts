@@ -39,8 +39,11 @@ export interface PaymentConsumerOptions<S extends DedupStore> {
   readonly putAside: (message: ConsumerMessage, reason: string) => Promise<void>;
 }
 
-/** The payment desk writes into each record whose key it is: one client's payment is never taken for another's. */
-const tenant = { header: 'client' } as const;
+/**
+ * The payment desk writes into each record whose key it is: one client's payment is never taken for another's. Records of format 1 have
+ * no such header; their record key is the payer, who is the client.
+ */
+const tenant = ({ headers, key }: ConsumerMessage) => headers.get('client') ?? key;
 /** What a store may take to answer. */
 const storeTimeoutMs = 5_000;
 /** A member that was killed is missed after this long; then others get its partitions. */

@@ -11,7 +11,7 @@ export interface Database extends Sql {
   transaction<T>(work: (sql: Sql) => Promise<T>): Promise<T>;
   /** Business keys, beside the effects that they guard: `sql` in a handler is the transaction that holds the key. */
   readonly keys: TransactionStore<Sql> & { ensureSchema(): Promise<void> };
-  /** Several statements without parameters. */
+  /** Runs several statements without parameters in one transaction, and without a time limit: for migrations. */
   exec(sql: string): Promise<void>;
   close(): Promise<void>;
 }

@@ -39,7 +39,20 @@ export function openPostgres(url: string, onIdleError: (error: Error) => void): 
         client.release(broken);
       }
     },
-    exec: async (sql) => void (await pool.query(sql)),
+    async exec(sql) {
+      const client = new pg.Client({
+        connectionString: url,
+        connectionTimeoutMillis: connectTimeoutMs,
+        keepAlive: true,
+      });
+      client.on('error', onIdleError);
+      try {
+        await client.connect();
+        await client.query(sql);
+      } finally {
+        await client.end();
+      }
+    },
     close: () => pool.end(),
   };
 }

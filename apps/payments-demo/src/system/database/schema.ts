@@ -1,67 +1,52 @@
-import type { Database } from './database.ts';
+import type { Database, Sql } from './database.ts';
+import { migrations } from './migrations.ts';
 
+/** Migration 1 creates `account-0` to `account-99`. */
 export const accountsCount = 100;
-
-/**
- * - `payment_requests`: what clients asked for, each by its own keys, and what they were told. `accepted_at` is set after the broker's acknowledgement.
- * - `entries`: two for each payment, whose sum is zero. No unique constraint keeps a payment from being applied twice: that is the business
- *   key's task, and a failure of it must show in the reconciliation instead of being hidden here.
- * - `refusals`: records that the ledger could not apply, by their place in the log.
- * - `notifications`: stands for the mail provider's own list of what it sent. A real one can't join our transaction, so nothing here does.
- */
-const tables = `
-CREATE TABLE IF NOT EXISTS accounts (
-  account text PRIMARY KEY,
-  balance_minor bigint NOT NULL DEFAULT 0
-);
-
-CREATE TABLE IF NOT EXISTS payment_requests (
-  client text NOT NULL,
-  idempotency_key text NOT NULL,
-  payment_id uuid NOT NULL UNIQUE,
-  from_account text NOT NULL REFERENCES accounts,
-  to_account text NOT NULL REFERENCES accounts,
-  amount_minor bigint NOT NULL CHECK (amount_minor > 0),
-  currency text NOT NULL,
-  requested_at timestamptz NOT NULL DEFAULT now(),
-  accepted_at timestamptz,
-  PRIMARY KEY (client, idempotency_key)
-);
-
-CREATE TABLE IF NOT EXISTS entries (
-  entry_id bigint GENERATED ALWAYS AS IDENTITY PRIMARY KEY,
-  payment_id uuid NOT NULL,
-  account text NOT NULL REFERENCES accounts,
-  amount_minor bigint NOT NULL CHECK (amount_minor <> 0),
-  posted_at timestamptz NOT NULL DEFAULT now()
-);
-CREATE INDEX IF NOT EXISTS entries_by_payment ON entries (payment_id);
-
-CREATE TABLE IF NOT EXISTS refusals (
-  topic text NOT NULL,
-  partition integer NOT NULL,
-  "offset" bigint NOT NULL,
-  payment_id text,
-  reason text NOT NULL,
-  refused_at timestamptz NOT NULL DEFAULT now(),
-  PRIMARY KEY (topic, partition, "offset")
-);
-
-CREATE TABLE IF NOT EXISTS notifications (
-  payment_id uuid NOT NULL,
-  sent_at timestamptz NOT NULL DEFAULT now()
-);
-
-INSERT INTO accounts (account)
-SELECT 'account-' || number FROM generate_series(0, ${accountsCount - 1}) AS number
-ON CONFLICT DO NOTHING;
-`;
 
 /** Two services that start at the same time would otherwise create the same table at the same time, which Postgres refuses. */
 const schemaLock = 7_065_621;
 
-/** Creates what is not there yet. */
+const unlessApplied = (sql: string, version: number): string => `
+DO $migration$ BEGIN
+  IF NOT EXISTS (SELECT FROM schema_migrations WHERE version = ${version}) THEN
+    ${sql}
+    INSERT INTO schema_migrations (version) VALUES (${version});
+  END IF;
+END $migration$;`;
+
+/** Applies the missing migrations in one transaction. Rejects if the schema is unusable after that. */
 export async function ensureSchema(database: Database): Promise<void> {
-  await database.exec(`BEGIN; SELECT pg_advisory_xact_lock(${schemaLock}); ${tables} COMMIT;`);
+  await database.exec(`
+    SELECT pg_advisory_xact_lock(${schemaLock});
+    CREATE TABLE IF NOT EXISTS schema_migrations (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now());
+    ${migrations.map((sql, index) => unlessApplied(sql, index + 1)).join('')}`);
+  const problem = await schemaProblem(database);
+  if (problem !== null) throw new Error(problem);
   await database.keys.ensureSchema();
+}
+
+/** Names every column that the service uses, and reads no row of their tables. */
+const probe = `
+SELECT max(version) AS version FROM schema_migrations
+WHERE NOT EXISTS (SELECT account, balance_minor FROM accounts LIMIT 0)
+  AND NOT EXISTS (SELECT client, idempotency_key, payment_id, from_account, to_account, amount_minor, currency, accepted_at, from_format_1 FROM payment_requests LIMIT 0)
+  AND NOT EXISTS (SELECT payment_id, account, amount_minor FROM entries LIMIT 0)
+  AND NOT EXISTS (SELECT topic, partition, "offset", payment_id, reason FROM refusals LIMIT 0)
+  AND NOT EXISTS (SELECT payment_id FROM notifications LIMIT 0)`;
+
+/** Why the service cannot use the schema; null if it can. Rejects if the database does not respond. */
+export async function schemaProblem(database: Sql): Promise<string | null> {
+  try {
+    const { rows } = await database.query<{ version: number | null }>(probe);
+    const version = rows[0]?.version ?? 0;
+    if (version === migrations.length) return null;
+    const advice =
+      version > migrations.length ? 'run the release that migrated it' : 'restart the service to migrate it';
+    return `its schema has version ${version}, and this release needs version ${migrations.length}: ${advice}`;
+  } catch (error) {
+    // SQLSTATE class 42: a table or column is missing, or may not be read.
+    if (!String((error as { code?: unknown }).code).startsWith('42')) throw error;
+    return `its schema is unusable: ${(error as Error).message}`;
+  }
 }
