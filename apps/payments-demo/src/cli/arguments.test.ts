@@ -27,7 +27,6 @@ describe('arguments', () => {
     ['an unknown option', ['--fats'], /--fats/],
     ['a word that belongs to no option', ['fast'], /fast/],
     ['a scene that does not exist', ['--scene', '10'], /--scene takes a whole number from 1 to 9, not "10"/],
-    ['a scene before the first', ['--scene', '0'], /not "0"/],
     ['a scene that is no number', ['--scene', 'storm'], /not "storm"/],
     ['a negative scene', ['--scene=-1'], /not "-1"/],
     ['a scene without its number', ['--scene'], /--scene needs a value/],
@@ -40,7 +39,6 @@ describe('arguments', () => {
     ['two brokers', ['--kafka', 'a:1,b:2'], /--kafka/],
     ['a scene together with a broker', ['--kafka', 'start', '--scene', '1'], /--scene and --kafka .*give one of them/],
     ['every scene together with one', ['--all', '--scene', '1'], /--all and --scene .*give one of them/],
-    ['a seed where no storm is shown', ['--seed', '7'], /add --all, --scene or --kafka/],
   ])('%s is refused with a message that says what to write', (_what, args, message) => {
     expect(() => readArguments(args, 9)).toThrow(UsageError);
     expect(() => readArguments(args, 9)).toThrow(message);
@@ -49,4 +47,9 @@ describe('arguments', () => {
   it('the help lists every scene', () => {
     expect(helpText(['First', 'Second'], 1)).toMatch(/1 {2}First\n\s+2 {2}Second/);
   });
+});
+
+it('--scene 0 is the first scene, and --seed alone shows all scenes', () => {
+  expect(readArguments(['--scene', '0'], 9)).toMatchObject({ scene: 1, all: false });
+  expect(readArguments(['--seed', '7'], 9)).toMatchObject({ seed: 7, all: true });
 });

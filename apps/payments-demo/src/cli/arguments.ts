@@ -76,16 +76,16 @@ export function readArguments(args: readonly string[], sceneCount: number): Demo
   if (chosen.length > 1) {
     throw new UsageError(`--${chosen[0]} and --${chosen[1]} each say what to show: give one of them.`);
   }
-  if (values.seed !== undefined && chosen.length === 0) {
-    throw new UsageError('--seed changes the storm, which is not shown here: add --all, --scene or --kafka.');
-  }
+  // Deprecated: scenes were once numbered from 0, and the first is still the lost reply.
+  const scene = values.scene === '0' ? '1' : values.scene;
   return {
     help: values.help ?? false,
-    all: values.all ?? false,
+    // The seed only affects the storm, which the short walkthrough does not include.
+    all: values.all ?? (values.seed !== undefined && chosen.length === 0),
     fast: values.fast ?? false,
     json: values.json ?? false,
     seed: values.seed === undefined ? defaultSeed : wholeNumber('seed', values.seed, 0, Number.MAX_SAFE_INTEGER),
-    ...(values.scene === undefined ? {} : { scene: wholeNumber('scene', values.scene, 1, sceneCount) }),
+    ...(scene === undefined ? {} : { scene: wholeNumber('scene', scene, 1, sceneCount) }),
     ...(values.kafka === undefined ? {} : { kafka: kafkaAddress(values.kafka) }),
   };
 }
@@ -102,7 +102,7 @@ It needs nothing but this repository.
 ${sceneTitles.map(line).join('\n')}
   --fast             waits for nobody
   --json             one JSON object a line, without waiting
-  --seed N           another storm, with --all, --scene or --kafka; the same seed gives the same one (default ${defaultSeed})
+  --seed N           another storm (alone it implies --all); the same seed gives the same one (default ${defaultSeed})
   --kafka HOST:PORT  the storm on a real broker, through a proxy that loses replies
   --kafka start      the same, on a broker that the demo starts and stops (needs Java 17 and Maven)
   --help             this

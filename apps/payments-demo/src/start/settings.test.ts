@@ -26,12 +26,22 @@ describe('settings from the environment', () => {
     });
   });
 
+  it('may have quotes, carriage returns, a scheme and no port', () => {
+    expect(
+      readSettings({ PORT: '8081\r', KAFKA_BROKERS: '"PLAINTEXT://one:9093, two"', LOG_LEVEL: 'INFO' }),
+    ).toMatchObject({
+      port: 8081,
+      kafkaBrokers: ['one:9093', 'two:9092'],
+      logLevel: 'info',
+    });
+  });
+
   it.each([
     ['PORT', '80 80'],
     ['PORT', '65536'],
     ['PORT', '-1'],
-    ['KAFKA_BROKERS', 'secret-host'],
-    ['KAFKA_BROKERS', 'kafka://secret:9092'],
+    ['KAFKA_BROKERS', 'secret-host:port'],
+    ['KAFKA_BROKERS', 'SSL://secret:9092'],
     ['DATABASE_URL', 'mysql://user:secret@host/db'],
     ['DATABASE_URL', 'secret'],
     ['REDIS_URL', 'http://user:secret@host'],

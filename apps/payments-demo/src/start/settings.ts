@@ -1,3 +1,5 @@
+import { listFromText, unquoted } from '@sendonce/producer-core/option-reader';
+
 /** What the environment says about where things are. */
 export interface Settings {
   readonly port: number;
@@ -20,7 +22,9 @@ const defaultPort = 8080;
 
 /** @throws {SettingsError} naming the variable. No value is shown: a URL may hold a password. */
 export function readSettings(environment: Readonly<Record<string, string | undefined>>): Settings {
-  const { PORT, KAFKA_BROKERS, DATABASE_URL, REDIS_URL, CONSUMERS, LOG_LEVEL } = environment;
+  const { PORT, KAFKA_BROKERS, DATABASE_URL, REDIS_URL, CONSUMERS, LOG_LEVEL } = Object.fromEntries(
+    Object.entries(environment).map(([name, value = '']) => [name, unquoted(value)]),
+  );
   return {
     consumers: CONSUMERS ? consumersOf(CONSUMERS) : true,
     logLevel: LOG_LEVEL ? logLevelOf(LOG_LEVEL) : 'warn',
@@ -38,7 +42,7 @@ function portOf(text: string): number {
 }
 
 function logLevelOf(text: string): Settings['logLevel'] {
-  const level = logLevels.find((each) => each === text);
+  const level = logLevels.find((each) => each === text.toLowerCase());
   if (level !== undefined) return level;
   throw new SettingsError(`LOG_LEVEL must be one of ${logLevels.join(', ')}.`);
 }
@@ -49,9 +53,13 @@ function consumersOf(text: string): boolean {
 }
 
 function brokersOf(text: string): string[] {
-  const brokers = text.split(',').map((address) => address.trim());
-  if (brokers.every((address) => /^[^\s:/]+:\d{1,5}$/.test(address))) return brokers;
-  throw new SettingsError('KAFKA_BROKERS must be HOST:PORT, or several with commas between.');
+  const brokers = listFromText(text)
+    .map((address) => address.replace(/^(plaintext|kafka):\/\//i, ''))
+    .map((address) => (/:|^\d+$/.test(address) ? address : `${address}:9092`));
+  if (brokers.length > 0 && brokers.every((address) => /^[^\s:/]+:\d{1,5}$/.test(address))) return brokers;
+  throw new SettingsError(
+    'KAFKA_BROKERS must be HOST:PORT, or several with commas between. The demo uses neither TLS nor SASL.',
+  );
 }
 
 function urlOf(name: string, text: string, protocols: readonly string[]): string {
