@@ -30,6 +30,8 @@ export class ClusterView {
   readonly #onAnswer: () => void;
   /** The id that each of its own topics had when it was first heard of. */
   readonly #firstIds = new Map<string, string>();
+  /** The partition count of each of its own topics at that time; 0 for one that did not exist. */
+  readonly #firstCounts = new Map<string, number>();
   #known: ReadonlyMap<string, KnownTopic> = new Map();
   #asking: Promise<void> | null = null;
   #groupTopics: readonly string[] = [];
@@ -76,6 +78,11 @@ export class ClusterView {
   wasMadeAgain(topic: string): boolean {
     const topicId = this.topicIdOf(topic);
     return topicId !== undefined && topicId !== this.#firstIds.get(topic);
+  }
+
+  /** How many of the topic's partitions existed when this consumer started; `undefined` until a broker has said. */
+  firstCountOf(topic: string): number | undefined {
+    return this.wasMadeAgain(topic) ? 0 : this.#firstCounts.get(topic);
   }
 
   topicNameOf(topicId: string): string | undefined {
@@ -133,9 +140,12 @@ export class ClusterView {
 
   async #ask(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     const metadata: ClusterMetadata = await this.#transport.metadata(topics, { allowAutoTopicCreation: false });
-    for (const { topic, topicId } of metadata.topics)
-      if (topicId !== undefined && this.#topics.has(topic) && !this.#firstIds.has(topic))
-        this.#firstIds.set(topic, topicId);
+    for (const { topic, topicId, errorCode, partitions } of metadata.topics) {
+      if (!this.#topics.has(topic)) continue;
+      if (topicId !== undefined && !this.#firstIds.has(topic)) this.#firstIds.set(topic, topicId);
+      const isCounted = partitions.length > 0 || errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
+      if (isCounted && !this.#firstCounts.has(topic)) this.#firstCounts.set(topic, partitions.length);
+    }
     return new Map(
       metadata.topics.map(({ topic, errorCode, topicId, partitions }) => [
         topic,

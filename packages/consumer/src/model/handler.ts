@@ -6,6 +6,8 @@ export interface GroupMetadata {
   readonly memberId: string;
   readonly generationId: number;
   readonly groupInstanceId: string | null;
+  /** To be committed with the offsets of the handler's partition; `tx.consumed` does so. Absent with `from: 'earliest'`. */
+  readonly offsetMetadata?: string | undefined;
 }
 
 /** What a handler is told beside its message. */

@@ -37,19 +37,20 @@ export interface ConsumerMessage {
 /** Shares headers and bytes with the original. */
 export function shallowCopyOf(message: ConsumerMessage): ConsumerMessage {
   // Spelled out, since a spread is slower and this runs for each record.
-  const { topic, partition, offset, timestamp, key, value, headers } = message;
-  return { topic, partition, offset, timestamp, key, value, headers };
+  const { topic, partition, offset, leaderEpoch, timestamp, key, value, headers } = message;
+  return { topic, partition, offset, leaderEpoch, timestamp, key, value, headers };
 }
 
 /** Shares nothing with the original. */
 export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
-  const { topic, partition, offset, timestamp, key, value } = message;
+  const { topic, partition, offset, leaderEpoch, timestamp, key, value } = message;
   const headers = new MessageHeaders();
   for (const [name, bytes] of message.headers) headers.push([name, bytes && Buffer.from(bytes)]);
   return {
     topic,
     partition,
     offset,
+    leaderEpoch,
     timestamp,
     key: key && Buffer.from(key),
     value: value && Buffer.from(value),

@@ -6,8 +6,8 @@ import type { MemberState } from '../group/group-member.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
+import { encodeMetadata } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
-import { metadataOf } from './reading.ts';
 
 /** Who this consumer is in its group. A commit says so, and counts only as long as it is true. */
 export interface Identity {
@@ -120,11 +120,11 @@ export class Committer {
           generationIdOrMemberEpoch: generation,
           topics: groupByTopic(partitions).map(({ topic, partitions: members }) => ({
             name: topic,
-            partitions: members.map(({ partition, handledTo, epochs, reading }) => ({
+            partitions: members.map(({ partition, handledTo, epochs, reading, initialCount }) => ({
               partitionIndex: partition,
               committedOffset: BigInt(handledTo),
               committedLeaderEpoch: epochs.before(handledTo),
-              committedMetadata: metadataOf(reading),
+              committedMetadata: encodeMetadata({ reading, initialCount }),
             })),
           })),
         },

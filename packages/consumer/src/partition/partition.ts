@@ -4,6 +4,7 @@ import type { GroupMetadata } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { Alarm } from '../time/alarm.ts';
+import { encodeMetadata } from './commit-metadata.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
 import { LeaderEpochs, type Position } from './leader-epochs.ts';
 import type { Reading } from './reading.ts';
@@ -29,8 +30,6 @@ export class Partition implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
   readonly name: string;
-  /** Who had it when the group last said so. One that was lost keeps what it had, and whoever commits with that is refused. */
-  group: GroupMetadata;
   /** Kafka's id of the topic that its offsets belong to, where there are ids: a topic that was made again has another. */
   topicId: string | undefined;
   /** Rings when its worker should look again. */
@@ -38,6 +37,7 @@ export class Partition implements TopicPartition {
   readonly #runtime: Runtime;
   readonly #onChange: () => void;
   readonly #end = new AbortController();
+  #group: GroupMetadata;
   #state: PartitionState = 'starting';
   #isPaused = false;
   #isHeld = false;
@@ -71,6 +71,8 @@ export class Partition implements TopicPartition {
   logStartOffset = -1;
   /** Where a deduplicator commits offsets; another one each time that it begins or is set elsewhere. */
   reading: Reading | null = null;
+  /** How many partitions its topic had when the group started on it. Every commit passes it on. */
+  initialCount: number | null = null;
   epochs = new LeaderEpochs(-1);
   /** The leader whose log is known to contain the fetch position. Fetches name its epoch, so that no later leader serves them. */
   validatedBy: Leader | null = null;
@@ -82,7 +84,7 @@ export class Partition implements TopicPartition {
     this.topic = topic;
     this.partition = partition;
     this.name = nameOf(this);
-    this.group = group;
+    this.#group = group;
     this.alarm = new Alarm(runtime);
     this.#runtime = runtime;
     this.#onChange = onChange;
@@ -90,6 +92,17 @@ export class Partition implements TopicPartition {
 
   get state(): PartitionState {
     return this.#state;
+  }
+
+  /** Who had it when the group last said so. One that was lost keeps what it had, and whoever commits with that is refused. */
+  get group(): GroupMetadata {
+    const { initialCount } = this;
+    if (initialCount === null) return this.#group;
+    return { ...this.#group, offsetMetadata: encodeMetadata({ reading: null, initialCount }) };
+  }
+
+  set group(group: GroupMetadata) {
+    this.#group = group;
   }
 
   /** Tells handlers that the partition is given up. */
@@ -203,6 +216,7 @@ export class Partition implements TopicPartition {
   startOver(topicId: string): void {
     this.topicId = topicId;
     this.reading = null;
+    if (this.initialCount !== null) this.initialCount = 0;
     this.handled(-1);
     this.#isOfNewTopic = true;
     if (this.#state === 'starting') this.#interrupt();

@@ -11,6 +11,7 @@ import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { within } from '../time/within.ts';
+import { initialCountOf } from './initial-count.ts';
 import type { Position } from './leader-epochs.ts';
 import type { Partition } from './partition.ts';
 import { type InheritedState, namespaceTag, newReading } from './reading.ts';
@@ -124,8 +125,11 @@ export class StartFinder {
   }
 
   /** Starts at an offset whose leader epoch is not known. */
-  start(partition: Partition, offset: number, stored?: InheritedState | null): void {
-    this.#startAt(partition, { offset, leaderEpoch: -1 }, stored);
+  start(partition: Partition, offset: number): void {
+    // Committed without it, a seek in a new group would make the topic's other partitions look added.
+    if (partition.handledTo < 0 && this.#maySkip(partition.topic))
+      partition.initialCount ??= this.#cluster.firstCountOf(partition.topic) ?? null;
+    this.#startAt(partition, { offset, leaderEpoch: -1 });
   }
 
   /** Whatever was wrong with its messages was about others. */
@@ -143,7 +147,8 @@ export class StartFinder {
   rewind(partition: Partition, offset: number, stored: EffectOffset | undefined): void {
     const { storedTo, created } = partition.reading!;
     partition.restart();
-    this.start(partition, offset, stored === undefined ? null : { storedTo: Number(stored.nextOffset), created });
+    const position = { offset, leaderEpoch: partition.epochs.before(offset) };
+    this.#startAt(partition, position, stored === undefined ? null : { storedTo: Number(stored.nextOffset), created });
     this.#reportBehind(partition, storedTo, stored, offset);
   }
 
@@ -195,6 +200,7 @@ export class StartFinder {
   async #begin(partitions: readonly Partition[]): Promise<void> {
     const { groupId } = this.#options;
     const committed = await committedOffsets(this.#coordinator, groupId, partitions);
+    for (const partition of partitions) partition.initialCount ??= committed.get(partition.name)?.initialCount ?? null;
     if (this.#options.dedup?.commitsOffsets) return this.#beginWithStore(partitions, committed);
     for (const partition of partitions) {
       const position = committed.get(partition.name);
@@ -202,8 +208,7 @@ export class StartFinder {
       partition.committedTo = position.offset;
       this.#startAt(partition, position);
     }
-    const unknown = partitions.filter(({ name }) => !committed.has(name));
-    await allEnded(this.#ofEachLeader(unknown, (led) => this.#beginAt(led, this.#fromOf(led[0]!))));
+    await this.#beginUncommitted(partitions.filter(({ name }) => !committed.has(name)));
   }
 
   async #beginWithStore(partitions: readonly Partition[], committed: ReadonlyMap<string, GroupOffset>): Promise<void> {
@@ -223,7 +228,7 @@ export class StartFinder {
         const ofStore = stored.get(partition.name);
         if (!this.#resume(partition, ofGroup, ofStore, end)) unknown.push(partition);
       }
-      await this.#beginAt(unknown, this.#fromOf(led[0]!));
+      await this.#beginUncommitted(unknown);
     };
     await allEnded(this.#ofEachLeader(partitions, begin));
   }
@@ -286,12 +291,37 @@ export class StartFinder {
     this.#troubles.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
   }
 
-  /** What lies in a delay topic is this group's own, also when another member wrote it before this one was there. */
-  #fromOf({ topic }: Partition): StartPosition {
-    // All of it was written since this consumer began.
-    if (this.#cluster.wasMadeAgain(topic)) return 'earliest';
+  /** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */
+  #maySkip(topic: string): boolean {
     const { delays, from } = this.#options;
-    return delays.some((delay) => delay.topic === topic) ? 'earliest' : from;
+    return from !== 'earliest' && !delays.some((delay) => delay.topic === topic);
+  }
+
+  /** Starts partitions for which nothing is committed: at `from`, unless they were added after the group started on their topic. */
+  async #beginUncommitted(partitions: readonly Partition[]): Promise<void> {
+    const { from, groupId } = this.#options;
+    const skipping = partitions.filter(({ topic }) => this.#maySkip(topic));
+    const begin = (some: readonly Partition[], position: StartPosition) =>
+      this.#ofEachLeader(some, (led) => this.#beginAt(led, position));
+    const beginSkipping = async (): Promise<void> => {
+      const commits = [...(await committedOffsets(this.#coordinator, groupId, 'all')).values()];
+      const starts = [...Map.groupBy(skipping, ({ topic }) => topic)].flatMap(([topic, ofTopic]) => {
+        const firstSeen = this.#cluster.firstCountOf(topic);
+        if (firstSeen === undefined) return [];
+        const count = initialCountOf(
+          firstSeen,
+          commits.filter((commit) => commit.topic === topic),
+        );
+        for (const partition of ofTopic) partition.initialCount = count;
+        const { added = [], initial = [] } = Object.groupBy(ofTopic, ({ partition }) =>
+          partition >= count ? 'added' : 'initial',
+        );
+        return [...begin(added, 'earliest'), ...begin(initial, from)];
+      });
+      await allEnded(starts);
+    };
+    const whole = partitions.filter(({ topic }) => !this.#maySkip(topic));
+    await allEnded([...begin(whole, 'earliest'), ...(skipping.length > 0 ? [beginSkipping()] : [])]);
   }
 
   async #beginAt(partitions: readonly Partition[], position: StartPosition): Promise<void> {

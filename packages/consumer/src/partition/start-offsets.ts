@@ -9,16 +9,14 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
-import { type CommittedReading, readingIn } from './reading.ts';
 
 /** The oldest message that is there, the next one that comes, or the first that is not older than a time. */
 export type StartPosition = 'earliest' | 'latest' | Date;
 
 /** What a group has committed of a partition. */
-export interface GroupOffset extends Position {
-  readonly reading: CommittedReading | null;
-}
+export interface GroupOffset extends TopicPartition, Position, CommitMetadata {}
 
 const requestTimeoutMs = 30_000;
 
@@ -28,21 +26,27 @@ function timestampOf(position: StartPosition): bigint {
   return position === 'earliest' ? -2n : BigInt(position.getTime());
 }
 
-/** Asks the group how far it got: the offset of the next message of each partition, by name. Those of which it committed nothing are missing. */
+/**
+ * Asks the group how far it got: the offset of the next message of each partition, by name. Those of which it committed nothing are missing.
+ * `'all'` does not wait for open transactions, which other members may have at any time.
+ */
 export async function committedOffsets(
   coordinator: Coordinator,
   groupId: string,
-  partitions: readonly TopicPartition[],
+  partitions: readonly TopicPartition[] | 'all',
 ): Promise<Map<string, GroupOffset>> {
-  const topics = groupByTopic(partitions).map(({ topic, partitions: members }) => ({
-    name: topic,
-    partitionIndexes: members.map(({ partition }) => partition),
-  }));
+  const topics =
+    partitions === 'all'
+      ? null
+      : groupByTopic(partitions).map(({ topic, partitions: members }) => ({
+          name: topic,
+          partitionIndexes: members.map(({ partition }) => partition),
+        }));
   const { version, body } = await coordinator.ask(
     offsetFetch,
     // A transaction that is about to commit offsets has to be waited for, or its messages would come twice.
-    { groupId, topics, groups: [{ groupId, topics }], requireStable: true },
-    { versions: { min: 1, max: 9 } },
+    { groupId, topics, groups: [{ groupId, topics }], requireStable: topics !== null },
+    { versions: { min: 2, max: 9 } },
   );
   const answer = version >= 8 ? body.groups[0]! : body;
   const found = new Map<string, GroupOffset>();
@@ -60,10 +64,12 @@ export async function committedOffsets(
     for (const { partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode } of members) {
       check(errorCode);
       if (committedOffset < 0n) continue;
-      found.set(nameOf({ topic: name, partition: partitionIndex }), {
+      const partition = { topic: name, partition: partitionIndex };
+      found.set(nameOf(partition), {
+        ...partition,
         offset: Number(committedOffset),
         leaderEpoch: committedLeaderEpoch,
-        reading: readingIn(metadata),
+        ...decodeMetadata(metadata),
       });
     }
   }

@@ -267,10 +267,13 @@ test('an offset in the database is not trusted across a leader change', async ()
       },
     };
     const first = await group.consume({ dedup, commitIntervalMs: 600_000, handle: () => {} });
+    await group.until(() => group.committed() === 0);
+    const match = { api: 'offsetCommit', times: Number.POSITIVE_INFINITY } as const;
+    const refused = group.cluster.faults.answerWith(protocolErrorCodes.UNKNOWN_MEMBER_ID, match);
     await group.writeUnreplicated();
     await group.until(() => stored[0]?.nextOffset === 10n);
-    group.cluster.faults.answerWith(protocolErrorCodes.UNKNOWN_MEMBER_ID, { api: 'offsetCommit' });
     await first.close();
+    refused.cancel();
     expect(group.committed()).toBe(0);
     await group.truncate();
     await group.consume({ dedup, handle: group.handle });

@@ -50,8 +50,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: '({ partition, handledTo, epochs, reading }) => ({',
-        replace: '({ partition, fetchOffset: handledTo, epochs, reading }) => ({',
+        find: '({ partition, handledTo, epochs,',
+        replace: '({ partition, fetchOffset: handledTo, epochs,',
       },
     ],
   },
