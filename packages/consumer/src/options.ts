@@ -8,6 +8,7 @@ import {
   type FieldReaders,
   fail,
   limit,
+  listOf,
   longestTimerMs,
   oneOf,
   optional,
@@ -15,6 +16,7 @@ import {
   readOptions,
   runtime,
   text,
+  unquoted,
   wholeNumber,
   withDefault,
   withMethods,
@@ -35,7 +37,8 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
   readonly transport: ProtocolTransport;
   /** Consumers with the same name share the partitions of their topics, and go on where others of that name have committed. */
   readonly groupId: string;
-  readonly topics: readonly string[];
+  /** Topic names, as a list or a comma-separated string. */
+  readonly topics: string | readonly string[];
   /** Handles one message at a time of each partition. Either this or `handleBatch`. */
   readonly handle?: MessageHandler<Claim & InTransaction<Transaction>> | undefined;
   /** Handles many messages of a partition at once. */
@@ -132,8 +135,9 @@ export interface ResolvedOptions extends GivenOptions {
 interface GivenOptions
   extends Omit<
     Resolved<ConsumerOptions>,
-    'dedup' | 'groupInstanceId' | 'handle' | 'handleBatch' | 'logger' | 'transactions'
+    'dedup' | 'groupInstanceId' | 'handle' | 'handleBatch' | 'logger' | 'topics' | 'transactions'
   > {
+  readonly topics: readonly string[];
   readonly dedup: MessageDeduplicator<object, object> | undefined;
   /** One of the two is there. */
   readonly handle: MessageHandler | undefined;
@@ -146,9 +150,12 @@ interface GivenOptions
 const timer = (byDefault: number, minMs: number) => duration(byDefault, { minMs, maxMs: longestTimerMs });
 
 const startPosition: FieldReader<StartPosition> = (given = 'earliest', field) => {
-  if (given === 'earliest' || given === 'latest') return given;
-  if (given instanceof Date && !Number.isNaN(given.getTime())) return given;
-  return fail(field, '"earliest", "latest" or a Date', given);
+  const name = typeof given === 'string' ? unquoted(given).toLowerCase() : '';
+  if (name === 'earliest' || name === 'latest') return name;
+  // Without a time zone, the same setting would mean different times on different machines.
+  const time = /^\d{4}-\d\d-\d\dt[\d:.]+(z|[+-]\d\d:\d\d)$/.test(name) ? new Date(name.toUpperCase()) : given;
+  if (time instanceof Date && !Number.isNaN(time.getTime())) return time;
+  return fail(field, '"earliest", "latest" or a Date (as a string, ISO 8601 with a time zone)', given);
 };
 
 function handler<T extends (...args: never[]) => unknown>(signature: string): FieldReader<T> {
@@ -176,7 +183,7 @@ const readers: FieldReaders<GivenOptions> = {
     ]);
   },
   groupId: text,
-  topics: (given, field) => [...new Set(arrayOf('topic names', text, { min: 1 })(given, field))],
+  topics: (given, field) => [...new Set(listOf('topic names', text, { min: 1 })(given, field))],
   handle: optional(handler('(message, context) => …')),
   handleBatch: optional(handler('(messages, context) => …')),
   maxBatchMessages: wholeNumber(500, { min: 1 }),
