@@ -152,7 +152,7 @@ export type ClusterRequest =
       readonly api: 'metadata';
       readonly topics: readonly string[];
       /** Whether a topic that is missing may be created, where the cluster does that. */
-      readonly mayCreate: boolean;
+      readonly mayCreate?: boolean;
     }
   | OfConnection
   | { readonly api: 'fetch'; readonly fetch: FetchRequest }

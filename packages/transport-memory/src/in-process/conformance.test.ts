@@ -1,12 +1,38 @@
 import { createSimulatedRuntime, selectConformanceCases } from '@sendonce/producer-core/testing';
+import type { Transport } from '@sendonce/producer-core/transport';
 import { describe, expect, it } from 'vitest';
-import { createMemoryCluster } from '../cluster.ts';
+import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import { capabilities, environmentOf } from '../testkit/conformance-environment.testkit.ts';
 
 const { applicable, notApplicable } = selectConformanceCases(capabilities);
 
 it('T5: every case of the suite applies to the memory broker but those about what a real system holds back', () => {
   expect(new Set(notApplicable.flatMap(({ lacks }) => lacks))).toEqual(new Set(['stall-connections']));
+});
+
+it('a transport without `request` passes the suite', async () => {
+  const producerOnly = (cluster: MemoryCluster): Transport => {
+    const transport = cluster.transport();
+    return {
+      connect: (signal) => transport.connect(signal),
+      close: () => transport.close(),
+      metadata: (topics) => transport.metadata(topics),
+      initProducerId: () => transport.initProducerId(),
+      produce: (brokerId, request) => transport.produce(brokerId, request),
+    };
+  };
+  for (const conformanceCase of applicable) {
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const [cluster, down] = [createMemoryCluster({ brokers: 3, runtime }), createMemoryCluster({ runtime })];
+    down.broker(1).kill();
+    const environment = environmentOf(cluster, {
+      runtime,
+      slackMs: 1,
+      createTransport: () => producerOnly(cluster),
+      createUnreachableTransport: () => producerOnly(down),
+    });
+    await expect(runtime.runUntilSettled(conformanceCase.run(environment))).resolves.toBeUndefined();
+  }
 });
 
 describe.each([

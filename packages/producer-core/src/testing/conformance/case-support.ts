@@ -41,7 +41,8 @@ export function defineTransportCase(
   run: (transport: ProtocolTransport, environment: ConformanceEnvironment) => Promise<void>,
 ): ConformanceCase {
   return defineCase(rules, sentence, needs, async (environment) => {
-    const transport = environment.createTransport();
+    // Cases that call `request` are wrapped in `unlessProducerOnly`.
+    const transport = environment.createTransport() as ProtocolTransport;
     try {
       await transport.connect();
       await run(transport, environment);
@@ -50,6 +51,20 @@ export function defineTransportCase(
       await transport.close();
     }
   });
+}
+
+export const hasRequest = (transport: Transport): transport is ProtocolTransport => 'request' in transport;
+
+/** `request` is optional for a transport that only serves producers without transactions. */
+export function unlessProducerOnly(conformanceCase: ConformanceCase): ConformanceCase {
+  return {
+    ...conformanceCase,
+    run: async (environment) => {
+      const probe = environment.createTransport();
+      await probe.close();
+      if (hasRequest(probe)) await conformanceCase.run(environment);
+    },
+  };
 }
 
 export function delay(environment: ConformanceEnvironment, delayMs: number): Promise<void> {

@@ -1,21 +1,29 @@
 import assert from 'node:assert/strict';
 import { metadata } from '@sendonce/kafka-protocol';
-import type { ProtocolTransport } from '../../transport/transport.ts';
+import type { Transport } from '../../transport/transport.ts';
 import {
   defineCase,
   defineTransportCase,
   delay,
+  hasRequest,
   patientTimeoutMs,
   RawProducer,
   rejectsAsTransportError,
 } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 
-const callsToAnyBroker = (transport: ProtocolTransport): [string, () => Promise<unknown>][] => [
+const callsToAnyBroker = (transport: Transport): (readonly [string, () => Promise<unknown>])[] => [
   ['connect', () => transport.connect()],
   ['metadata', () => transport.metadata([])],
   ['initProducerId', () => transport.initProducerId()],
-  ['request', () => transport.request(null, metadata, {}, { timeoutMs: patientTimeoutMs, connection: 'any' })],
+  ...(hasRequest(transport)
+    ? [
+        [
+          'request',
+          () => transport.request(null, metadata, {}, { timeoutMs: patientTimeoutMs, connection: 'any' }),
+        ] as const,
+      ]
+    : []),
 ];
 
 /** Metadata, producer ids, connecting and closing. */

@@ -1,5 +1,5 @@
 import type { Runtime } from '../../runtime.ts';
-import type { ProtocolTransport } from '../../transport/transport.ts';
+import type { Transport } from '../../transport/transport.ts';
 
 /**
  * What an environment can do to the cluster and to the way there. A case that needs more than the environment has is not
@@ -88,7 +88,7 @@ export interface ConformanceFaults {
    * From now on nothing arrives that is written to a connection which is open now; later connections are not touched. Large
    * requests wait with the sender. Needs `stall-connections`.
    */
-  stallConnections(): StalledConnections;
+  stallConnections?(): StalledConnections;
   /** The requests are answered as told. Needs `answer-errors`. */
   answer(match: RequestMatch, answer: ForgedAnswer): void;
   /** Requests of this kind that reached the cluster or were lost on the way since the environment was made. Needs `count-traffic`. */
@@ -120,10 +120,10 @@ export interface ConformanceEnvironment {
   readonly runtime: Runtime;
   /** How much later than due things may happen: next to nothing on virtual time, seconds on a busy machine. */
   readonly slackMs: number;
-  /** A new transport, not connected. It goes through {@link faults}. */
-  createTransport(): ProtocolTransport;
+  /** A new transport, not connected. It goes through {@link faults}. Without `request`, the cases for consumers and transactions check nothing. */
+  createTransport(): Transport;
   /** A transport to an address where nobody listens. */
-  createUnreachableTransport(): ProtocolTransport;
+  createUnreachableTransport(): Transport;
   /** Makes a topic with a name that was never used, waits until every partition has a leader, and returns the name. */
   createTopic(options: ConformanceTopicOptions): Promise<string>;
   /** Everything stored in a partition, from its first offset, past any fault. */

@@ -55,7 +55,7 @@ export const faultCases: readonly ConformanceCase[] = [
     async (transport, environment) => {
       const producer = await RawProducer.create(environment, transport);
       assert.equal((await producer.send(producer.batch(0, ['before']))).errorCode, 0);
-      const stalled = environment.faults.stallConnections();
+      const stalled = environment.faults.stallConnections?.() ?? assert.fail('faults.stallConnections is missing');
       const error = await rejectsAsTransportError(
         producer.send(producer.batch(1, ['x'.repeat(largeValueBytes)]), { timeoutMs }),
         'produce on a path that stands still',

@@ -1,4 +1,5 @@
 import { answerCases } from './answer-cases.ts';
+import { unlessProducerOnly } from './case-support.ts';
 import { connectionCases } from './connection-cases.ts';
 import type { ConformanceCapability, ConformanceCase } from './environment.ts';
 import { faultCases } from './fault-cases.ts';
@@ -14,8 +15,7 @@ export const conformanceCases: readonly ConformanceCase[] = [
   ...faultCases,
   ...producerCases,
   ...replyCases,
-  ...requestCases,
-  ...transactionCases,
+  ...[...requestCases, ...transactionCases].map(unlessProducerOnly),
 ];
 
 export interface SelectedConformanceCases {
