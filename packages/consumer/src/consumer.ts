@@ -18,7 +18,7 @@ import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
 import { Observer } from './observe/observer.ts';
 import { Troubles } from './observe/troubles.ts';
-import { type ConsumerOptions, type ResolvedOptions, resolveOptions } from './options.ts';
+import { type ConsumerOptions, paddedIdWarnings, type ResolvedOptions, resolveOptions } from './options.ts';
 import { Committer } from './partition/committer.ts';
 import { Holdings } from './partition/holdings.ts';
 import type { Partition } from './partition/partition.ts';
@@ -301,6 +301,8 @@ export async function createConsumer<
 >(options: ConsumerOptions<Claim, BatchClaim, Transaction>): Promise<Consumer> {
   const resolved = resolveOptions(options);
   const { transport, waitForBrokersMs, runtime, hooks, logger } = resolved;
-  await connect(transport, waitForBrokersMs, runtime, new Observer(hooks, logger));
+  const observer = new Observer(hooks, logger);
+  for (const warning of paddedIdWarnings(resolved)) observer.warn(warning, 'SENDONCE_PADDED_ID');
+  await connect(transport, waitForBrokersMs, runtime, observer);
   return new Consumer(withTransactions(withDelays(withMarks(withCopies(resolved)))));
 }

@@ -275,3 +275,13 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
   return { ...resolved, groupProtocol, delays, topics: [...resolved.topics, ...delays.map(({ topic }) => topic)] };
 }
+
+/** An id is never trimmed, since offsets may already be committed under it. */
+export function paddedIdWarnings({ groupId, groupInstanceId = '' }: ResolvedOptions): string[] {
+  return Object.entries({ groupId, groupInstanceId })
+    .filter(([, id]) => id !== unquoted(id))
+    .map(
+      ([field, id]) =>
+        `${field} ${JSON.stringify(id)} has white space or quotes around it, so Kafka treats it as different from ${JSON.stringify(unquoted(id))}. Check the file it comes from for CRLF line endings.`,
+    );
+}
