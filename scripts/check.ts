@@ -16,7 +16,11 @@ const steps: readonly Step[] = [
   { script: 'unused', fix: 'remove what nobody uses, or list the dependency where it is used' },
   { script: 'boundaries', fix: 'scripts/boundaries/rules.ts says who may import whom' },
   { script: 'examples', fix: 'fix the document at the place named above; docs/rules.md explains the rule numbers' },
-  { script: 'api', fix: '"npm run api -- --update", read the difference, commit it', after: 'build' },
+  {
+    script: 'api',
+    fix: 'restore what a release offered; for a stale report, run "npm run api -- --update" and commit it',
+    after: 'build',
+  },
   { script: 'publish-check', fix: 'the package named above would not work for those who install it', after: 'build' },
 ];
 

@@ -1,0 +1,102 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { beforeAll, expect, test } from 'vitest';
+import { findBreaks } from './compare-modules.ts';
+import { removedNames, unaccepted } from './releases.ts';
+
+/** Declarations in which `«released→current»` marks what changed, and the expected problem. `X` becomes a name of its own in each. */
+const breaking: readonly (readonly [string, string])[] = [
+  ['«export function X(): void→»', 'X was removed'],
+  ['«export interface X { a: 1 }→»', 'X was removed'],
+  ['export «class→interface» X {}', 'X was removed'],
+  ['export function X(a: string« | number→»): void', 'X(a) no longer accepts number'],
+  ['export function X(a«?→»: string): void', 'X requires more arguments'],
+  ['export function X(«→a: string»): void', 'X requires more arguments'],
+  ['export function X(«a?: string→»): void', 'X(a) was removed'],
+  ['export function X(a: «readonly →»string[]): void', 'X(a) no longer accepts a readonly array'],
+  ['export function X(a: string): void; «export function X(a: number): void→»', 'X(a) no longer accepts number'],
+  ['export function X<T extends «object→{ id: 1 }»>(a: T): T', 'X(a) no longer accepts object'],
+  ['export function X(o: { a?: 1; «size?: 1→» }): void', 'X(o).size was removed'],
+  ['export function X(o: { a«?→»: 1 }): void', 'X(o).a is now required'],
+  ['export function X(o: Partial<{ a: "x"« | "y"→» }>): void', 'X(o).a no longer accepts "y"'],
+  ['export function X(o: Record<string, 1« | 2→»>): void', 'X(o)[] no longer accepts 2'],
+  ['interface XStore { a(): void; «→b(): void» } export function X(s: XStore): void', 'XStore.b is now required'],
+  ['export function X(s: { open(): Promise<«void→1»> }): void', 'X(s).open() no longer accepts void'],
+  ['export function X(f: (m: { a: 1; «b: 1→» }) => void): void', 'X(f)(m).b was removed'],
+  ['export class X { send(a: string« | null→»): void }', 'X.send(a) no longer accepts null'],
+  ['export class X { «close(): void→» }', 'X.close was removed'],
+  ['export class X { constructor(a: «string→"a"») }', 'X(a) no longer accepts string'],
+  ['export function X(): Promise<{ a: 1; «b: 1→» }>', 'X().b was removed'],
+  ['export function X(): { a«→?»: 1 }', 'X().a may now be undefined'],
+  ['export function X(): «string→unknown»', 'X() may now be unknown'],
+  ['export function X(): "a" | "b"«→ | null»', 'X() may now be null'],
+  ['export function X(): "a" | "b"« | "c"→»', 'X() is no longer "c"'],
+  ['export function X(): { type: "a"; «n: 1→» } | { type: "b" }', 'X().n was removed'],
+  ['export function X(): { type: "a" } | { type: "b" }« | { type: "c" }→»', 'X() is no longer { type: "c"; }'],
+  ['export const X: «number→string»', 'X may now be string'],
+  ['export type X = "a"« | "b"→»', 'X no longer accepts "b"'],
+  ['export interface X { a: 1; «→b: 1» }', 'X.b is now required'],
+];
+
+const compatible: readonly string[] = [
+  '«→export function X(): void»',
+  'export function X(a: string«→ | number», «→b?: 1»): void',
+  '«→export function X(a: number): 1;» export function X(a: string): void',
+  'export function X(o: { a«→?»: 1; «→b?: 1» }): void',
+  'export function X(a: «→string | readonly »string[]): void',
+  'export function X(f: (m: { a: 1; «→b: 1» }, «→more: 1») => void): void',
+  'export interface XStats { a: 1; next: XStats; «→b: 1» } export function X(): Promise<XStats[]>',
+  'export function X(): string« | null→»',
+  'export function X(): "a" | "b"«→ | "c"»',
+  'export function X(): { type: "a" } | { type: "b"; «→n: 1» }«→ | { type: "c" }»',
+  'export function X(): { error: null; n: 1 } | { error: Error; n: null; «→more: 1» }',
+  'export class X { #private; static use(x: X): void; «→health(): 1» }',
+  'export function X<T extends «{ id: 1 }→{ id?: 1 }»>(a: T, key: keyof T & string): T',
+  'export function X<R>(f: (() => R[]) | (() => void)): R',
+];
+
+const cases = [...breaking.map(([source]) => source), ...compatible];
+let found: string[];
+
+function problemsOf(source: string): string[] {
+  const name = `Case${cases.indexOf(source)}_`;
+  return found.filter((line) => line.includes(name)).map((line) => line.replace(/^api /, '').replaceAll(name, 'X'));
+}
+
+beforeAll(() => {
+  const folder = mkdtempSync(join(tmpdir(), 'sendonce-api-test-'));
+  const all = cases.map((source, index) => source.replaceAll('X', `Case${index}_`)).join('\n');
+  const [released = '', current = ''] = ['$1', '$2'].map((side, index) => {
+    const file = join(folder, `${index}.d.ts`);
+    writeFileSync(file, `${all.replace(/«(.*?)→(.*?)»/g, side)}\nexport {};`);
+    return file;
+  });
+  const values = cases.flatMap((source, index) =>
+    /(function|class|const)\S* X\b/.test(source) ? `Case${index}_` : [],
+  );
+  found = unaccepted(findBreaks([{ name: 'api', released, current, values }]), {});
+  return () => rmSync(folder, { recursive: true });
+}, 60_000);
+
+test.each(breaking)('%s is a break: %s', (source, problem) => {
+  expect(problemsOf(source)).toContain(problem);
+});
+
+test.each(compatible)('%s is compatible', (source) => {
+  expect(problemsOf(source)).toEqual([]);
+});
+
+test('removed run-time exports, entry points and scripts are breaks', () => {
+  const released = { core: ['a', 'b'], 'core.testing': [], 'npm run': ['release'] };
+  const breaks = removedNames(released, { core: ['a', 'c'], 'npm run': [] });
+  expect(breaks.map(({ at }) => at)).toEqual(['core b', 'core.testing', 'npm run release']);
+});
+
+test('an accepted break passes, and an entry that is no longer needed is reported', () => {
+  const breaks = ['A.a', 'A.b'].map((at) => ({ at, problem: 'was removed' }));
+  expect(unaccepted(breaks, { 'A.a': 'why', 'A.c': 'why' })).toEqual([
+    'A.b was removed',
+    expect.stringContaining('A.c is compatible again'),
+  ]);
+});

@@ -1,0 +1,94 @@
+import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, posix, relative } from 'node:path';
+import { Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor';
+import { repositoryRoot, type Workspace } from '../workspaces.ts';
+
+export interface EntryPoint {
+  readonly folder: string;
+  /** `index`, or the subpath. */
+  readonly name: string;
+  /** What users import, such as `@sendonce/producer-core/testing`. */
+  readonly specifier: string;
+  /** Absolute paths of the built files. */
+  readonly declarations: string;
+  readonly module: string;
+}
+
+export function entryPointsOf({ folder, manifest }: Workspace): EntryPoint[] {
+  return Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
+    if (typeof target === 'string' || target.types === undefined || target.default === undefined) return [];
+    return {
+      folder,
+      name: subpath === '.' ? 'index' : subpath.slice(2).replaceAll('/', '-'),
+      specifier: posix.join(manifest.name, subpath),
+      declarations: join(repositoryRoot, folder, target.types),
+      module: join(repositoryRoot, folder, target.default),
+    };
+  });
+}
+
+/** An entry point's API as a report for reviews, and as one self-contained declaration file. */
+export function extract({ folder, declarations, name }: EntryPoint): { report: string; rollup: string } {
+  const scratch = mkdtempSync(join(tmpdir(), 'sendonce-api-'));
+  try {
+    runExtractor(folder, declarations, `${name}.api.md`, scratch);
+    const read = (file: string): string => readFileSync(join(scratch, file), 'utf8');
+    return { report: read(`${name}.api.md`), rollup: read('rollup.d.ts') };
+  } finally {
+    rmSync(scratch, { recursive: true, force: true });
+  }
+}
+
+function runExtractor(folder: string, declarations: string, reportName: string, scratch: string): void {
+  if (!existsSync(declarations))
+    throw new Error(`${relative(repositoryRoot, declarations)} is missing: run npm run build first`);
+  const projectFolder = join(repositoryRoot, folder);
+  const quiet = { default: { logLevel: ExtractorLogLevel.None } };
+  const config = ExtractorConfig.prepare({
+    configObject: {
+      projectFolder,
+      mainEntryPointFilePath: declarations,
+      newlineKind: 'lf',
+      compiler: {
+        overrideTsconfig: {
+          compilerOptions: {
+            target: 'ES2023',
+            lib: ['ES2024', 'ESNext.Disposable'],
+            module: 'NodeNext',
+            moduleResolution: 'NodeNext',
+            strict: true,
+            skipLibCheck: true,
+            types: ['node'],
+          },
+          files: [declarations],
+        },
+      },
+      apiReport: {
+        enabled: true,
+        reportFileName: reportName,
+        reportFolder: scratch,
+        reportTempFolder: join(scratch, 'temp'),
+      },
+      docModel: { enabled: false },
+      dtsRollup: { enabled: true, untrimmedFilePath: join(scratch, 'rollup.d.ts') },
+      tsdocMetadata: { enabled: false },
+      messages: {
+        extractorMessageReporting: quiet,
+        tsdocMessageReporting: quiet,
+        compilerMessageReporting: { default: { logLevel: ExtractorLogLevel.Error } },
+      },
+    },
+    configObjectFullPath: undefined,
+    packageJsonFullPath: join(projectFolder, 'package.json'),
+  });
+  const errors: string[] = [];
+  Extractor.invoke(config, {
+    localBuild: true,
+    messageCallback: (message) => {
+      message.handled = true;
+      if (message.logLevel === ExtractorLogLevel.Error) errors.push(message.text);
+    },
+  });
+  if (errors.length > 0) throw new Error(`${folder}: ${errors.join('; ')}`);
+}
