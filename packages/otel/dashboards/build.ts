@@ -51,32 +51,36 @@ const events = (metric: string, matchers: string): string =>
 
 const rows: readonly Row[] = [
   {
-    title: 'Is the promise kept?',
+    title: 'Delivery guarantees',
     panels: [
       alarm(
         'Records failed',
-        'Retrying is over for these. 0 is the only healthy value.',
+        'Records that failed permanently. Should be 0.',
         events('sendonce_producer_record_errors_total', chosen),
       ),
       alarm(
-        'of unknown fate',
-        'Perhaps stored: look before sending them again.',
+        'Delivery status unknown',
+        'Failed records that may have been written. Check before resending them.',
         events('sendonce_producer_record_errors_total', `${chosen}, sendonce_fate="unknown"`),
       ),
       alarm(
         'Data loss suspected',
-        'The broker does not have what it acknowledged.',
+        'A broker appears to have lost acknowledged records.',
         events('sendonce_producer_data_loss_suspected_total', chosen),
       ),
       alarm(
         'Sequence errors',
-        'Numbers refused that are no echo of an earlier failure.',
+        'Sequence number, producer ID or epoch errors not caused by an earlier failure.',
         events('sendonce_producer_sequence_errors_total', `${inJob}, sendonce_cascade="false"`),
       ),
-      alarm('Producers stopped', 'Fenced, or a broken invariant.', events('sendonce_producer_fatal_total', inJob)),
       alarm(
-        'Unheard failures',
-        'Failed records for which no code listened.',
+        'Producers stopped',
+        'Fenced, or stopped by an internal error.',
+        events('sendonce_producer_fatal_total', inJob),
+      ),
+      alarm(
+        'Unhandled failures',
+        'Records that failed after enqueue was called without a callback.',
         events('sendonce_producer_record_unheard_total', chosen),
       ),
     ],
@@ -84,18 +88,18 @@ const rows: readonly Row[] = [
   {
     title: 'Sends',
     panels: [
-      curve('Records sent', 'cps', 'Each once, however many attempts it took.', [
+      curve('Records sent', 'cps', 'Each record is counted once, regardless of retries.', [
         `sendonce:sends:rate5m{${chosen}}`,
         `{{${topic}}}`,
       ]),
       curve(
-        'Time of a send',
+        'Send latency',
         's',
-        'From the call to its settlement, retries included. Compare with deliveryTimeoutMs.',
+        'From the send call to its acknowledgement or failure, including retries. Compare with deliveryTimeoutMs.',
         [`sendonce:send_duration_seconds:p50{${chosen}}`, `p50 {{${topic}}}`],
         [`sendonce:send_duration_seconds:p99{${chosen}}`, `p99 {{${topic}}}`],
       ),
-      curve('Errors', 'cps', 'Records that failed for good.', [
+      curve('Errors', 'cps', 'Records that failed permanently.', [
         `sum by (error_type, sendonce_fate) (rate(sendonce_producer_record_errors_total{${chosen}}[$__rate_interval]))`,
         '{{error_type}} ({{sendonce_fate}})',
       ]),
@@ -105,58 +109,58 @@ const rows: readonly Row[] = [
     title: 'Retries',
     panels: [
       curve(
-        'Records sent again, by class',
+        'Retried records, by class',
         'cps',
-        'leadership: failover. ambiguous: no clear answer. unreachable: nothing left. availability: too few replicas. cascade: the echo of another. identity: lost producer state.',
+        'leadership: failover. ambiguous: no conclusive response. unreachable: request not sent. availability: too few replicas. cascade: caused by an earlier failure. identity: lost producer state.',
         [`sum by (sendonce_retry_class) (sendonce:record_retries:rate5m{${chosen}})`, '{{sendonce_retry_class}}'],
       ),
       curve(
-        'Share that is sent again',
+        'Retry ratio',
         'percentunit',
-        'Load: of the records put on the wire. Incidents: of the attempts.',
+        'Retries as a share of the records sent (extra load) and of the attempts (how often errors occur).',
         [`sendonce:record_retry_ratio:rate5m{${chosen}}`, `records {{${topic}}}`],
         [`sendonce:resend_ratio:rate5m{${chosen}}`, `attempts {{${topic}}}`],
       ),
-      curve('Attempts of a batch, p99', 'short', 'How near to giving up one batch in a hundred comes.', [
+      curve('Attempts per batch, p99', 'short', 'Shows how close the slowest 1% of batches come to failing.', [
         `sendonce:batch_attempts:p99{${chosen}}`,
         `{{${topic}}}`,
       ]),
-      curve('Time of an attempt, p99', 's', "One request's round trip.", [
+      curve('Request latency, p99', 's', 'Round-trip time of a produce request.', [
         `sendonce:attempt_duration_seconds:p99{${chosen}}`,
         `{{${topic}}}`,
       ]),
-      curve('Leader changes', 'short', 'What explains most peaks of retries.', [
+      curve('Leader changes', 'short', 'The cause of most retry spikes.', [
         `sum by (${topic}) (increase(sendonce_producer_leader_changes_total{${chosen}}[$__rate_interval]))`,
         `{{${topic}}}`,
       ]),
     ],
   },
   {
-    title: 'Identity and duplicates',
+    title: 'Producer IDs and duplicates',
     panels: [
-      curve('Epoch bumps', 'short', 'Partitions that took their next epoch, by why.', [
+      curve('Epoch bumps', 'short', 'Producer epoch bumps of partitions, by reason.', [
         `sum by (sendonce_reason) (increase(sendonce_producer_epoch_bumps_total{${inJob}}[$__rate_interval]))`,
         '{{sendonce_reason}}',
       ]),
-      curve('Resolutions', 'short', 'Partitions that had to find out what is stored.', [
+      curve('Resolutions', 'short', 'Partitions that paused to determine which batches were written.', [
         `sum by (sendonce_reason) (increase(sendonce_producer_resolutions_total{${inJob}}[$__rate_interval]))`,
         '{{sendonce_reason}}',
       ]),
-      curve('Repeats at the broker', 'cps', 'confirmed: it recognised them. possible: it may have, an upper bound.', [
+      curve('Retries deduplicated by the broker', 'cps', 'confirmed: known duplicates. possible: an upper bound.', [
         `sum by (sendonce_duplicate) (rate(sendonce_producer_duplicates_total{${chosen}}[$__rate_interval]))`,
         '{{sendonce_duplicate}}',
       ]),
       curve(
         'Producers',
         'short',
-        'Alive, and created in the interval: a process needs one.',
-        [`sum by (job) (sendonce_producer_active{${inJob}})`, 'alive {{job}}'],
+        'Active producers, and those created in the interval. One per process is enough.',
+        [`sum by (job) (sendonce_producer_active{${inJob}})`, 'active {{job}}'],
         [`sum by (job) (increase(sendonce_producer_created_total{${inJob}}[$__rate_interval]))`, 'created {{job}}'],
       ),
       curve(
-        'Producer ids',
+        'Producer IDs',
         'short',
-        'Received, and requests for one that failed.',
+        'Successful and failed InitProducerId requests.',
         [
           `sum by (sendonce_reason) (increase(sendonce_producer_id_assignments_total{${inJob}}[$__rate_interval]))`,
           'received: {{sendonce_reason}}',
@@ -174,20 +178,20 @@ const rows: readonly Row[] = [
       curve(
         'Transactions',
         'cps',
-        'unknown: no answer says whether it is committed. Look before the same is done again.',
+        'unknown: no response confirmed the commit. Check whether it took effect before retrying.',
         [
           `sum by (sendonce_transaction_outcome) (rate(sendonce_producer_transactions_total{${inJob}}[$__rate_interval]))`,
           '{{sendonce_transaction_outcome}}',
         ],
       ),
-      curve('Not committed', 'cps', 'By why.', [
+      curve('Not committed', 'cps', 'Aborted and unknown transactions, by error type.', [
         `sum by (error_type) (rate(sendonce_producer_transactions_total{${inJob}, sendonce_transaction_outcome!="committed"}[$__rate_interval]))`,
         '{{error_type}}',
       ]),
       curve(
-        'Time that one is open',
+        'Transaction duration',
         's',
-        'From its begin to its end. Who reads committed records waits as long. Compare with transactionTimeoutMs.',
+        'From begin to end; read_committed consumers wait for as long. Compare with transactionTimeoutMs.',
         [`sendonce:transaction_duration_seconds:p50{${inJob}}`, 'p50 {{job}}'],
         [`sendonce:transaction_duration_seconds:p99{${inJob}}`, 'p99 {{job}}'],
       ),
@@ -196,14 +200,14 @@ const rows: readonly Row[] = [
   {
     title: 'Batches and memory',
     panels: [
-      curve('Memory that is free', 'percentunit', 'Of bufferMemory.', [
+      curve('Free buffer memory', 'percentunit', 'The unused share of bufferMemory.', [
         `sendonce:buffer_available_ratio{${inJob}}`,
         '{{instance}} {{messaging_client_id}}',
       ]),
       curve(
-        'On the way',
+        'Pending records and requests',
         'short',
-        'Records taken and not settled; requests without an answer.',
+        'Records not yet acknowledged or failed, and produce requests in flight.',
         [
           `sum by (messaging_client_id) (sendonce_producer_record_pending{${inJob}})`,
           'records {{messaging_client_id}}',
@@ -213,19 +217,19 @@ const rows: readonly Row[] = [
           'requests {{messaging_client_id}}',
         ],
       ),
-      curve('Refused for lack of memory', 'cps', '', [
+      curve('Rejected: buffer full', 'cps', '', [
         `sum by (${topic}) (rate(sendonce_producer_buffer_rejected_total{${chosen}}[$__rate_interval]))`,
         `{{${topic}}}`,
       ]),
-      curve('Time in the queue, p99', 's', "From a batch's first record to its first attempt.", [
+      curve('Queue time, p99', 's', "From a batch's first record to its first attempt.", [
         `sendonce:queue_duration_seconds:p99{${chosen}}`,
         `{{${topic}}}`,
       ]),
-      curve('Batch size, p50', 'bytes', 'When it first leaves.', [
+      curve('Batch size, p50', 'bytes', 'Measured when the batch is first sent.', [
         `sendonce:batch_size_bytes:p50{${chosen}}`,
         `{{${topic}}}`,
       ]),
-      curve('Records in a batch, p50', 'short', 'When it first leaves.', [
+      curve('Records per batch, p50', 'short', 'Measured when the batch is first sent.', [
         `sendonce:batch_records:p50{${chosen}}`,
         `{{${topic}}}`,
       ]),
@@ -238,19 +242,21 @@ const rows: readonly Row[] = [
   {
     title: 'Consumers',
     panels: [
-      curve('Messages by outcome', 'cps', 'What the deduplicator made of them.', [
+      curve('Messages by outcome', 'cps', 'The deduplication outcome of each message.', [
         `sum by (sendonce_dedup_namespace, sendonce_dedup_outcome) (sendonce:dedup_messages:rate5m{${inJob}})`,
         '{{sendonce_dedup_namespace}} {{sendonce_dedup_outcome}}',
       ]),
-      curve('Share of duplicates', 'percentunit', 'Caught. Yet somebody sends or reads twice.', [
-        `sendonce:dedup_duplicate_ratio:rate5m{${inJob}}`,
-        '{{sendonce_dedup_namespace}}',
-      ]),
-      curve('Time to process, p99', 's', 'From the call to the outcome.', [
+      curve(
+        'Duplicate ratio',
+        'percentunit',
+        'These were skipped, but something produces or consumes messages twice.',
+        [`sendonce:dedup_duplicate_ratio:rate5m{${inJob}}`, '{{sendonce_dedup_namespace}}'],
+      ),
+      curve('Processing time, p99', 's', 'From the call to the outcome.', [
         `sendonce:process_duration_seconds:p99{${chosen}}`,
         `{{${topic}}}`,
       ]),
-      curve('Time of the store, p99', 's', 'One request.', [
+      curve('Store latency, p99', 's', 'Duration of one request to the deduplication store.', [
         `sendonce:dedup_duration_seconds:p99{${inJob}}`,
         '{{sendonce_dedup_store}} {{sendonce_dedup_operation}}',
       ]),
@@ -261,7 +267,7 @@ const rows: readonly Row[] = [
       curve(
         'Leases',
         'short',
-        'Taken over after their holder was gone; lost while a handler ran.',
+        'Leases taken over after they expired, and leases lost while their handler was running.',
         [
           `sum by (sendonce_dedup_namespace) (increase(sendonce_consumer_dedup_lease_takeovers_total{${inJob}}[$__rate_interval]))`,
           'taken over {{sendonce_dedup_namespace}}',

@@ -17,7 +17,7 @@ tests:
             exp_annotations:
               summary: 'payments: records failed with DELIVERY_TIMEOUT (unknown)'
               description: >-
-                Retrying is over for these records. fate not-stored: sending them again is safe. fate unknown: look first, or let the
+                These records failed permanently. With fate not-stored it is safe to resend them. With fate unknown, check first or let the
                 consumer deduplicate by a business key. See docs/runbook.md, "Records failed".
       - { alertname: SendonceRecordsFailed, eval_time: 16m, exp_alerts: [] }
 
@@ -33,8 +33,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: payments, messaging_destination_name: payments, sendonce_reason: out-of-order }
             exp_annotations:
-              summary: 'payments: the broker does not have what it acknowledged (out-of-order)'
-              description: Look for an unclean leader election or a log that was cut. See docs/runbook.md, "Out of order".
+              summary: 'payments: a broker has lost acknowledged records (out-of-order)'
+              description: Check for an unclean leader election or log truncation. See docs/runbook.md, "Out of order".
 
   - name: a failover of a minute raises no retry alert, a quarter of an hour of retries does
     interval: 15s
@@ -56,8 +56,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
-              summary: 'payments: 16.67% of the attempts are repeats'
-              description: A failover passes in a minute; this lasts. Look at the retry classes. See docs/runbook.md, "Retries".
+              summary: 'payments: 16.67% of attempts are retries'
+              description: This has lasted longer than a failover, which takes about a minute. Check the retry classes. See docs/runbook.md, "Retries".
 
   - name: few attempts raise no retry alert, however many of them are repeats
     interval: 15s
@@ -126,8 +126,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: payments, error_type: OUT_OF_ORDER_SEQUENCE_NUMBER }
             exp_annotations:
-              summary: 'A broker refused sequence numbers: OUT_OF_ORDER_SEQUENCE_NUMBER'
-              description: Not the echo of an earlier failure. See docs/runbook.md, "Out of order" and "Unknown producer".
+              summary: 'A broker rejected a sequence number, producer ID or epoch: OUT_OF_ORDER_SEQUENCE_NUMBER'
+              description: The error was not caused by an earlier failed batch. See docs/runbook.md, "Out of order" and "Unknown producer".
 
   - name: three epoch bumps are borne, a fourth within ten minutes is not
     interval: 15s
@@ -142,7 +142,7 @@ tests:
           - exp_labels: { severity: warn, job: payments }
             exp_annotations:
               summary: 5 epoch bumps in ten minutes
-              description: Each follows a batch whose fate was open. See docs/runbook.md, "Epoch bumps".
+              description: Each bump follows a batch whose delivery status had to be resolved. See docs/runbook.md, "Epoch bumps".
 
   - name: duplicates that retries explain are no alarm, those without are
     interval: 15s
@@ -159,8 +159,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: broken, messaging_destination_name: payments }
             exp_annotations:
-              summary: 'payments: the broker recognised repeats that nobody sent'
-              description: A fault in the producer or in something between it and the broker. Please report it.
+              summary: 'payments: the broker saw duplicates although the producer made no retries'
+              description: This indicates a bug in the producer or in a proxy between it and the broker. Please report it.
 
   - name: a buffer that stays almost full is a warning, under either name
     interval: 15s
@@ -180,12 +180,12 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warn, job: node, instance: a, messaging_client_id: api }
             exp_annotations:
-              summary: 'api: less than a tenth of bufferMemory is free'
-              description: Sends wait, and after maxBlockMs they fail. See docs/runbook.md, "Buffer full".
+              summary: 'api: less than 10% of bufferMemory is free'
+              description: When it is full, sends block and then fail after maxBlockMs. See docs/runbook.md, "Buffer full".
           - exp_labels: { severity: warn, job: collector, instance: b, messaging_client_id: api }
             exp_annotations:
-              summary: 'api: less than a tenth of bufferMemory is free'
-              description: Sends wait, and after maxBlockMs they fail. See docs/runbook.md, "Buffer full".
+              summary: 'api: less than 10% of bufferMemory is free'
+              description: When it is full, sends block and then fail after maxBlockMs. See docs/runbook.md, "Buffer full".
 
   - name: many producers that live are no churn, many that come and go are
     interval: 15s
@@ -204,8 +204,8 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, instance: churn }
             exp_annotations:
-              summary: churn creates producers and throws them away
-              description: Each is a session of its own and stays in the brokers' memory for a day. See docs/runbook.md, "Producer churn".
+              summary: churn creates many short-lived producers
+              description: Each gets its own producer ID, whose state stays in broker memory for a day. See docs/runbook.md, "Producer churn".
 
   - name: batches that take four attempts, and sends that take half a minute, are warnings
     interval: 15s
@@ -228,15 +228,15 @@ tests:
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
-              summary: 'payments: one batch in a hundred takes four attempts or more'
-              description: Compare with deliveryTimeoutMs before records fail. See docs/runbook.md, "Choosing a delivery timeout".
+              summary: 'payments: at least 1% of batches need four or more attempts'
+              description: Check that deliveryTimeoutMs leaves room for these retries, before records start to fail. See docs/runbook.md, "Choosing a delivery timeout".
       - alertname: SendonceSlowSends
         eval_time: 12m
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: payments }
             exp_annotations:
-              summary: 'payments: p99 of a send is 57s'
-              description: A quarter of the default deliveryTimeoutMs. Set the bound to yours. See docs/runbook.md, "Choosing a delivery timeout".
+              summary: 'payments: p99 send latency is 57s'
+              description: The threshold is a quarter of the default deliveryTimeoutMs. Adjust it to your setting. See docs/runbook.md, "Choosing a delivery timeout".
 
   - name: records that were dropped with their transaction raise no alert
     interval: 15s
@@ -268,7 +268,7 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: payments, error_type: PRODUCER_FENCED }
             exp_annotations:
-              summary: 'A producer has stopped for good: PRODUCER_FENCED'
+              summary: 'A producer has stopped permanently: PRODUCER_FENCED'
               description: Its sends fail until the process creates a new one. See docs/runbook.md, "Fenced".
       - { alertname: SendonceTransactionsUnknown, eval_time: 4m, exp_alerts: [] }
       - alertname: SendonceTransactionsUnknown
@@ -276,21 +276,21 @@ tests:
         exp_alerts:
           - exp_labels: { severity: page, job: payments }
             exp_annotations:
-              summary: 'Transactions of payments were to be committed, and no answer says whether they are'
-              description: Look for what they were to write before the same is done again. See docs/runbook.md, "Transactions".
+              summary: 'Transactions of payments have an unknown commit outcome'
+              description: Check whether their records were committed before retrying them. See docs/runbook.md, "Transactions".
       - alertname: SendonceRetriesUnprotected
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: warn, job: payments, messaging_destination_name: history }
             exp_annotations:
-              summary: 'history: records are older than brokers remember a producer'
-              description: A retry of such a record may be stored twice. See docs/runbook.md, "Old timestamps".
+              summary: 'history: record timestamps are near or beyond producer ID expiration'
+              description: A retry of such a record may be written twice. See docs/runbook.md, "Old timestamps".
       - alertname: SendonceUnheardFailures
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: page, job: payments, messaging_destination_name: clicks }
             exp_annotations:
-              summary: 'clicks: records failed and no code listened'
+              summary: 'clicks: record failures were not handled'
               description: enqueue was called without a callback. See docs/runbook.md, "Records failed".
 
   - name: a deduplicator's store errors, conflicts, lost leases and lasting duplicates are told
@@ -313,13 +313,13 @@ tests:
           - exp_labels: { severity: page, job: ledger, sendonce_dedup_store: postgres, sendonce_dedup_operation: transaction, error_type: STORE_UNAVAILABLE }
             exp_annotations:
               summary: 'The deduplication store postgres failed: transaction, STORE_UNAVAILABLE'
-              description: Consumers stop rather than process unprotected. See docs/runbook.md, "Duplicates".
+              description: Consumers stop rather than process messages without deduplication. See docs/runbook.md, "Duplicates".
       - alertname: SendonceDedupConflicts
         eval_time: 6m
         exp_alerts:
           - exp_labels: { severity: page, job: ledger, sendonce_dedup_namespace: ledger }
             exp_annotations:
-              summary: 'ledger: one key, two payloads'
+              summary: 'ledger: an idempotency key was reused with a different payload'
               description: Two business events share a key, or a resend changed its content. The second was not applied.
       - alertname: SendonceLeasesLost
         eval_time: 6m
@@ -335,4 +335,4 @@ tests:
           - exp_labels: { severity: warn, job: ledger, sendonce_dedup_namespace: ledger }
             exp_annotations:
               summary: 'ledger: 2% of the messages are duplicates'
-              description: Caught, and yet somebody sends or reads twice. See docs/runbook.md, "Duplicates".
+              description: They were skipped, but something produces or consumes messages twice. See docs/runbook.md, "Duplicates".

@@ -3,8 +3,8 @@
 # The same metric has two names: OpenTelemetry's exporter for Node prints `messaging_client_operation_duration_bucket`, the Collector
 # and Prometheus' own receiver add the unit, `messaging_client_operation_duration_seconds_bucket`. The rules take either.
 #
-# A counter appears when it first counts, with 1, and increase() of one that was not there before is 0. Alerts on rare events therefore take a
-# series that is new at its value: `(x unless x offset 5m) or increase(x[5m])`.
+# A counter's series first appears with the value 1, and increase() of a new series is 0. Alerts on rare events therefore count a
+# new series at its full value: `(x unless x offset 5m) or increase(x[5m])`.
 groups:
   - name: sendonce-producer
     rules:
@@ -16,14 +16,14 @@ groups:
         expr: >-
           sum by (job, messaging_destination_name, sendonce_retry_class, error_type)
           (rate(sendonce_producer_record_retries_total[5m]))
-      # Load: which part of what is put on the wire is there again.
+      # Extra load: the share of records sent that are retries.
       - record: sendonce:record_retry_ratio:rate5m
         expr: >-
           sum by (job, messaging_destination_name) (sendonce:record_retries:rate5m)
           / (sendonce:record_sends:rate5m > 0)
       - record: sendonce:attempts:rate5m
         expr: sum by (job, messaging_destination_name) (rate(sendonce_producer_batch_attempts_total[5m]))
-      # Incidents: which part of the attempts is a repeat.
+      # Error frequency: the share of attempts that are retries.
       - record: sendonce:resend_ratio:rate5m
         expr: >-
           sum by (job, messaging_destination_name) (rate(sendonce_producer_batch_attempts_total{sendonce_resend="true"}[5m]))
@@ -94,7 +94,7 @@ groups:
 
   - name: sendonce-producer-alerts
     rules:
-      # Records that were dropped with their transaction are not among them: that is what an application aborts for.
+      # Excludes records dropped with an aborted transaction, which is the purpose of an abort.
       - alert: SendonceRecordsFailed
         expr: >-
           sum by (job, messaging_destination_name, error_type, sendonce_fate) (
@@ -104,15 +104,15 @@ groups:
         annotations:
           summary: '{{ $labels.messaging_destination_name }}: records failed with {{ $labels.error_type }} ({{ $labels.sendonce_fate }})'
           description: >-
-            Retrying is over for these records. fate not-stored: sending them again is safe. fate unknown: look first, or let the
+            These records failed permanently. With fate not-stored it is safe to resend them. With fate unknown, check first or let the
             consumer deduplicate by a business key. See docs/runbook.md, "Records failed".
       - alert: SendonceRetryRatioHigh
         expr: sendonce:resend_ratio:rate5m > 0.05 and sendonce:attempts:rate5m > 1
         for: 10m
         labels: { severity: warn }
         annotations:
-          summary: '{{ $labels.messaging_destination_name }}: {{ $value | humanizePercentage }} of the attempts are repeats'
-          description: A failover passes in a minute; this lasts. Look at the retry classes. See docs/runbook.md, "Retries".
+          summary: '{{ $labels.messaging_destination_name }}: {{ $value | humanizePercentage }} of attempts are retries'
+          description: This has lasted longer than a failover, which takes about a minute. Check the retry classes. See docs/runbook.md, "Retries".
       - alert: SendonceDataLossSuspected
         expr: >-
           sum by (job, messaging_destination_name, sendonce_reason) (
@@ -120,8 +120,8 @@ groups:
           or increase(sendonce_producer_data_loss_suspected_total[5m])) > 0
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.messaging_destination_name }}: the broker does not have what it acknowledged ({{ $labels.sendonce_reason }})'
-          description: Look for an unclean leader election or a log that was cut. See docs/runbook.md, "Out of order".
+          summary: '{{ $labels.messaging_destination_name }}: a broker has lost acknowledged records ({{ $labels.sendonce_reason }})'
+          description: Check for an unclean leader election or log truncation. See docs/runbook.md, "Out of order".
       - alert: SendonceSequenceErrors
         expr: >-
           sum by (job, error_type) (
@@ -130,8 +130,8 @@ groups:
           or increase(sendonce_producer_sequence_errors_total{sendonce_cascade="false"}[5m])) > 0
         labels: { severity: page }
         annotations:
-          summary: 'A broker refused sequence numbers: {{ $labels.error_type }}'
-          description: Not the echo of an earlier failure. See docs/runbook.md, "Out of order" and "Unknown producer".
+          summary: 'A broker rejected a sequence number, producer ID or epoch: {{ $labels.error_type }}'
+          description: The error was not caused by an earlier failed batch. See docs/runbook.md, "Out of order" and "Unknown producer".
       - alert: SendonceEpochBumps
         expr: >-
           sum by (job) (
@@ -140,15 +140,15 @@ groups:
         labels: { severity: warn }
         annotations:
           summary: '{{ $value | humanize }} epoch bumps in ten minutes'
-          description: Each follows a batch whose fate was open. See docs/runbook.md, "Epoch bumps".
+          description: Each bump follows a batch whose delivery status had to be resolved. See docs/runbook.md, "Epoch bumps".
       - alert: SendonceDuplicatesWithoutRetries
         expr: >-
           sum by (job, messaging_destination_name) (increase(sendonce_producer_duplicates_total{sendonce_duplicate="confirmed"}[10m])) > 0
           unless sum by (job, messaging_destination_name) (increase(sendonce_producer_record_retries_total[10m])) > 0
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.messaging_destination_name }}: the broker recognised repeats that nobody sent'
-          description: A fault in the producer or in something between it and the broker. Please report it.
+          summary: '{{ $labels.messaging_destination_name }}: the broker saw duplicates although the producer made no retries'
+          description: This indicates a bug in the producer or in a proxy between it and the broker. Please report it.
       - alert: SendonceProducerStopped
         expr: >-
           sum by (job, error_type) (
@@ -156,7 +156,7 @@ groups:
           or increase(sendonce_producer_fatal_total[5m])) > 0
         labels: { severity: page }
         annotations:
-          summary: 'A producer has stopped for good: {{ $labels.error_type }}'
+          summary: 'A producer has stopped permanently: {{ $labels.error_type }}'
           description: Its sends fail until the process creates a new one. See docs/runbook.md, "Fenced".
       - alert: SendonceTransactionsUnknown
         expr: >-
@@ -165,29 +165,29 @@ groups:
           or increase(sendonce_producer_transactions_total{sendonce_transaction_outcome="unknown"}[5m])) > 0
         labels: { severity: page }
         annotations:
-          summary: 'Transactions of {{ $labels.job }} were to be committed, and no answer says whether they are'
-          description: Look for what they were to write before the same is done again. See docs/runbook.md, "Transactions".
+          summary: 'Transactions of {{ $labels.job }} have an unknown commit outcome'
+          description: Check whether their records were committed before retrying them. See docs/runbook.md, "Transactions".
       - alert: SendonceBufferAlmostFull
         expr: sendonce:buffer_available_ratio < 0.1
         for: 5m
         labels: { severity: warn }
         annotations:
-          summary: '{{ $labels.messaging_client_id }}: less than a tenth of bufferMemory is free'
-          description: Sends wait, and after maxBlockMs they fail. See docs/runbook.md, "Buffer full".
+          summary: '{{ $labels.messaging_client_id }}: less than 10% of bufferMemory is free'
+          description: When it is full, sends block and then fail after maxBlockMs. See docs/runbook.md, "Buffer full".
       - alert: SendonceManyAttempts
         expr: sendonce:batch_attempts:p99 >= 4
         for: 5m
         labels: { severity: warn }
         annotations:
-          summary: '{{ $labels.messaging_destination_name }}: one batch in a hundred takes four attempts or more'
-          description: Compare with deliveryTimeoutMs before records fail. See docs/runbook.md, "Choosing a delivery timeout".
+          summary: '{{ $labels.messaging_destination_name }}: at least 1% of batches need four or more attempts'
+          description: Check that deliveryTimeoutMs leaves room for these retries, before records start to fail. See docs/runbook.md, "Choosing a delivery timeout".
       - alert: SendonceSlowSends
         expr: sendonce:send_duration_seconds:p99 > 30
         for: 5m
         labels: { severity: warn }
         annotations:
-          summary: '{{ $labels.messaging_destination_name }}: p99 of a send is {{ $value | humanizeDuration }}'
-          description: A quarter of the default deliveryTimeoutMs. Set the bound to yours. See docs/runbook.md, "Choosing a delivery timeout".
+          summary: '{{ $labels.messaging_destination_name }}: p99 send latency is {{ $value | humanizeDuration }}'
+          description: The threshold is a quarter of the default deliveryTimeoutMs. Adjust it to your setting. See docs/runbook.md, "Choosing a delivery timeout".
       - alert: SendonceRetriesUnprotected
         expr: >-
           sum by (job, messaging_destination_name) (
@@ -195,8 +195,8 @@ groups:
           or increase(sendonce_producer_retries_unprotected_total[5m])) > 0
         labels: { severity: warn }
         annotations:
-          summary: '{{ $labels.messaging_destination_name }}: records are older than brokers remember a producer'
-          description: A retry of such a record may be stored twice. See docs/runbook.md, "Old timestamps".
+          summary: '{{ $labels.messaging_destination_name }}: record timestamps are near or beyond producer ID expiration'
+          description: A retry of such a record may be written twice. See docs/runbook.md, "Old timestamps".
       - alert: SendonceProducerChurn
         expr: >-
           sum by (job, instance) (increase(sendonce_producer_created_total[10m])) > 10
@@ -204,8 +204,8 @@ groups:
           > 2 * sum by (job, instance) (sendonce_producer_active)
         labels: { severity: warn }
         annotations:
-          summary: '{{ $labels.instance }} creates producers and throws them away'
-          description: Each is a session of its own and stays in the brokers' memory for a day. See docs/runbook.md, "Producer churn".
+          summary: '{{ $labels.instance }} creates many short-lived producers'
+          description: Each gets its own producer ID, whose state stays in broker memory for a day. See docs/runbook.md, "Producer churn".
       - alert: SendonceUnheardFailures
         expr: >-
           sum by (job, messaging_destination_name) (
@@ -213,7 +213,7 @@ groups:
           or increase(sendonce_producer_record_unheard_total[5m])) > 0
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.messaging_destination_name }}: records failed and no code listened'
+          summary: '{{ $labels.messaging_destination_name }}: record failures were not handled'
           description: enqueue was called without a callback. See docs/runbook.md, "Records failed".
 
   - name: sendonce-consumer-alerts
@@ -226,14 +226,14 @@ groups:
         labels: { severity: page }
         annotations:
           summary: 'The deduplication store {{ $labels.sendonce_dedup_store }} failed: {{ $labels.sendonce_dedup_operation }}, {{ $labels.error_type }}'
-          description: Consumers stop rather than process unprotected. See docs/runbook.md, "Duplicates".
+          description: Consumers stop rather than process messages without deduplication. See docs/runbook.md, "Duplicates".
       - alert: SendonceDuplicateRatioHigh
         expr: sendonce:dedup_duplicate_ratio:rate5m > 0.01
         for: 15m
         labels: { severity: warn }
         annotations:
           summary: '{{ $labels.sendonce_dedup_namespace }}: {{ $value | humanizePercentage }} of the messages are duplicates'
-          description: Caught, and yet somebody sends or reads twice. See docs/runbook.md, "Duplicates".
+          description: They were skipped, but something produces or consumes messages twice. See docs/runbook.md, "Duplicates".
       - alert: SendonceDedupConflicts
         expr: >-
           sum by (job, sendonce_dedup_namespace) (
@@ -242,7 +242,7 @@ groups:
           or increase(sendonce_consumer_dedup_messages_total{sendonce_dedup_outcome="conflict"}[5m])) > 0
         labels: { severity: page }
         annotations:
-          summary: '{{ $labels.sendonce_dedup_namespace }}: one key, two payloads'
+          summary: '{{ $labels.sendonce_dedup_namespace }}: an idempotency key was reused with a different payload'
           description: Two business events share a key, or a resend changed its content. The second was not applied.
       - alert: SendonceLeasesLost
         expr: >-

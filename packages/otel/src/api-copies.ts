@@ -22,14 +22,14 @@ export function sdkIsOutOfReach(): boolean {
 
 let hasWarned = false;
 
-/** Says once a process that telemetry leads nowhere, and how to mend it. */
+/** Warns once per process that telemetry is being dropped, and how to fix it. */
 export function warnOfApiCopies(): void {
   if (hasWarned || !sdkIsOutOfReach()) return;
   hasWarned = true;
   const registered = (globalThis as { [registryKey]?: Registry })[registryKey]?.version ?? 'unknown';
   process.emitWarning(
     `The OpenTelemetry SDK registered with @opentelemetry/api ${registered}, and @sendonce/otel uses another copy, ${ownApiVersion()}, which can't ` +
-      'reach it: spans and metrics of sendonce go nowhere. Install one copy for both: npm ls @opentelemetry/api, then npm dedupe.',
+      'reach it, so sendonce’s spans and metrics are dropped. Install one copy for both: npm ls @opentelemetry/api, then npm dedupe.',
     { type: 'SendonceWarning', code: 'SENDONCE_OTEL_API_COPIES' },
   );
 }

@@ -3,7 +3,7 @@ const lowCardinality = /^[A-Z][A-Z0-9_]{1,63}$/;
 /** For errors that carry no usable name: what the conventions ask for. */
 export const otherError = '_OTHER';
 
-/** Codes that stand for a broker's answer: Kafka's name of the answer says more. */
+/** Codes that wrap a broker error, whose Kafka name is more specific. */
 const answeredByBroker: ReadonlySet<string> = new Set([
   'REFUSED',
   'UNKNOWN_TOPIC',
@@ -13,8 +13,8 @@ const answeredByBroker: ReadonlySet<string> = new Set([
 ]);
 
 /**
- * `error.type`: Kafka's name where a broker's answer is behind it, else our error's `code`, else the class. Never the message, which
- * has no bound.
+ * `error.type`: the Kafka error name for a broker error, else our error's `code`, else the class name. Never the message, whose
+ * cardinality is unbounded.
  */
 export function errorTypeOf(error: unknown, answer: string | null = null): string {
   if (typeof error !== 'object' || error === null) return otherError;

@@ -12,45 +12,70 @@ import {
   withMethods,
 } from '@sendonce/producer-core/option-reader';
 
-/** When a batch's attempts get spans of their own: as soon as one of them failed, always, or never. */
+/** When a batch's attempts get their own spans: once one of them has failed, always, or never. */
 export type AttemptSpans = 'on-retry' | 'always' | 'never';
 
-/** How a record's key is shown: not at all, as text, as the first half of its SHA-256, or as a function says. */
+/** How a record's key appears in spans: omitted, as text, as the first half of its SHA-256, or as a function returns it. */
 export type KeyAttribute = 'off' | 'text' | 'hash' | ((key: RecordBytes) => string | undefined);
 
 export interface TelemetryOptions {
-  /** Default: the one registered globally, looked up at each use, so that it may be registered later. */
+  /**
+   * The tracer provider. The global one is looked up at each use, so it may be registered later.
+   * @defaultValue the global tracer provider
+   */
   readonly tracerProvider?: TracerProvider | undefined;
-  /** Default: the one registered globally; counts from before its registration are not lost. */
+  /**
+   * The meter provider. Counts from before the global one is registered are not lost.
+   * @defaultValue the global meter provider
+   */
   readonly meterProvider?: MeterProvider | undefined;
-  /** How context is written into headers. Default: the one registered globally, which is W3C trace context and baggage in every SDK setup. */
+  /**
+   * Writes trace context to record headers and reads it back.
+   * @defaultValue the global propagator (W3C trace context and baggage in a standard SDK setup)
+   */
   readonly propagator?: TextMapPropagator | undefined;
-  /** Default `'on-retry'`. */
+  /**
+   * When a batch's attempts get their own spans: `'on-retry'` (once one has failed), `'always'` or `'never'`.
+   * @defaultValue `'on-retry'`
+   */
   readonly attemptSpans?: AttemptSpans | undefined;
-  /** Whether records carry trace context in their headers. Default true: about 70 bytes a record inside a trace. */
+  /**
+   * Whether records carry trace context in their headers, which adds about 70 bytes to each record sent inside a trace.
+   * @defaultValue `true`
+   */
   readonly propagate?: boolean | undefined;
-  /** Default `'off'`: keys may be account numbers. Used for spans of records and of consumed messages. */
+  /**
+   * How keys appear in the spans of produced and consumed records: `'off'`, `'text'`, `'hash'` or a function. Keys may be
+   * sensitive, such as account numbers.
+   * @defaultValue `'off'`
+   */
   readonly keyAttribute?: KeyAttribute | undefined;
   /**
-   * What a `process` span is the child of: `'active'`, the span that is active, with a link to the producer's (the producer's is the parent when
-   * none is active), or `'producer'`, always the producer's. Default `'active'`.
+   * The parent of a `process` span. `'active'`: the active span, with a link to the producer's span, or the producer's span if
+   * none is active. `'producer'`: always the producer's span.
+   * @defaultValue `'active'`
    */
   readonly consumerParent?: 'active' | 'producer' | undefined;
   /**
-   * Records sent outside any trace start one of their own, if the sampler says so: at most about so many a second are put to it, every n-th when there
-   * are more. 0 for none. Default 25.
+   * About how many records per second, among those sent outside any trace, are offered to the sampler as root spans. At higher
+   * rates every n-th is. 0 disables root spans.
+   * @defaultValue `25`
    */
   readonly rootSpansPerSecond?: number | undefined;
-  /** Topics that are told apart in metrics; those beyond are counted together as `_other`. Default 100. */
+  /**
+   * The number of topics with their own metric label. Further topics are counted together as `_other`.
+   * @defaultValue `100`
+   */
   readonly maxTopics?: number | undefined;
   /**
-   * Names of attributes: those of the semantic conventions 1.45, or with the names that four of them had up to 1.44 beside them. Default
-   * `'current'`, or `'both'` where the environment variable OTEL_SEMCONV_STABILITY_OPT_IN contains `messaging/dup`.
+   * `'current'` uses the attribute names of semantic conventions 1.45. `'both'` also emits the names that four of them had up to
+   * 1.44.
+   * @defaultValue `'current'`, or `'both'` if `OTEL_SEMCONV_STABILITY_OPT_IN` contains `messaging/dup`
    */
   readonly attributeNames?: 'current' | 'both' | undefined;
   /**
-   * Milliseconds since 1970, for producers on another clock than the platform's: `() => runtime.wallClockMs()` with a simulated runtime. Default: the
-   * platform's.
+   * Returns milliseconds since the Unix epoch. With a simulated runtime, pass `() => runtime.wallClockMs()`.
+   * @defaultValue the system clock
    */
   readonly clock?: (() => number) | undefined;
 }

@@ -10,7 +10,7 @@ import { errorTypeOf } from './error-type.ts';
 import { BoundedLabel } from './metrics/bounded-label.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { resolveOptions, type TelemetryOptions } from './options.ts';
-import { BatchBook } from './producer/batch-book.ts';
+import { BatchRegistry } from './producer/batch-registry.ts';
 import { createProducerHooks } from './producer/producer-hooks.ts';
 import { ProducerMetrics } from './producer/producer-metrics.ts';
 import { ProducerSpans } from './producer/producer-spans.ts';
@@ -19,17 +19,17 @@ import { HeaderPropagation } from './propagation.ts';
 import { ProviderLookup } from './providers.ts';
 import { instrumentationName, packageVersion } from './version.ts';
 
-/** What NodeSDK and `registerInstrumentations` set; there is nothing to configure this way. */
+/** The configuration that NodeSDK and `registerInstrumentations` set. It has no effect here. */
 export interface TelemetryInstrumentationConfig {
   enabled?: boolean;
 }
 
 /**
- * Spans and metrics of producers and deduplicators. Pass `producerHooks` to `createProducer`, `dedupHooks` to `createDeduplicator`; one telemetry
- * serves a whole process.
+ * Spans and metrics for producers and deduplicators. Pass `producerHooks` to `createProducer` and `dedupHooks` to
+ * `createDeduplicator`. One instance serves a whole process.
  *
- * It also has the shape of an OpenTelemetry instrumentation, for NodeSDK's `instrumentations` list; that is not needed when providers are
- * registered globally.
+ * It also implements OpenTelemetry's instrumentation interface, for NodeSDK's `instrumentations` list. That is not needed if the
+ * providers are registered globally.
  */
 export interface Telemetry {
   /** For `createProducer({ hooks })`. */
@@ -46,19 +46,19 @@ export interface Telemetry {
   setConfig(config: TelemetryInstrumentationConfig): void;
   getConfig(): TelemetryInstrumentationConfig;
   enable(): void;
-  /** Ends every open span and stops counting. Producers and deduplicators go on as if they had no hooks. */
+  /** Ends all open spans and stops counting. Producers and deduplicators continue as if they had no hooks. */
   disable(): void;
 }
 
 /** The parts, for tests that look inside. */
 export interface TelemetryParts {
   readonly telemetry: Telemetry;
-  readonly book: BatchBook;
+  readonly registry: BatchRegistry;
 }
 
 /**
- * Needs no SDK: without one, or before it is registered, spans go nowhere and counts are kept.
- * @throws {ConfigError} naming the option that is wrong.
+ * Creates the telemetry hooks. No SDK is required: until one is registered, spans are dropped and counts are kept.
+ * @throws {ConfigError} naming the invalid option.
  */
 export function createTelemetry(options: TelemetryOptions = {}): Telemetry {
   return assembleTelemetry(options).telemetry;
@@ -76,7 +76,7 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
     (observe) => producerMetrics.readGauges(observe),
   );
   const propagation = new HeaderPropagation(providers.propagator, () => metrics.count('propagationConflicts', 1));
-  const book = new BatchBook();
+  const registry = new BatchRegistry();
   const producerMetrics = new ProducerMetrics(metrics, topics, named, clock);
   const { rootSpansPerSecond } = options;
   const transactions = new TransactionSpans({ providers, named, clock, rootSpansPerSecond });
@@ -87,7 +87,7 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
     named,
     clock,
     transactions,
-    factsOf: (batch) => book.of(batch),
+    factsOf: (batch) => registry.of(batch),
     recordSettled: (record, error) =>
       producerMetrics.recordSettled(record, error === null ? null : errorTypeOf(error, record.facts?.lastErrorType)),
   });
@@ -103,7 +103,7 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
 
   const telemetry: Telemetry = {
     producerHooks: createProducerHooks({
-      book,
+      registry,
       spans: producerSpans,
       transactions,
       metrics: producerMetrics,
@@ -141,8 +141,8 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
       transactions.abandon(null);
       processSpans.abandon();
       metrics.unbind();
-      book.clear();
+      registry.clear();
     },
   };
-  return { telemetry, book };
+  return { telemetry, registry };
 }

@@ -6,42 +6,43 @@ import type { ProducerRecord, RecordMetadata } from './record.ts';
 import type { ProducerState, ProducerStats } from './stats/stats.ts';
 
 /**
- * Sends records so that each is stored once, in order, or fails with a fate.
+ * An idempotent Kafka producer: each record is written once and in order, or fails with an error whose `fate` (delivery status)
+ * says whether it may have been written.
  *
- * What applications ask for and inject: `createProducer` makes one that lasts as long as its session with the brokers,
- * `createProducerPool` one for the whole life of a process. Where a container injects by class, this is the class to name.
+ * `createProducer` returns one that lasts for a single producer session; `createProducerPool` returns one that lasts for the life
+ * of the process. Use this class as the token for dependency injection.
  */
 export abstract class Producer implements AsyncDisposable {
   abstract get state(): ProducerState;
 
-  /** The settings in force and what they promise. */
+  /** The effective settings and the delivery guarantees that follow from them. */
   abstract get guarantees(): Guarantees;
 
   /**
-   * Sends one record. Resolves when it is stored as `acks` asks.
+   * Sends one record and resolves once it is acknowledged as `acks` requires.
    *
-   * Waits up to `maxBlockMs` for the topic's metadata and for memory, in the order of the calls. The record's bytes are taken at
-   * the call; its buffers may be reused at once.
+   * Waits up to `maxBlockMs` for topic metadata and buffer memory, in call order. The record is copied during the call, so its
+   * buffers can be reused immediately.
    *
-   * Rejects with `ConfigError` (the record is wrong), `BufferFullError`, `ProducerClosedError`, `DeliveryError` or one of its kinds:
-   * its `fate` says whether the record may be stored.
+   * Rejects with `ConfigError` (invalid record), `BufferFullError`, `ProducerClosedError`, or `DeliveryError` or a subclass,
+   * whose `fate` says whether the record may have been written.
    */
   abstract send(record: ProducerRecord, options?: SendOptions): Promise<RecordMetadata>;
 
   /**
-   * Sends many records. Waits until every one is settled, then resolves with their places in the order given.
+   * Sends several records, waits until all have succeeded or failed, and resolves with their metadata in input order.
    *
-   * Rejects with `SendBatchError` when any of them failed: its `results` has one entry per record. Others are stored.
+   * Rejects with `SendBatchError` if any record failed. Its `results` has one entry per record; the other records were written.
    */
   abstract sendBatch(records: readonly ProducerRecord[], options?: SendOptions): Promise<RecordMetadata[]>;
 
   /**
-   * Sends one record without a promise: the fastest way. `onSettled` is called once, outside the caller's async context; one
-   * that throws, or is async and rejects, is counted in `stats().hookFailures` and changes nothing else. Without it, a failure is
-   * an event (`unheard-failures`) and a count in `stats()`.
+   * Sends one record without allocating a promise, which is the fastest way to produce. `onSettled` is called once, outside the
+   * caller's async context. If it throws or rejects, that is only counted in `stats().hookFailures`. Without a callback, a
+   * failure is reported as an `unheard-failures` (unhandled failures) event and counted in `stats()`.
    *
-   * The record is taken, or an error thrown and nothing kept. Returns false when it is taken but half of `bufferMemory` is in
-   * use: wait for {@link ready} before the next one.
+   * Either the record is accepted, or the call throws and the record is discarded. Returns `false` to signal backpressure when
+   * the record was accepted but half of `bufferMemory` is in use: await {@link ready} before sending more.
    * @throws {ConfigError | BufferFullError | RecordTooLargeError | ProducerClosedError}
    */
   abstract enqueue(record: ProducerRecord, onSettled?: OnSettled): boolean;
@@ -50,25 +51,28 @@ export abstract class Producer implements AsyncDisposable {
   abstract ready(): Promise<void>;
 
   /**
-   * The partition a record would go to now: its own, its key's, or for records without a key the present one.
-   * A promise while the topic's metadata is not known; it rejects as {@link send} would.
+   * Returns the partition that the record would be sent to now: its explicit partition, the one for its key, or the current
+   * sticky partition. Returns a promise while the topic's metadata is unknown, which rejects as {@link send} would.
    */
   abstract partitionFor(record: ProducerRecord): number | Promise<number>;
 
-  /** Resolves when everything taken before the call is settled, whatever became of it. Waits no `lingerMs`. Never rejects. */
+  /**
+   * Sends buffered records without waiting for `lingerMs`, and resolves once all records accepted before the call have succeeded
+   * or failed. Never rejects.
+   */
   abstract flush(): Promise<void>;
 
   /**
-   * Takes no more records, settles those it has, closes the transport. What is not settled in time rejects, record by record, with
-   * its fate. May be called again: the same promise. Never rejects for what could not be delivered, only with a `ConfigError` for
-   * options that are wrong.
+   * Shuts down gracefully: stops accepting records, flushes pending ones and closes the transport. Records still pending at the
+   * timeout fail individually, each with its delivery status. Repeated calls return the same promise. Rejects only with a
+   * `ConfigError` for invalid options, never because of undelivered records.
    */
   abstract close(options?: CloseOptions): Promise<void>;
 
-  /** Counters since the start, and gauges of now. */
+  /** Returns cumulative counters and current gauges. */
   abstract stats(): ProducerStats;
 
-  /** Whether it can send, since when not, and why: plain JSON, for probes and dashboards. */
+  /** Reports whether the producer can send and, if not, since when and why. Plain JSON, for health probes and dashboards. */
   abstract health(): ProducerHealth;
 
   [Symbol.asyncDispose](): Promise<void> {

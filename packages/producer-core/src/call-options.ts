@@ -1,17 +1,27 @@
 import { checkFields, duration, optional, withMethods } from './option-reader.ts';
 
 export interface SendOptions {
-  /** Ends the wait for memory or metadata (rule C14): the send rejects with the signal's reason. Once the record is in a batch it has no effect. */
+  /**
+   * Aborts the wait for buffer memory or metadata (rule C14); the send then rejects with the signal's reason. Has no effect once
+   * the record is in a batch.
+   * @defaultValue none
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
 export interface CloseOptions {
-  /** The longest `close` waits for what is pending. Default: `deliveryTimeoutMs`. What is left then rejects, each record with its fate. */
+  /**
+   * How long `close` waits for pending records. Those still pending then fail, each with its delivery status.
+   * @defaultValue the producer's `deliveryTimeoutMs`
+   */
   readonly timeoutMs?: number | undefined;
 }
 
 export interface CreateProducerOptions {
-  /** Ends connecting: `createProducer` rejects with the signal's reason. */
+  /**
+   * Aborts connecting; `createProducer` then rejects with the signal's reason.
+   * @defaultValue none
+   */
   readonly signal?: AbortSignal | undefined;
 }
 
@@ -22,7 +32,7 @@ const signalReader = optional(withMethods<AbortSignal>('addEventListener', 'thro
 
 /**
  * Reads the options of a call that takes a signal and nothing else.
- * @throws {ConfigError} naming the option that is wrong, or that there is not (rule C15).
+ * @throws {ConfigError} naming the invalid or unknown option (rule C15).
  */
 export function readSignal(call: string, options: SendOptions | undefined): AbortSignal | undefined {
   if (options === undefined) return undefined;
@@ -32,7 +42,7 @@ export function readSignal(call: string, options: SendOptions | undefined): Abor
 
 /**
  * Reads the options of `close`. Infinity waits for as long as it takes.
- * @throws {ConfigError} naming the option that is wrong, or that there is not (rule C15).
+ * @throws {ConfigError} naming the invalid or unknown option (rule C15).
  */
 export function readTimeoutMs(options: CloseOptions | undefined): number | undefined {
   if (options === undefined) return undefined;

@@ -6,8 +6,8 @@ const windowMs = 300_000;
 const warnAt = 10;
 
 /**
- * Rule C16. Every producer leaves an entry in each partition it wrote to, on each replica, for a day; and each start asks for an
- * id. A process that makes one per request fills brokers' memory without noticing.
+ * Rule C16. Each producer requests a producer ID and leaves producer state on every replica of every partition it wrote to, for a
+ * day. A process that creates one per request silently fills broker memory.
  */
 export class ChurnWatch {
   #closedAtMs: number[] = [];
@@ -23,8 +23,8 @@ export class ChurnWatch {
     this.#closedAtMs = [];
     observer.event({ type: 'producer-churn', producersCreated, withinMs: windowMs });
     observer.warn(
-      `This process created and closed ${producersCreated} producers within ${windowMs / 60_000} minutes. Each leaves entries in its brokers' memory ` +
-        'for a day and starts a session in which repeats of the last one are not recognised. Share one: createProducerPool({ create: () => createProducer(…) }).',
+      `This process created and closed ${producersCreated} producers within ${windowMs / 60_000} minutes. Each leaves producer state in broker memory ` +
+        'for a day and gets a new producer ID, so duplicates from the previous one are not detected. Share one producer: createProducerPool({ create: () => createProducer(…) }).',
       'SENDONCE_PRODUCER_CHURN',
     );
   }

@@ -19,22 +19,22 @@ async function codecOf({ compression }: ResolvedOptions): Promise<CompressionCod
 }
 
 /**
- * Connects a producer whose records go through transactions. It takes over from whoever had its `transactionalId`, and aborts what was left open.
+ * Connects a transactional producer. It fences any previous producer with the same `transactionalId` and aborts its open
+ * transaction.
  *
- * Rejects as for a producer without, and with `TransactionError` when the id can't be used.
+ * Rejects as for a non-transactional producer, and with `TransactionError` if the transactional ID cannot be used.
  */
 export function createProducer(
   options: TransactionalProducerOptions,
   creating?: CreateProducerOptions,
 ): Promise<TransactionalProducer>;
 /**
- * Connects a producer and, with idempotence, gets its producer id.
+ * Connects a producer and, if idempotence is on, obtains its producer ID.
  *
- * One producer serves a whole process: share it, or use {@link createProducerPool}.
+ * One producer is enough for a process: share it, or use {@link createProducerPool}.
  *
- * Rejects with {@link ConfigError} naming the options that are wrong, `TransportError` when no broker can be reached (within
- * `waitForBrokersMs`, 0 by default), or
- * `SendonceError` (`NO_PRODUCER_ID`) when the cluster gives no producer id within `maxBlockMs`.
+ * Rejects with {@link ConfigError} naming the invalid options, with `TransportError` if no broker is reachable within
+ * `waitForBrokersMs`, or with `SendonceError` (`NO_PRODUCER_ID`) if the cluster assigns no producer ID within `maxBlockMs`.
  */
 export function createProducer(options: ProducerOptions, creating?: CreateProducerOptions): Promise<Producer>;
 export async function createProducer(

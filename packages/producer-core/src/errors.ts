@@ -1,15 +1,18 @@
 import { protocolErrorName } from '@sendonce/kafka-protocol';
 
-/** What is known about a batch: `unknown` means an attempt left and no reply settles it. */
+/**
+ * The delivery status ("fate") of a record or batch. `unknown` means that a request was sent and no response shows whether it was
+ * written.
+ */
 export type Fate = 'stored' | 'not-stored' | 'unknown';
 
 export interface SendonceErrorOptions extends ErrorOptions {
   readonly code: string;
-  /** Whether doing the same again later may succeed. Never a promise that it can't create a duplicate: see `fate`. */
+  /** Whether retrying later may succeed. It does not mean that a retry cannot create a duplicate: check `fate` for that. */
   readonly retriable?: boolean | undefined;
 }
 
-/** Every error this SDK throws or rejects with. Match on `code`; messages may change. */
+/** Base class of every error that this SDK throws or rejects with. Match on `code`; messages may change. */
 export class SendonceError extends Error {
   override readonly name: string = 'SendonceError';
   readonly code: string;
@@ -22,10 +25,10 @@ export class SendonceError extends Error {
   }
 }
 
-/** An option or an argument is wrong; the message names it and says what to write instead. */
+/** An option or argument is invalid. The message names it and says how to fix it. */
 export class ConfigError extends SendonceError {
   override readonly name = 'ConfigError';
-  /** The options or arguments in question. */
+  /** The names of the invalid options or arguments. */
   readonly fields: readonly string[];
 
   constructor(message: string, fields: readonly string[], options: ErrorOptions = {}) {
@@ -37,16 +40,19 @@ export class ConfigError extends SendonceError {
 export interface DeliveryErrorOptions extends ErrorOptions {
   readonly code?: string | undefined;
   readonly retriable?: boolean | undefined;
-  /** `stored` never rejects, so a rejected record is one of the other two. */
+  /** The delivery status. A failed record is never `stored`. */
   readonly fate: Exclude<Fate, 'stored'>;
-  /** Produce requests that carried the record. */
+  /** The number of produce requests that included the record. */
   readonly attempts: number;
   readonly topic: string;
   /** -1 when no partition was chosen yet. */
   readonly partition: number;
 }
 
-/** A record was not acknowledged. `fate` says whether it is certainly not stored, or unknown. */
+/**
+ * A record was not acknowledged. `fate`, its delivery status, is `not-stored` if it was definitely not written, and `unknown`
+ * otherwise.
+ */
 export class DeliveryError extends SendonceError {
   override readonly name: string = 'DeliveryError';
   readonly fate: Exclude<Fate, 'stored'>;
@@ -63,7 +69,7 @@ export class DeliveryError extends SendonceError {
   }
 }
 
-/** `deliveryTimeoutMs` passed first (rule C8). */
+/** The record was not acknowledged within `deliveryTimeoutMs` (rule C8). */
 export class DeliveryTimeoutError extends DeliveryError {
   override readonly name = 'DeliveryTimeoutError';
   constructor(message: string, { code = 'DELIVERY_TIMEOUT', retriable = true, ...options }: DeliveryErrorOptions) {
@@ -71,7 +77,7 @@ export class DeliveryTimeoutError extends DeliveryError {
   }
 }
 
-/** The record exceeds `maxRequestSize`, or the broker refused it as too large and it can't be split further. */
+/** The record exceeds `maxRequestSize`, or the broker rejected its batch as too large and it cannot be split further. */
 export class RecordTooLargeError extends DeliveryError {
   override readonly name = 'RecordTooLargeError';
   constructor(message: string, { code = 'RECORD_TOO_LARGE', ...options }: DeliveryErrorOptions) {
@@ -79,7 +85,7 @@ export class RecordTooLargeError extends DeliveryError {
   }
 }
 
-/** Another producer took over this producer's id and epoch; this one has stopped for good. */
+/** The producer was fenced: another producer took over its producer ID with a newer epoch. It has stopped permanently. */
 export class ProducerFencedError extends DeliveryError {
   override readonly name = 'ProducerFencedError';
   constructor(message: string, { code = 'PRODUCER_FENCED', ...options }: DeliveryErrorOptions) {
@@ -87,7 +93,7 @@ export class ProducerFencedError extends DeliveryError {
   }
 }
 
-/** The cluster does not allow this client to write: to the topic, or idempotently. */
+/** The client is not authorized to write to the topic, or to write idempotently. */
 export class AuthorizationError extends DeliveryError {
   override readonly name = 'AuthorizationError';
   constructor(message: string, { code = 'AUTHORIZATION', ...options }: DeliveryErrorOptions) {
@@ -96,8 +102,8 @@ export class AuthorizationError extends DeliveryError {
 }
 
 /**
- * What became of a transaction. `aborted`: nothing of it is ever seen by who reads committed records, also where it did not begin.
- * `unknown`: a commit was asked for, and no answer says whether it happened.
+ * The outcome of a transaction. `aborted`: `read_committed` consumers never see any of it; also used if it never began.
+ * `unknown`: a commit was requested, and no response shows whether it took effect.
  */
 export type TransactionOutcome = 'committed' | 'aborted' | 'unknown';
 
@@ -108,7 +114,7 @@ export interface TransactionErrorOptions extends ErrorOptions {
   readonly transactionalId: string;
 }
 
-/** A transaction was not committed, or a call came when it could not be part of one. `outcome` says what became of the transaction. */
+/** A transaction was not committed, or a call was made that cannot be part of one. `outcome` is the transaction's outcome. */
 export class TransactionError extends SendonceError {
   override readonly name = 'TransactionError';
   readonly outcome: TransactionOutcome;
@@ -121,7 +127,7 @@ export class TransactionError extends SendonceError {
   }
 }
 
-/** `bufferMemory` stayed full for `maxBlockMs` (rule C14). Nothing of the record was kept. */
+/** `bufferMemory` stayed full for `maxBlockMs` (rule C14). The record was not sent. */
 export class BufferFullError extends SendonceError {
   override readonly name = 'BufferFullError';
   constructor(message: string, options: ErrorOptions = {}) {
@@ -147,14 +153,14 @@ export class ProducerClosedError extends SendonceError {
 export type TransportErrorKind = 'closed' | 'unreachable';
 
 export interface TransportErrorOptions extends ErrorOptions {
-  /** `no` only when no byte of the request left (T2). */
+  /** `no` only if no byte of the request was sent (T2). */
   readonly sent: 'no' | 'maybe';
   readonly kind?: TransportErrorKind | undefined;
   readonly code?: string | undefined;
   readonly retriable?: boolean | undefined;
 }
 
-/** A request got no answer: connection refused, lost, timed out, or the reply made no sense. */
+/** A request got no valid response: the connection was refused or lost, the request timed out, or the response was malformed. */
 export class TransportError extends SendonceError {
   override readonly name: string = 'TransportError';
   readonly sent: 'no' | 'maybe';
@@ -175,7 +181,7 @@ export interface ProtocolErrorOptions extends ErrorOptions {
   readonly retriable?: boolean | undefined;
 }
 
-/** The broker answered with an error code. */
+/** The broker responded with a Kafka error code. */
 export class ProtocolError extends SendonceError {
   override readonly name = 'ProtocolError';
   readonly errorCode: number;

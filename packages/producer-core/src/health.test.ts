@@ -51,7 +51,7 @@ describe('health()', () => {
     expect(since).toContain(began);
     expect(reason).toMatch(/refused|reset/);
     expect(log).toHaveLength(1);
-    expect(log[0]).toContain('Nothing gets through');
+    expect(log[0]).toContain('Unable to write');
 
     transport.onMetadata = null;
     transport.onProduce = (request) => request.answer();
@@ -59,7 +59,7 @@ describe('health()', () => {
     expect(sent.value).toBeDefined();
     expect(producer.health()).toMatchObject(healthy);
     expect(log).toHaveLength(2);
-    expect(log[1]).toContain('Everything gets through again');
+    expect(log[1]).toContain('The outage ended');
     expect(events.map(({ type }) => type).filter((type) => type.startsWith('outage'))).toEqual([
       'outage-began',
       'outage-ended',
@@ -102,7 +102,7 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject(healthy);
     watch(producer.send(record('b', 1)));
     await runtime.advance(7_000);
-    expect(log.filter((text) => text.startsWith('Nothing gets through'))).toHaveLength(2);
+    expect(log.filter((text) => text.startsWith('Unable to write'))).toHaveLength(2);
   });
 
   test('nothing is asked, and no process kept alive, once nobody waits for brokers that are down; their return is told of all the same', async () => {
@@ -124,7 +124,7 @@ describe('health()', () => {
     watch(producer.send(record('b', 1)));
     watch(producer.send(record('b', 0)));
     await runtime.advance(2_000);
-    expect(log.at(-1)).toContain('Everything gets through again');
+    expect(log.at(-1)).toContain('The outage ended');
     expect(producer.health()).toMatchObject(healthy);
   });
 
@@ -156,14 +156,14 @@ describe('health()', () => {
     await runtime.advance(4_900);
     expect(producer.health()).toMatchObject({ ...healthy, pendingRecords: 1 });
     await runtime.advance(200);
-    expect(log).toEqual([expect.stringContaining('to partition payments-0 for 5.0 s: Broker 1 does not answer.')]);
+    expect(log).toEqual([expect.stringContaining('to partition payments-0 for 5.0 s: Broker 1 is not responding.')]);
     expect(producer.health()).toMatchObject({
       canSend: false,
-      reason: 'partition payments-0: Broker 1 does not answer.',
+      reason: 'partition payments-0: Broker 1 is not responding.',
       blocked: [{ name: 'partition payments-0' }],
     });
     await runtime.advance(15_000);
-    expect(log.slice(1)).toEqual(['Everything gets through again, after 20.0 s.']);
+    expect(log.slice(1)).toEqual(['The outage ended after 20.0 s.']);
     expect(producer.stats().deadlines).toBe(0);
   });
 
@@ -201,7 +201,7 @@ describe('health()', () => {
     watch(producer.send(record('b')));
     await runtime.advance(1_000);
     expect(producer.health()).toMatchObject(healthy);
-    expect(log).toEqual([expect.stringContaining('Nothing gets'), expect.stringContaining('Everything gets')]);
+    expect(log).toEqual([expect.stringContaining('Unable to write'), expect.stringContaining('The outage ended')]);
   });
 
   test('records that come rarely and all time out within seconds are one outage', async () => {
@@ -211,7 +211,7 @@ describe('health()', () => {
       watch(producer.send(record('a')));
       await runtime.advance(10_000);
     }
-    expect(log).toEqual([expect.stringContaining('Nothing gets through')]);
+    expect(log).toEqual([expect.stringContaining('Unable to write')]);
   });
 
   test('a partition that no broker leads is told of, in the record’s error too, until it stores again', async () => {
@@ -221,7 +221,7 @@ describe('health()', () => {
     );
     const lost = watch(producer.send(record('a', 1)));
     await runtime.advance(10_000);
-    const reason = 'No broker leads payments-1 at present.';
+    const reason = 'Partition payments-1 has no leader.';
     expect(producer.health()).toMatchObject({ canSend: false, blocked: [{ name: 'partition payments-1', reason }] });
     expect(log).toEqual([expect.stringContaining(reason)]);
     await runtime.advance(20_001);
@@ -237,7 +237,7 @@ describe('health()', () => {
     await runtime.advance(2_000);
     expect(next.value).toBeDefined();
     expect(producer.health()).toMatchObject(healthy);
-    expect(log.at(-1)).toContain('Everything gets through again');
+    expect(log.at(-1)).toContain('The outage ended');
   });
 
   test('one question that nobody answered is told of while it is out; an idle producer does not take one failure for an outage', async () => {
@@ -254,7 +254,7 @@ describe('health()', () => {
     await runtime.advance(3_000);
     expect(producer.health()).toMatchObject({
       canSend: false,
-      reason: 'the cluster: No broker has answered for 6.0 s.',
+      reason: 'the cluster: No broker has responded for 6.0 s.',
     });
   });
 
@@ -288,7 +288,7 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject(healthy);
     await runtime.advance(10_000);
     expect(log).toEqual([
-      expect.stringMatching(/^Nothing gets through to the cluster for 5\.\d s: no answer\. What is sent/),
+      expect.stringMatching(/^Unable to write to the cluster for 5\.\d s: no answer\. Pending records are/),
     ]);
     expect(elsewhere.error).toBeUndefined();
   });
@@ -406,7 +406,7 @@ describe('waitForBrokersMs', () => {
     await runtime.advance(3_000);
     expect(outcome.value?.state).toBe('ready');
     expect(log).toHaveLength(1);
-    expect(log[0]).toContain('waits for its brokers');
+    expect(log[0]).toContain('is waiting up to 60000 ms for its brokers');
     await outcome.value?.close();
   });
 

@@ -1,21 +1,25 @@
 import { cluster, inSeconds, type Outages, outageAfterMs } from './observe/outages.ts';
 import type { ProducerState } from './stats/stats.ts';
 
-/** How a producer is. Plain JSON: answer a probe with it as it is. Times are ISO 8601, in UTC. */
+/** A producer's health as plain JSON, suitable as the body of a health probe. Times are ISO 8601 in UTC. */
 export interface ProducerHealth {
   readonly state: ProducerState;
-  /** Whether a record sent now can be expected to be stored. False once nothing got through for five seconds. */
+  /** Whether a record sent now can be expected to be written. False after five seconds of failures without a successful write. */
   readonly canSend: boolean;
-  /** Since when it can't; `null` while it can. */
+  /** Since when the producer has been unable to send; `null` while it can. */
   readonly since: string | null;
-  /** Why it can't; `null` while it can. */
+  /** Why the producer cannot send; `null` while it can. */
   readonly reason: string | null;
-  /** Records that were taken and not settled. */
+  /** Records accepted but not yet acknowledged or failed. */
   readonly pendingRecords: number;
-  /** What has failed, or not answered, for five seconds or more while somebody waits for it: the ten oldest. Others may work. */
+  /**
+   * The ten oldest error sources that have had failures or no response for at least five seconds while records wait for them.
+   * Other partitions may still work.
+   */
   readonly blocked: readonly BlockedPlace[];
 }
 
+/** An error source ("place"): a partition, or the whole cluster, that is currently unavailable. */
 export interface BlockedPlace {
   /** `partition payments-3`, or `the cluster`. */
   readonly name: string;
@@ -33,34 +37,34 @@ export interface Vitals {
   readonly notReadySinceMs: number;
   readonly pendingRecords: number;
   readonly outages: Outages;
-  /** When the cluster was asked for a sign of life that it still owes; `null` when it owes none. */
+  /** When the pending liveness probe was sent; `null` if none is pending. */
   readonly askedAtMs: number | null;
   readonly nowMs: number;
   readonly wallClockMs: number;
 }
 
-interface Trouble {
+interface OngoingError {
   readonly name: string;
   readonly sinceMs: number;
   readonly reason: string;
 }
 
-/** What fails, and who says nothing. Oldest first. */
-function troublesOf({ outages: { lasting }, askedAtMs, nowMs }: Vitals): readonly Trouble[] {
-  const troubles = lasting.map(({ place: { name }, sinceMs, reason }) => ({ name, sinceMs, reason }));
-  if (askedAtMs !== null && nowMs - askedAtMs >= outageAfterMs && !lasting.some(({ place }) => place === cluster)) {
-    const reason = `No broker has answered for ${inSeconds(nowMs - askedAtMs)}.`;
-    troubles.push({ name: cluster.name, sinceMs: askedAtMs, reason });
+/** Sources that are failing or unresponsive, oldest first. */
+function ongoingErrorsOf({ outages: { lasting }, askedAtMs, nowMs }: Vitals): readonly OngoingError[] {
+  const ongoing = lasting.map(({ source: { name }, sinceMs, reason }) => ({ name, sinceMs, reason }));
+  if (askedAtMs !== null && nowMs - askedAtMs >= outageAfterMs && !lasting.some(({ source }) => source === cluster)) {
+    const reason = `No broker has responded for ${inSeconds(nowMs - askedAtMs)}.`;
+    ongoing.push({ name: cluster.name, sinceMs: askedAtMs, reason });
   }
-  return troubles.sort((one, other) => one.sinceMs - other.sinceMs);
+  return ongoing.sort((one, other) => one.sinceMs - other.sinceMs);
 }
 
 export function healthOf(vitals: Vitals): ProducerHealth {
   const { state, error, pendingRecords, outages, nowMs, wallClockMs } = vitals;
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();
-  const troubles = troublesOf(vitals);
-  const [oldest] = troubles;
-  const blocked = troubles
+  const ongoing = ongoingErrorsOf(vitals);
+  const [oldest] = ongoing;
+  const blocked = ongoing
     .slice(0, blockedShown)
     .map(({ name, sinceMs, reason }) => ({ name, since: timeOf(sinceMs), reason }));
   const known = { state, pendingRecords, blocked };
@@ -68,7 +72,7 @@ export function healthOf(vitals: Vitals): ProducerHealth {
     const since = timeOf(vitals.notReadySinceMs);
     return { ...known, canSend: false, since, reason: error?.message ?? `The producer is ${state}.` };
   }
-  // While anything is stored, what fails is a part.
+  // As long as some writes succeed, the outage is partial.
   if (oldest === undefined || nowMs - outages.storedAtMs < outageAfterMs) {
     return { ...known, canSend: true, since: null, reason: null };
   }

@@ -1,4 +1,4 @@
-/** What applications use. */
+/** The producer API for applications. */
 
 export { Producer } from './abstract-producer.ts';
 export type { CloseOptions, CreateProducerOptions, SendOptions } from './call-options.ts';

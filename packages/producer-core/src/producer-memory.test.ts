@@ -183,7 +183,7 @@ describe('C14: memory', () => {
     expect(sends.map(({ value, error }) => (value === undefined ? (error as Error)?.message : 'stored'))).toEqual([
       'stored',
       'stored',
-      'Option partitioner threw for a record of topic payments. Nothing of the record was kept.',
+      'Option partitioner threw for a record of topic payments. The record was not sent.',
       'stored',
     ]);
     expect(producer.stats()).toMatchObject({ pendingRecords: 0, bufferUsedBytes: 0 });

@@ -183,13 +183,13 @@ describe('C8: the last problem of a record', () => {
     await runtime.settle();
     transport.only().refuse('NOT_ENOUGH_REPLICAS');
     await runtime.advance(9_000);
-    expect(producer.health().reason).toBe('partition payments-0: Broker 1 does not answer.');
+    expect(producer.health().reason).toBe('partition payments-0: Broker 1 is not responding.');
     await runtime.advance(1_001);
     expect(sent.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'unknown' });
     const { message, cause } = sent.error as Error;
-    expect(message).toContain('It may be stored or not');
-    expect(message).toContain('Last problem: The broker answered NOT_ENOUGH_REPLICAS (19) for payments-0.');
-    expect(message).not.toContain('sending it again is safe');
+    expect(message).toContain('The record may have been written');
+    expect(message).toContain('Last error: The broker returned NOT_ENOUGH_REPLICAS (19) for payments-0.');
+    expect(message).not.toContain('safe to resend');
     expect(cause).toMatchObject({ name: 'ProtocolError', errorName: 'NOT_ENOUGH_REPLICAS' });
   });
 });

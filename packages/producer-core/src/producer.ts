@@ -10,11 +10,11 @@ import { ConfigError, DeliveryError, ProducerClosedError, ProducerFencedError, S
 import { type Guarantees, guaranteesOf, startupReport } from './guarantees.ts';
 import { healthOf, type ProducerHealth } from './health.ts';
 import { withIdempotencyKey } from './idempotency-key.ts';
-import { askForMetadata } from './metadata/ask-for-metadata.ts';
 import { MetadataRefresher } from './metadata/metadata-refresher.ts';
+import { requestMetadata } from './metadata/request-metadata.ts';
+import { DeferredCallbacks } from './observe/deferred-callbacks.ts';
 import { Observer } from './observe/observer.ts';
 import { Outages, outageAfterMs } from './observe/outages.ts';
-import { Tellings } from './observe/tellings.ts';
 import type { ResolvedOptions } from './options.ts';
 import { BufferPool } from './partition/buffer-pool.ts';
 import { FlushTracker } from './partition/flush-tracker.ts';
@@ -35,7 +35,7 @@ import { pause } from './time/pause.ts';
 import { within } from './time/within.ts';
 import { CoordinatedSession } from './transaction/coordinated-session.ts';
 import { Coordinators } from './transaction/coordinators.ts';
-import { type TransactionRecords, Transactions } from './transaction/transactions.ts';
+import { TransactionManager, type TransactionRecords } from './transaction/transaction-manager.ts';
 import { StartAttempts } from './transport/start-attempts.ts';
 import type { ProtocolTransport } from './transport/transport.ts';
 
@@ -47,8 +47,8 @@ const transitions: Readonly<Record<ProducerState, readonly ProducerState[]>> = {
   closed: [],
 };
 
-/** Silence after which a question about the producer's health makes it ask its brokers. */
-const signOfLifeMs = 5_000;
+/** After this long without a response, a health check sends a liveness probe. */
+const probeAfterMs = 5_000;
 
 // The executor of every send's promise: one function for all, so that a send makes no closure of its own.
 let capturedResolve: (metadata: RecordMetadata) => void;
@@ -58,21 +58,21 @@ const capture = (resolve: (metadata: RecordMetadata) => void, reject: (error: Er
   capturedReject = reject;
 };
 
-/** One session with the brokers: one producer id, until it is closed or fenced. */
+/** One producer session: a single producer ID, until the producer is closed or fenced. */
 export class SessionProducer extends Producer {
   readonly guarantees: Guarantees;
   readonly #options: ResolvedOptions;
   readonly #observer: Observer;
   readonly #deadlines: DeadlineQueue;
-  readonly #secondQuestion = new CallbackDeadline((nowMs) => this.#askForSignOfLife(nowMs));
+  readonly #secondProbe = new CallbackDeadline((nowMs) => this.#probeLiveness(nowMs));
   readonly #identity: IdentitySource;
   /** @internal `null` without a transactional id. */
-  readonly transactions: Transactions | null;
-  /** Asks for the first producer id. */
+  readonly transactions: TransactionManager | null;
+  /** Obtains the first producer ID. */
   readonly #identify: (maxBlockMs: number, signal: AbortSignal) => Promise<void>;
   readonly #memory: BufferPool;
   readonly #flushes = new FlushTracker();
-  readonly #tellings = new Tellings();
+  readonly #deferred = new DeferredCallbacks();
   readonly #outages: Outages;
   readonly #accumulator: Accumulator;
   readonly #sender: Sender;
@@ -82,8 +82,8 @@ export class SessionProducer extends Producer {
   readonly #createdAtMs: number;
   readonly #lifetime = new AbortController();
   #state: ProducerState = 'initializing';
-  /** When the brokers were asked for a sign of life, while they owe it. */
-  #askedForLifeAtMs: number | null = null;
+  /** When the pending liveness probe was sent; `null` if none is pending. */
+  #probeSentAtMs: number | null = null;
   #stoppedAtMs: number | null = null;
   #fatalError: Error | null = null;
   readonly #closing = new Closing();
@@ -101,7 +101,7 @@ export class SessionProducer extends Producer {
       guarantees: this.guarantees,
       stats: () => this.stats(),
     });
-    this.#outages = new Outages(this.#observer, this.#tellings);
+    this.#outages = new Outages(this.#observer, this.#deferred);
     this.#deadlines = new DeadlineQueue(runtime, outsideCallers);
     const { transactionalId } = options;
     if (transactionalId === undefined) {
@@ -115,7 +115,7 @@ export class SessionProducer extends Producer {
       const session = new CoordinatedSession(transactionalId, options, coordinators, this.#observer, lifetime);
       this.#identity = session.identity;
       this.#identify = (maxBlockMs, signal) => session.first(maxBlockMs, signal);
-      this.transactions = new Transactions(
+      this.transactions = new TransactionManager(
         session,
         this.#transactionRecords(),
         options,
@@ -132,7 +132,7 @@ export class SessionProducer extends Producer {
       flushes: this.#flushes,
       metadata: this.#metadata,
       observer: this.#observer,
-      tellings: this.#tellings,
+      deferred: this.#deferred,
     };
     this.#sender = new Sender({
       ...ports,
@@ -145,8 +145,8 @@ export class SessionProducer extends Producer {
       fatal: (error) => this.#stop(error),
     });
     this.#accumulator = new Accumulator(ports, this.#sender);
-    this.#metadata.answerTo(
-      new TopicDirectory(this.#accumulator, this.#sender, this.#observer, this.#outages, this.#tellings, runtime),
+    this.#metadata.setListener(
+      new TopicDirectory(this.#accumulator, this.#sender, this.#observer, this.#outages, this.#deferred, runtime),
     );
   }
 
@@ -261,37 +261,37 @@ export class SessionProducer extends Producer {
   health(): ProducerHealth {
     const { runtime } = this.#options;
     const nowMs = runtime.monotonicMs();
-    if (this.#state === 'ready') this.#askForSignOfLife(nowMs);
+    if (this.#state === 'ready') this.#probeLiveness(nowMs);
     return healthOf({
       state: this.#state,
       error: this.#fatalError,
       notReadySinceMs: this.#stoppedAtMs ?? this.#createdAtMs,
       pendingRecords: this.#flushes.pendingRecords,
       outages: this.#outages,
-      askedAtMs: this.#askedForLifeAtMs,
+      askedAtMs: this.#probeSentAtMs,
       nowMs,
       wallClockMs: runtime.wallClockMs(),
     });
   }
 
-  /** An idle producer hears nothing of its brokers: whoever asks for its health has it ask, for the next time. */
-  #askForSignOfLife(nowMs: number): void {
-    if (this.#askedForLifeAtMs !== null || nowMs - this.#outages.heardAtMs < signOfLifeMs) return;
-    this.#askedForLifeAtMs = nowMs;
-    const answered = (tell: (nowMs: number) => void): void => {
-      this.#askedForLifeAtMs = null;
-      if (this.#state === 'ready') this.#sender.pass(() => tell(this.#options.runtime.monotonicMs()));
+  /** An idle producer gets no responses, so a health check sends a probe whose result the next check reports. */
+  #probeLiveness(nowMs: number): void {
+    if (this.#probeSentAtMs !== null || nowMs - this.#outages.respondedAtMs < probeAfterMs) return;
+    this.#probeSentAtMs = nowMs;
+    const answered = (report: (nowMs: number) => void): void => {
+      this.#probeSentAtMs = null;
+      if (this.#state === 'ready') this.#sender.pass(() => report(this.#options.runtime.monotonicMs()));
     };
     outsideCallers(() =>
-      askForMetadata(
+      requestMetadata(
         this.#options.transport,
         [],
         undefined,
-        () => answered((atMs) => this.#outages.clusterAnswered(atMs)),
+        () => answered((atMs) => this.#outages.clusterResponded(atMs)),
         (error) =>
           answered((atMs) => {
-            // One failure is no outage. The second question decides, and the next probe shouldn't have to ask it.
-            if (!this.#outages.isClusterFailing) this.#deadlines.set(this.#secondQuestion, nowMs + outageAfterMs);
+            // One failure is not an outage. A second probe decides, without waiting for the next health check.
+            if (!this.#outages.isClusterFailing) this.#deadlines.set(this.#secondProbe, nowMs + outageAfterMs);
             this.#outages.clusterFailed(error, atMs, nowMs);
           }),
       ),
@@ -344,7 +344,7 @@ export class SessionProducer extends Producer {
         cause: this.#fatalError,
       });
     }
-    throw new ProducerClosedError(`The producer is ${this.#state}. The record was not kept.`);
+    throw new ProducerClosedError(`The producer is ${this.#state}. The record was not sent.`);
   }
 
   /** The record as it is sent. */
@@ -386,7 +386,7 @@ export class SessionProducer extends Producer {
       this.#sender.pass(() => {
         this.#accumulator.stop(
           (topic, partition) =>
-            new DeliveryError('The producer was closed before the record could be sent. It is certainly not stored.', {
+            new DeliveryError('The producer was closed before the record could be sent. The record was not written.', {
               code: 'PRODUCER_CLOSED',
               fate: 'not-stored',
               attempts: 0,
@@ -404,7 +404,7 @@ export class SessionProducer extends Producer {
     this.#churn.closed(this.#createdAtMs, this.#options.runtime.monotonicMs(), this.#observer);
   }
 
-  /** Ends timers and questions. */
+  /** Cancels timers and pending requests. */
   #release(): void {
     this.#lifetime.abort(new ProducerClosedError('The producer was closed.'));
     this.#metadata.close();
@@ -435,7 +435,7 @@ export class SessionProducer extends Producer {
         this.#partitions(),
         (batch) => new ProducerFencedError(error.message, { ...detailsOf(batch, error), code }),
       );
-      this.#tellings.add(() => {
+      this.#deferred.add(() => {
         this.#observer.event({ type: 'fatal', error });
         this.#observer.warn(`The producer ${clientId} has stopped: ${error.message}`, 'SENDONCE_FATAL');
       });

@@ -88,7 +88,7 @@ describe('a record that can’t be sent is refused by the field’s name', () =>
 
   test('headers that can be spread into pairs say so', () => {
     expect(refusal({ topic: 't', value: 'v', headers: new Map() }).message).toBe(
-      "The record's headers must be a plain object or an array of [name, value] pairs, not an object (Map). Where it yields such pairs, write `headers: [...it]`.",
+      "The record's headers must be a plain object or an array of [name, value] pairs, not an object (Map). If it is an iterable of such pairs, write `headers: [...it]`.",
     );
     const bare = Object.assign(Object.create(null), { a: 'b' });
     expect(() => checkRecord({ topic: 't', value: 'v', headers: bare })).not.toThrow();

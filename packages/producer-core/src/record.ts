@@ -4,18 +4,21 @@ import type { RecordBytes, RecordHeaders } from './record-batch/record-fields.ts
 
 export type { RecordBytes, RecordHeaders };
 
-/** What an application sends. Strings are written as UTF-8. */
+/** A record to produce. Strings are encoded as UTF-8. */
 export interface ProducerRecord {
-  /** Not empty. */
+  /** The topic name. Must not be empty. */
   readonly topic: string;
-  /** Decides the partition unless `partition` does. `null` or absent: any partition. */
+  /** Determines the partition unless `partition` is set. Records without a key go to any partition. */
   readonly key?: RecordBytes | undefined;
   /** `null` is a tombstone. */
   readonly value: RecordBytes;
   readonly headers?: RecordHeaders | undefined;
   /** Overrides the partitioner. */
   readonly partition?: number | undefined;
-  /** Milliseconds since 1970-01-01 UTC; the time of the call by default. Old ones weaken retries: rule C19. */
+  /**
+   * Milliseconds since the Unix epoch. Old timestamps weaken duplicate detection on retries (rule C19).
+   * @defaultValue the time of the call
+   */
   readonly timestamp?: number | undefined;
 }
 
@@ -23,22 +26,22 @@ export interface ProducerRecord {
 export interface BatchAcknowledgement {
   readonly topic: string;
   readonly partition: number;
-  /** -1n: stored, but no answer said where. */
+  /** -1n if the batch was written but no response gave its offset. */
   readonly baseOffset: bigint;
   /** -1 unless the topic uses LogAppendTime. */
   readonly logAppendTimeMs: number;
 }
 
 /**
- * Where an acknowledged record is stored: plain data, to be compared, copied and cloned. It is an instance of a class, so that it can be put into
- * JSON; a copy can't. Comparisons that look at classes, too (`toStrictEqual`, `assert.deepStrictEqual`), take a copy: `{ ...metadata }`.
+ * The position of an acknowledged record. It is plain data that can be compared, copied and cloned. The class only adds `toJSON`,
+ * which copies lack. For comparisons that check prototypes (`toStrictEqual`, `assert.deepStrictEqual`), pass `{ ...metadata }`.
  */
 export class RecordMetadata {
   readonly topic: string;
   readonly partition: number;
-  /** -1n when the record is certainly stored but no answer said where. */
+  /** -1n if the record was written but no response gave its offset. */
   readonly offset: bigint;
-  /** Milliseconds since 1970-01-01 UTC: the record's, or the broker's where the topic uses LogAppendTime. */
+  /** Milliseconds since the Unix epoch: the record's timestamp, or the broker's if the topic uses LogAppendTime. */
   readonly timestamp: number;
 
   constructor(topic: string, partition: number, offset: bigint, timestamp: number) {
@@ -48,7 +51,7 @@ export class RecordMetadata {
     this.timestamp = timestamp;
   }
 
-  /** With the offset as text, since JSON has no BigInt. */
+  /** Returns the offset as a string, since JSON has no BigInt. */
   toJSON(): { topic: string; partition: number; offset: string; timestamp: number } {
     const { topic, partition, offset, timestamp } = this;
     return { topic, partition, offset: String(offset), timestamp };
@@ -83,20 +86,20 @@ function wrongBytes(field: string, value: unknown): ConfigError {
 
 function hintForValue(value: unknown): string {
   if (value === undefined) return ' Write `value: null` for a tombstone.';
-  return Array.isArray(value) || isPlainObject(value) ? ' Write it as text, with JSON.stringify for example.' : '';
+  return Array.isArray(value) || isPlainObject(value) ? ' Serialize it first, for example with JSON.stringify.' : '';
 }
 
 /** What kafkajs's `send` takes. */
 function manyInOne(): ConfigError {
   return new ConfigError(
-    'A record has a value of its own, and no messages: call send for each, or sendBatch with a list of records.',
+    'A record has one value, not a messages array. Call send for each message, or sendBatch with an array of records.',
     ['messages'],
   );
 }
 
 function wrongHeaders(headers: unknown): ConfigError {
   const isIterable = typeof headers === 'object' && headers !== null && Symbol.iterator in headers;
-  const hint = isIterable ? ' Where it yields such pairs, write `headers: [...it]`.' : '';
+  const hint = isIterable ? ' If it is an iterable of such pairs, write `headers: [...it]`.' : '';
   return new ConfigError(
     `The record's headers must be a plain object or an array of [name, value] pairs, not ${kindOf(headers)}.${hint}`,
     ['headers'],
@@ -137,7 +140,7 @@ export function checkRecord(record: ProducerRecord): void {
   const { topic, key, value, headers, partition, timestamp } = record;
   if (typeof topic !== 'string' || topic === '') {
     throw new ConfigError(
-      `The record's topic must be a string that is not empty, not ${topic === '' ? "''" : kindOf(topic)}.`,
+      `The record's topic must be a non-empty string, not ${topic === '' ? "''" : kindOf(topic)}.`,
       ['topic'],
     );
   }
@@ -148,14 +151,15 @@ export function checkRecord(record: ProducerRecord): void {
   if (key !== undefined && !isRecordBytes(key)) throw wrongBytes('key', key);
   if (headers !== undefined) checkHeaders(headers);
   if (partition !== undefined && !(Number.isInteger(partition) && partition >= 0)) {
-    throw new ConfigError(`The record's partition must be a whole number from 0, not ${shown(partition)}.`, [
+    throw new ConfigError(`The record's partition must be a non-negative integer, not ${shown(partition)}.`, [
       'partition',
     ]);
   }
   if (timestamp !== undefined && !(Number.isSafeInteger(timestamp) && timestamp >= 0)) {
-    throw new ConfigError(`The record's timestamp must be whole milliseconds since 1970, not ${shown(timestamp)}.`, [
-      'timestamp',
-    ]);
+    throw new ConfigError(
+      `The record's timestamp must be an integer number of milliseconds since the Unix epoch, not ${shown(timestamp)}.`,
+      ['timestamp'],
+    );
   }
 }
 
@@ -164,12 +168,12 @@ export function abortReason({ reason }: AbortSignal): Error {
   return reason ?? new DOMException('This operation was aborted', 'AbortError');
 }
 
-/** What the caller of a send that threw is told: a record that throws when it is read is a record that is wrong. */
+/** The error for a send that threw. A record whose getters throw counts as invalid. */
 export function refusalOf(error: unknown, signal: AbortSignal | undefined): Error {
   if (error instanceof SendonceError) return error;
   if (signal?.aborted === true && error === signal.reason) return abortReason(signal);
   return new ConfigError(
-    `The record can't be read: ${error instanceof Error ? error.message : kindOf(error)}. Nothing of it was kept.`,
+    `The record can't be read: ${error instanceof Error ? error.message : kindOf(error)}. It was not sent.`,
     ['record'],
     { cause: error },
   );

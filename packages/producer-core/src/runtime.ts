@@ -4,10 +4,10 @@ import { cancelTimeout, endOfTurn } from '#platform';
 export type TimerHandle = unknown;
 
 /**
- * Everything the producer takes from its surroundings: time, timers and chance (rule C17).
+ * The producer's source of time, timers and randomness (rule C17).
  *
- * The default, {@link platformRuntime}, uses the platform's. Tests pass the simulated runtime of
- * `@sendonce/producer-core/testing`, with which a run is a pure function of its seed.
+ * The default is {@link platformRuntime}. Tests pass the simulated runtime from `@sendonce/producer-core/testing`, which makes a
+ * run a pure function of its seed.
  */
 export interface Runtime {
   /** Milliseconds from an arbitrary start; never goes backwards. Durations and deadlines use this clock alone. */
@@ -15,11 +15,11 @@ export interface Runtime {
   /** Milliseconds since 1970-01-01 UTC. Used for record timestamps only; may jump. */
   wallClockMs(): number;
   /**
-   * Calls `callback` once, after at least `delayMs`, any finite number however large. On a platform where timers keep a process alive, these do: the producer has
-   * one only while something is not settled.
+   * Calls `callback` once, after at least `delayMs`, which may be any finite number. These timers keep the process alive; the
+   * producer only has one while work is pending.
    */
   schedule(delayMs: number, callback: () => void): TimerHandle;
-  /** Forgets a timer. A timer that already ran, or was cancelled, is ignored. */
+  /** Cancels a timer. Does nothing if it has already run or been cancelled. */
   cancel(timer: TimerHandle): void;
   /** Calls `callback` once, at the end of the current event-loop turn (`setImmediate`). */
   endOfTurn(callback: () => void): void;

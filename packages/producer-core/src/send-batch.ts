@@ -2,7 +2,7 @@ import { ConfigError, recognise, SendonceError } from './errors.ts';
 import type { CallSettler } from './partition/settler.ts';
 import type { ProducerRecord, RecordMetadata } from './record.ts';
 
-/** What became of one record of a `sendBatch`. */
+/** The result for one record of a `sendBatch` call. */
 export type SendBatchResult =
   | { readonly metadata: RecordMetadata; readonly error: null }
   | { readonly metadata: null; readonly error: Error };
@@ -20,7 +20,7 @@ export class SendBatchError extends SendonceError {
 }
 recognise('SendBatchError', SendBatchError);
 
-/** Gathers what became of the records of one `sendBatch`. */
+/** Collects the results of one `sendBatch` call. */
 class BatchCall implements CallSettler {
   readonly watch = null;
   readonly #stored: RecordMetadata[];

@@ -97,8 +97,8 @@ export const brokenProducers: readonly BrokenProducer[] = [
     patches: [
       {
         file: partition,
-        find: 'for (let index = 0; index < numberedCount; index++) {',
-        replace: 'for (let index = numberedCount - 1; index >= 0; index--) {',
+        find: 'for (let index = 0; index < sequencedCount; index++) {',
+        replace: 'for (let index = sequencedCount - 1; index >= 0; index--) {',
       },
       { file: partition, find: 'return batch.waitsForHead && index > 0 ? null : batch;', replace: 'return batch;' },
     ],
@@ -111,8 +111,8 @@ export const brokenProducers: readonly BrokenProducer[] = [
     patches: [
       {
         file: resolution,
-        find: '  const newestWaiting = numbered',
-        replace: "  if (numbered.length > 0) return { do: 'bump' };\n  const newestWaiting = numbered",
+        find: '  const newestWaiting = sequenced',
+        replace: "  if (sequenced.length > 0) return { do: 'bump' };\n  const newestWaiting = sequenced",
       },
     ],
   },
@@ -260,7 +260,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
       {
         file: resolution,
         find: 'return next === undefined ?',
-        replace: 'return next === undefined || numbered.some(({ isRefused }) => isRefused) ?',
+        replace: 'return next === undefined || sequenced.some(({ isRefused }) => isRefused) ?',
       },
     ],
   },
@@ -270,7 +270,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     focus: { profile: 'kafka-4', faultGapsMs: { refuseAfter: 60, restart: 150 } },
     seedsMax: 2000,
     seedsOnWireMax: 100,
-    patches: [{ file: resolution, find: 'index > newestWaiting && batch.unanswered > 0', replace: 'false' }],
+    patches: [{ file: resolution, find: 'index > newestWaiting && batch.inDoubtAttempts > 0', replace: 'false' }],
   },
   {
     name: 'what may still arrive under its old numbers gets new ones',
@@ -310,7 +310,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
         file: partition,
         find: '  #bump(nowMs: number): void {',
         replace: `  bumpToo(nowMs: number): void {
-    if (this.state !== 'flowing' || this.outstanding > 0 || this.#line.numberedCount === 0) return;
+    if (this.state !== 'flowing' || this.outstanding > 0 || this.#line.sequencedCount === 0) return;
     this.#moveTo('resolving');
     this.#bump(nowMs);
   }

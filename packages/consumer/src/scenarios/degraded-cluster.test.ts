@@ -28,14 +28,14 @@ test('brokers that start later are waited for where the caller says so', async (
     await expect(group.consume({ handle: () => {} })).rejects.toThrow('set waitForBrokersMs');
     const beganMs = group.runtime.monotonicMs();
     const inVain = group.consume({ waitForBrokersMs: 5_000, handle: () => {} });
-    await expect(inVain).rejects.toThrow('as long as waitForBrokersMs allows (5000 ms)');
+    await expect(inVain).rejects.toThrow('Gave up after waitForBrokersMs (5000 ms)');
     expect(group.runtime.monotonicMs() - beganMs).toBeGreaterThan(3_000);
     const starting = group.consume({ waitForBrokersMs: 60_000, handle: () => {} });
     await group.pause(20_000);
     for (const broker of brokers) broker.restart();
     await (await starting).ready();
   });
-  expect(group.warnings.filter((warning) => warning.includes('waits for its brokers'))).toHaveLength(2);
+  expect(group.warnings.filter((warning) => warning.includes('ms for its brokers'))).toHaveLength(2);
 });
 
 test('wrong credentials are told at once, and with the right ones it begins', async () => {

@@ -299,7 +299,9 @@ test.each(['fenced', 'closed'])(
       });
       await group.until(() => consumer.health().blocked.length > 0);
       await group.pause(60_000);
-      expect(consumer.health().blocked[0]?.reason).toContain(how === 'fenced' ? 'taken over' : 'closed');
+      expect(consumer.health().blocked[0]?.reason).toContain(
+        how === 'fenced' ? 'Another producer has fenced' : 'closed',
+      );
       expect(group.eventsOf('message-skipped')).toEqual([]);
       expect(group.committed()).toBe(0);
       await Promise.all([producer, ...newer].map((each) => each.close()));

@@ -7,17 +7,17 @@ interface Described {
   readonly description: string;
 }
 
-/** Exact, whatever the load: kept in a {@link Tally}. `labels` in the order in which their values are given. */
+/** An exact counter, kept in a {@link Tally}. `labels` are in the order in which their values are passed. */
 export interface CounterDefinition extends Described {
   readonly labels: readonly string[];
 }
 
-/** A picture of what happens, of every event while there are few, then of every n-th ({@link measuredPerSecond}). Its count is no rate. */
+/** A sampled histogram: every event at low rates, every n-th above {@link measuredPerSecond}. Do not use its count as a rate. */
 export interface HistogramDefinition extends Described {
   readonly boundaries: readonly number[];
 }
 
-/** The state of now, read when metrics are collected. */
+/** A current value, read when metrics are collected. */
 export type GaugeDefinition = Described;
 
 const topic = conventional.destinationName;
@@ -39,20 +39,20 @@ export const counters = {
   sentMessages: counter(
     'messaging.client.sent.messages',
     'message',
-    'Records whose send was settled, once each, however many attempts it took; with error.type those that failed.',
+    'Records that were acknowledged or failed, counted once regardless of retries. Failed records have error.type.',
     topic,
     errorType,
   ),
   recordSends: counter(
     'sendonce.producer.record.sends',
     'record',
-    'Records put on the wire, again and again included. Java: record-send-total.',
+    'Records sent to a broker, including retries. Java: record-send-total.',
     topic,
   ),
   recordRetries: counter(
     'sendonce.producer.record.retries',
     'record',
-    'Records put on the wire again, by why. Java: record-retry-total.',
+    'Records resent to a broker, by cause. Java: record-retry-total.',
     topic,
     errorType,
     own.retryClass,
@@ -60,7 +60,7 @@ export const counters = {
   batchAttempts: counter(
     'sendonce.producer.batch.attempts',
     'attempt',
-    'Attempts that ended: one batch in one request.',
+    'Completed attempts. An attempt is one batch in one produce request.',
     topic,
     own.attemptOutcome,
     own.resend,
@@ -69,7 +69,7 @@ export const counters = {
   recordErrors: counter(
     'sendonce.producer.record.errors',
     'record',
-    'Records that failed for good, by error and by what is known of their fate. Java: record-error-total.',
+    'Records that failed permanently, by error type and delivery status (sendonce.fate). Java: record-error-total.',
     topic,
     errorType,
     own.fate,
@@ -77,51 +77,51 @@ export const counters = {
   batchSplits: counter(
     'sendonce.producer.batch.splits',
     'split',
-    'Batches split in two because the broker found them too large. Java: batch-split-total.',
+    'Batches split in two because the broker rejected them as too large. Java: batch-split-total.',
     topic,
   ),
   bufferRejected: counter(
     'sendonce.producer.buffer.rejected',
     'record',
-    'Records refused because bufferMemory was full. Java: buffer-exhausted-total.',
+    'Records rejected because bufferMemory was full. Java: buffer-exhausted-total.',
     topic,
   ),
   epochBumps: counter(
     'sendonce.producer.epoch.bumps',
     'bump',
-    'Partitions that took their next epoch, by why.',
+    'Producer epoch bumps of partitions, by reason.',
     own.reason,
   ),
   resolutions: counter(
     'sendonce.producer.resolutions',
     'resolution',
-    'Partitions that had to find out what is stored before they could go on, by why.',
+    'Times that a partition paused to determine which batches were written, by reason.',
     own.reason,
   ),
   dataLossSuspected: counter(
     'sendonce.producer.data_loss.suspected',
     'suspicion',
-    'The broker does not have what it acknowledged.',
+    'Times that a broker appeared to have lost acknowledged records.',
     topic,
     own.reason,
   ),
   retriesUnprotected: counter(
     'sendonce.producer.retries.unprotected',
     'topic',
-    'Topics that got records older than brokers remember a producer: their retries may be stored twice.',
+    'Topics sent records with timestamps near or beyond producer ID expiration, whose retries may create duplicates.',
     topic,
   ),
   idAssignments: counter(
     'sendonce.producer.id.assignments',
     'assignment',
-    'Producer ids received, by why they were asked for.',
+    'Producer IDs and epochs obtained through InitProducerId, by reason for the request.',
     own.reason,
   ),
-  idFailures: counter('sendonce.producer.id.failures', 'failure', 'Requests for a producer id that failed.', errorType),
+  idFailures: counter('sendonce.producer.id.failures', 'failure', 'Failed InitProducerId requests.', errorType),
   duplicates: counter(
     'sendonce.producer.duplicates',
     'record',
-    'Records of retries that the broker recognised (confirmed), or may have (possible: an upper bound, not a count).',
+    'Retried records that the broker deduplicated (confirmed) or may have deduplicated (possible, an upper bound).',
     topic,
     own.duplicate,
     own.duplicateEvidence,
@@ -129,20 +129,20 @@ export const counters = {
   sequenceErrors: counter(
     'sendonce.producer.sequence.errors',
     'error',
-    'Answers that name the numbers: out of order, unknown producer, old epoch. With cascade=true the echo of an earlier failure.',
+    'Produce responses with a sequence number, producer ID or epoch error. cascade=true marks those caused by an earlier failure.',
     errorType,
     own.cascade,
   ),
   unheardFailures: counter(
     'sendonce.producer.record.unheard',
     'record',
-    'Records that failed and for which nobody listened.',
+    'Unhandled failures: records that failed after enqueue was called without a callback.',
     topic,
   ),
   leaderChanges: counter(
     'sendonce.producer.leader.changes',
     'change',
-    'Partitions seen to change their leader.',
+    'Partition leader changes seen by the producer.',
     topic,
   ),
   metadataFailures: counter(
@@ -154,18 +154,18 @@ export const counters = {
   fatal: counter(
     'sendonce.producer.fatal',
     'producer',
-    'Producers that stopped for good: fenced, or a broken invariant.',
+    'Producers that stopped permanently, because they were fenced or hit an internal error.',
     errorType,
   ),
   churnWarnings: counter(
     'sendonce.producer.churn.warnings',
     'warning',
-    'Processes that were told that they create many short-lived producers.',
+    'Warnings, at most one per process, about creating many short-lived producers.',
   ),
   transactions: counter(
     'sendonce.producer.transactions',
     'transaction',
-    'Transactions by how they ended, and why those that are not known to be committed are not.',
+    'Completed transactions by outcome, with the error type for those that are aborted or unknown.',
     own.transactionOutcome,
     errorType,
   ),
@@ -173,14 +173,14 @@ export const counters = {
   consumedMessages: counter(
     'messaging.client.consumed.messages',
     'message',
-    'Messages handed to the deduplicator, once for each delivery.',
+    'Messages passed to the deduplicator, counted once per delivery.',
     topic,
     errorType,
   ),
   dedupMessages: counter(
     'sendonce.consumer.dedup.messages',
     'message',
-    'Messages by what became of them.',
+    'Messages by deduplication outcome.',
     own.dedupOutcome,
     own.dedupFailure,
     own.dedupStore,
@@ -189,7 +189,7 @@ export const counters = {
   partitionBlocks: counter(
     'sendonce.consumer.dedup.partition.blocks',
     'delivery',
-    'Deliveries of a message that its partition could not go past.',
+    'Deliveries of a message that blocked its partition.',
     topic,
     own.dedupOutcome,
     own.dedupNamespace,
@@ -205,31 +205,31 @@ export const counters = {
   leaseTakeovers: counter(
     'sendonce.consumer.dedup.lease.takeovers',
     'takeover',
-    'Claims that took over a key whose lease had ended.',
+    'Claims that took over a key whose lease had expired.',
     own.dedupNamespace,
   ),
   leasesLost: counter(
     'sendonce.consumer.dedup.lease.losses',
     'lease',
-    'Leases that ended while their handler was running.',
+    'Leases that were lost while their handler was running.',
     own.dedupNamespace,
   ),
   claimsForgotten: counter(
     'sendonce.consumer.dedup.claims.forgotten',
     'claim',
-    'Claims that the store had forgotten when their handler was through.',
+    'Claims that were missing from the store when their handler finished.',
     own.dedupNamespace,
   ),
   transactionRetries: counter(
     'sendonce.consumer.dedup.transaction.retries',
     'retry',
-    'Transactions run again because the database asked for it.',
+    'Database transactions retried after a retriable database error.',
     own.dedupNamespace,
   ),
   propagationConflicts: counter(
     'sendonce.propagation.conflicts',
     'message',
-    'Messages with more than one trace context header: none of them was used.',
+    'Messages with more than one trace context header, so that none was used.',
   ),
 } as const satisfies Record<string, CounterDefinition>;
 
@@ -237,55 +237,55 @@ export const histograms = {
   operationDuration: {
     name: 'messaging.client.operation.duration',
     unit: 's',
-    description: 'From the call of send to its settlement, retries included.',
+    description: 'Time from the send call to its acknowledgement or failure, including retries.',
     boundaries: seconds,
   },
   attemptDuration: {
     name: 'sendonce.producer.attempt.duration',
     unit: 's',
-    description: "One produce request's round trip. Java: request-latency.",
+    description: 'Round-trip time of a produce request. Java: request-latency.',
     boundaries: seconds,
   },
   queueDuration: {
     name: 'sendonce.producer.queue.duration',
     unit: 's',
-    description: "From a batch's first record to its first attempt. Java: record-queue-time.",
+    description: "Time from a batch's first record to its first attempt. Java: record-queue-time.",
     boundaries: [0.000_1, 0.000_5, 0.001, 0.002_5, ...seconds],
   },
   batchSize: {
     name: 'sendonce.producer.batch.size',
     unit: 'By',
-    description: 'Size of a batch when it first leaves. Java: batch-size.',
+    description: 'Size of a batch when it is first sent. Java: batch-size.',
     boundaries: bytes,
   },
   batchRecords: {
     name: 'sendonce.producer.batch.records',
     unit: '{record}',
-    description: 'Records in a batch when it first leaves.',
+    description: 'Records in a batch when it is first sent.',
     boundaries: counts,
   },
   attemptCount: {
     name: 'sendonce.producer.batch.attempt_count',
     unit: '{attempt}',
-    description: 'Attempts that a batch took until it was settled.',
+    description: 'Attempts per batch until it was acknowledged or failed.',
     boundaries: [1, 2, 3, 4, 5, 8, 13, 21, 34],
   },
   transactionDuration: {
     name: 'sendonce.producer.transaction.duration',
     unit: 's',
-    description: 'How long a transaction was open: nobody who reads committed records got past it.',
+    description: 'Time that a transaction was open, and so blocked read_committed consumers.',
     boundaries: seconds,
   },
   processDuration: {
     name: 'messaging.process.duration',
     unit: 's',
-    description: 'From handing a message to the deduplicator to its outcome.',
+    description: 'Time from passing a message to the deduplicator to its outcome.',
     boundaries: seconds,
   },
   dedupDuration: {
     name: 'sendonce.consumer.dedup.duration',
     unit: 's',
-    description: "One request to the deduplicator's store.",
+    description: "Duration of one request to the deduplicator's store.",
     boundaries: [0.000_1, 0.000_5, 0.001, 0.002_5, ...seconds],
   },
 } as const satisfies Record<string, HistogramDefinition>;
@@ -294,22 +294,22 @@ export const gauges = {
   bufferAvailable: {
     name: 'sendonce.producer.buffer.available',
     unit: 'By',
-    description: 'bufferMemory that is free. Java: buffer-available-bytes.',
+    description: 'Unused bufferMemory. Java: buffer-available-bytes.',
   },
   bufferLimit: {
     name: 'sendonce.producer.buffer.limit',
     unit: 'By',
-    description: 'bufferMemory. Java: buffer-total-bytes.',
+    description: 'The configured bufferMemory. Java: buffer-total-bytes.',
   },
   requestsInFlight: {
     name: 'sendonce.producer.request.inflight',
     unit: '{request}',
-    description: 'Produce requests without an answer. Java: requests-in-flight.',
+    description: 'Produce requests awaiting a response. Java: requests-in-flight.',
   },
   recordsPending: {
     name: 'sendonce.producer.record.pending',
     unit: '{record}',
-    description: 'Records taken and not settled.',
+    description: 'Records accepted but not yet acknowledged or failed.',
   },
   producersActive: {
     name: 'sendonce.producer.active',
@@ -319,7 +319,7 @@ export const gauges = {
   hookFailures: {
     name: 'sendonce.producer.hook.failures',
     unit: '{failure}',
-    description: 'Hooks and callbacks that threw, in the producers that are not closed.',
+    description: 'Exceptions thrown by hooks and callbacks, summed over the producers that are still open.',
   },
 } as const satisfies Record<string, GaugeDefinition>;
 

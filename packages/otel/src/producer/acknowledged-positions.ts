@@ -28,7 +28,10 @@ export class AcknowledgedPositions {
     partitions.set(name, { producerId, epoch, baseSequence, baseOffset });
   }
 
-  /** Whether a batch with later numbers was acknowledged at a later offset: then this one had been stored before that one. */
+  /**
+   * Whether a batch with later sequence numbers was acknowledged at a later offset, which proves that this one was written
+   * earlier.
+   */
   isBehind(batch: BatchInfo, baseOffset: bigint): boolean {
     const newest = this.#producers.get(batch.producer)?.get(`${batch.partition} ${batch.topic}`);
     if (newest === undefined || baseOffset < 0n || !isSameSession(newest, batch)) return false;

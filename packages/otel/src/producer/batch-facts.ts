@@ -3,16 +3,16 @@ import type { AttemptInfo, AttemptOutcome, BatchInfo } from '@sendonce/producer-
 import type { AcknowledgedPositions } from './acknowledged-positions.ts';
 import { type RetryClass, retryClassOf } from './retry-class.ts';
 
-/** `confirmed`: the broker recognised a repeat. `possible`: it may have; nobody can tell. */
+/** `confirmed`: the broker deduplicated a retry. `possible`: it may have; the response does not say. */
 export type DuplicateCertainty = 'none' | 'possible' | 'confirmed';
 
 /** Why a duplicate is called confirmed or possible. */
 export type DuplicateEvidence =
-  /** The broker answered DUPLICATE_SEQUENCE_NUMBER. */
+  /** The broker returned DUPLICATE_SEQUENCE_NUMBER. */
   | 'duplicate-answer'
   /** The same leader had stored it when too few replicas did. */
   | 'after-append'
-  /** Its offset lies before that of a batch with later numbers, so it was stored before that one. */
+  /** Its offset lies before that of a batch with later sequence numbers, so it was stored before that one. */
   | 'earlier-offset'
   /** Stored by a retry after an attempt that may have been stored. */
   | 'retry-after-ambiguous';
@@ -23,10 +23,10 @@ export interface BatchMember {
   readonly context: Context;
 }
 
-/** What became of one batch so far: the source of its spans and of what is counted about it. */
+/** The history of one batch, from which its spans and metrics are derived. */
 export class BatchFacts {
   readonly batch: BatchInfo;
-  /** Attempts that ended, those that never left included. */
+  /** Completed attempts, including those that were never sent. */
   attempts = 0;
   /** In the order in which they first came up. */
   readonly retryClasses: RetryClass[];
@@ -62,20 +62,20 @@ export class BatchFacts {
     this.queueMs = whole?.queueMs ?? null;
   }
 
-  /** It is about to leave with numbers: its first, or new ones after a bump. */
+  /** It is about to be sent with new sequence numbers: its first, or after an epoch bump. */
   drained(): void {
     this.#drains++;
-    // Rule C9: it gets new ones only when none of what was sent under the old ones is stored.
+    // Rule C9: a batch is resequenced only if no earlier attempt was written.
     this.#mayBeStored = false;
     this.#appendedBy = null;
   }
 
-  /** How often it got new numbers. */
+  /** How often it was resequenced. */
   get epochBumps(): number {
     return Math.max(0, this.#drains - 1);
   }
 
-  /** Nothing more will be heard of it. */
+  /** No more hooks will be called for it. */
   get isOver(): boolean {
     return this.isSettled && this.attemptsOut === 0;
   }

@@ -80,7 +80,7 @@ export class BatchTrace {
     return this.#hasEnded && this.#open.size === 0;
   }
 
-  /** Its numbers are new: the partition took its next epoch. */
+  /** The batch was resequenced after an epoch bump. */
   renumbered(): void {
     this.event('sendonce.renumbered', numbersOf(this.#facts.batch));
   }

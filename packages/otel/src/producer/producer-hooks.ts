@@ -3,13 +3,13 @@ import { measuredPerSecond } from '../measured-per-second.ts';
 import { Pacer } from '../pacer.ts';
 import { own } from '../semconv.ts';
 import { AcknowledgedPositions } from './acknowledged-positions.ts';
-import type { BatchBook } from './batch-book.ts';
+import type { BatchRegistry } from './batch-registry.ts';
 import type { ProducerMetrics } from './producer-metrics.ts';
 import type { ProducerSpans } from './producer-spans.ts';
 import type { TransactionSpans } from './transaction-spans.ts';
 
 export interface ProducerHookParts {
-  readonly book: BatchBook;
+  readonly registry: BatchRegistry;
   readonly spans: ProducerSpans;
   readonly transactions: TransactionSpans;
   readonly metrics: ProducerMetrics;
@@ -21,7 +21,7 @@ export interface ProducerHookParts {
 
 /** Turns what a producer says into spans and metrics. */
 export function createProducerHooks({
-  book,
+  registry,
   spans,
   transactions,
   metrics,
@@ -55,7 +55,7 @@ export function createProducerHooks({
       metrics.producerClosed(producer);
       spans.abandon(producer);
       transactions.abandon(producer);
-      book.forget(producer);
+      registry.forget(producer);
     },
     onProducerIdRequested: whenEnabled((request) => spans.idRequested(request)),
     onProducerIdAnswered: whenEnabled((request, outcome) => {
@@ -68,19 +68,19 @@ export function createProducerHooks({
       const drainedMs = performance.now();
       measured.adapt(drainedMs);
       roots.adapt(drainedMs);
-      const facts = book.of(batch);
+      const facts = registry.of(batch);
       facts.drained();
       spans.batchDrained(facts);
     }),
     onBatchSplit: whenEnabled((batch, parts) => {
-      const whole = book.of(batch);
-      book.split(whole, parts);
+      const whole = registry.of(batch);
+      registry.split(whole, parts);
       metrics.batchSplit(whole);
       spans.batchSplit(whole, parts);
-      book.settled(whole);
+      registry.settled(whole);
     }),
     onAttemptStarted: whenEnabled((attempt) => {
-      const facts = book.of(attempt.batch);
+      const facts = registry.of(attempt.batch);
       if (facts.queueMs === null) {
         facts.queueMs = attempt.startedAtMs - attempt.batch.createdAtMs;
         metrics.batchLeaves(facts);
@@ -90,20 +90,20 @@ export function createProducerHooks({
       spans.attemptStarted(facts, attempt);
     }),
     onAttemptEnded: whenEnabled((attempt, outcome) => {
-      const facts = book.find(attempt.batch);
+      const facts = registry.find(attempt.batch);
       // It started before telemetry was switched on, or its producer is closed.
       if (facts === undefined) return;
       facts.attemptsOut--;
       facts.attemptEnded(attempt, outcome, positions);
       metrics.attemptEnded(facts, attempt.startedAtMs, outcome);
       spans.attemptEnded(facts, attempt, outcome);
-      book.looked(facts);
+      registry.looked(facts);
     }),
     onBatchSettled: whenEnabled((batch, outcome) => {
-      const facts = book.of(batch);
+      const facts = registry.of(batch);
       metrics.batchSettled(facts, outcome);
       spans.batchSettled(facts, outcome);
-      book.settled(facts);
+      registry.settled(facts);
     }),
     onTransactionStarted: whenEnabled((transaction) => transactions.started(transaction)),
     onTransactionEnded: whenEnabled((transaction, end) => {

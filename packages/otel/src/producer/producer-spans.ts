@@ -193,7 +193,9 @@ export class ProducerSpans implements RecordWatchOwner {
     span.end(this.#ports.clock.now());
   }
 
-  /** Ends what is still open, of one producer or of all. A producer that closed has settled everything; a transport may still owe answers. */
+  /**
+   * Ends the open spans of one producer, or of all. A closed producer has no pending records, but responses may be outstanding.
+   */
   abandon(producer: ProducerInfo | null): void {
     for (const [facts, batchTrace] of this.#openBatches) {
       if (producer !== null && facts.batch.producer !== producer) continue;

@@ -6,7 +6,7 @@ import { markFailed } from '../failed-span.ts';
 import { conventional, own } from '../semconv.ts';
 import type { BatchFacts } from './batch-facts.ts';
 
-/** What a record's watch tells. */
+/** The callbacks of a record's watch. */
 export interface RecordWatchOwner {
   /** The record is in this batch, which is about to leave. */
   joined(record: RecordTrace, batch: BatchInfo): void;
@@ -72,7 +72,7 @@ export class RecordTrace implements RecordWatch {
   }
 }
 
-/** What is told of a batch's way, on its own span and on those of its records. */
+/** The attributes of a batch's delivery, for its own span and those of its records. */
 export function factAttributes(facts: BatchFacts | null): Attributes {
   if (facts === null) return {};
   const attributes: Attributes = {

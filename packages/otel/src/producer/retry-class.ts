@@ -1,18 +1,17 @@
 import type { AttemptOutcome } from '@sendonce/producer-core';
 
 /**
- * Why an attempt has to be made again, in few words:
- *
- * - `leadership`: the broker does not lead the partition (any more, or yet).
- * - `unreachable`: nothing of the request left.
- * - `ambiguous`: no answer, or one that does not say whether it was stored. What idempotence is for.
- * - `after-append`: the leader stored it, and not enough replicas did.
- * - `availability`: too few replicas in sync, a broken disk, a quota.
- * - `cascade`: out of order because an earlier batch of the partition has to come first. Follows another failure.
- * - `identity`: the broker lost the producer's state, or never had it, or knows a newer epoch.
- * - `size`: too large for the broker, sent again in halves.
- * - `corruption`: the bytes arrived damaged.
- * - `other`: refused for a reason of its own.
+ * Why an attempt must be retried:
+ * - `leadership`: the broker is not, or not yet, the partition's leader.
+ * - `unreachable`: the request was never sent.
+ * - `ambiguous`: no response, or one that does not say whether the batch was written. Idempotence makes this safe.
+ * - `after-append`: the leader wrote it, but too few replicas did.
+ * - `availability`: too few in-sync replicas, a disk failure or a quota.
+ * - `cascade`: out of order because an earlier batch of the partition failed.
+ * - `identity`: the broker has no state for the producer, or knows a newer epoch.
+ * - `size`: too large for the broker, so it is split and resent.
+ * - `corruption`: the bytes arrived corrupted.
+ * - `other`: rejected for another reason.
  */
 export type RetryClass =
   | 'leadership'

@@ -18,7 +18,7 @@ import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/produce
 import { createMemoryCluster, type MemoryCluster, type MemoryClusterOptions } from '@sendonce/transport-memory';
 import { onTestFinished } from 'vitest';
 import type { TelemetryOptions } from '../options.ts';
-import type { BatchBook } from '../producer/batch-book.ts';
+import type { BatchRegistry } from '../producer/batch-registry.ts';
 import { assembleTelemetry, type Telemetry } from '../telemetry.ts';
 
 /** Keeps spans, and counts that what was started has ended. */
@@ -67,7 +67,7 @@ export interface Collected {
 
 export interface Observed {
   readonly telemetry: Telemetry;
-  readonly book: BatchBook;
+  readonly registry: BatchRegistry;
   readonly spans: SpanKeeper;
   readonly tracerProvider: TracerProvider;
   collect(): Promise<Collected>;
@@ -93,14 +93,14 @@ export function observed(options: TelemetryOptions = {}, sampler?: Sampler): Obs
   const tracerProvider = new TracerProvider({ spanProcessors: [spans], ...(sampler === undefined ? {} : { sampler }) });
   const reader = new PulledReader();
   const meterProvider = new MeterProvider({ readers: [reader] });
-  const { telemetry, book } = assembleTelemetry({
+  const { telemetry, registry } = assembleTelemetry({
     tracerProvider,
     meterProvider,
     propagator: w3c,
     ...everySpan,
     ...options,
   });
-  return { telemetry, book, spans, tracerProvider, collect: () => collectFrom(reader) };
+  return { telemetry, registry, spans, tracerProvider, collect: () => collectFrom(reader) };
 }
 
 export async function collectFrom(reader: MetricReader): Promise<Collected> {

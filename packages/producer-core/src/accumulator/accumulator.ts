@@ -1,14 +1,14 @@
 import { outsideCallers } from '#platform';
 import type { SendonceError } from '../errors.ts';
 import type { MetadataRefresher } from '../metadata/metadata-refresher.ts';
+import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
-import type { Tellings } from '../observe/tellings.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { ProducerBatch } from '../partition/batch.ts';
 import type { BufferPool } from '../partition/buffer-pool.ts';
 import type { FlushTracker } from '../partition/flush-tracker.ts';
 import type { Partition } from '../partition/partition.ts';
-import { type RejectOrIndex, type Settler, tellFailure } from '../partition/settler.ts';
+import { notifyFailure, type RejectOrIndex, type Settler } from '../partition/settler.ts';
 import { StickyPartition } from '../partitioner/sticky-partition.ts';
 import { abortReason, type ProducerRecord } from '../record.ts';
 import { batchHeaderBytes, encodedRecordSize, RecordBatchWriter } from '../record-batch/index.ts';
@@ -29,22 +29,22 @@ export interface AccumulatorPorts {
   readonly flushes: FlushTracker;
   readonly metadata: MetadataRefresher;
   readonly observer: Observer;
-  readonly tellings: Tellings;
+  readonly deferred: DeferredCallbacks;
 }
 
 /** `wait`: as `send`, up to `maxBlockMs`. `now`: as `enqueue`, refused when memory is full. */
 export type TakeMode = 'wait' | 'now';
 
-/** A partition that changes after this many bytes at least gets batches that are worth a request. */
+/** The sticky partition gets at least this many bytes, so that batches are worth a request. */
 const stickySwitchBytesMin = 16_384;
 
-/** Of so many forgotten topics the id is remembered, so that one which was made again meanwhile is told of. */
+/** The IDs of this many dropped topics are kept, to detect that one was recreated meanwhile. */
 const formerTopicsMax = 1_000;
 
 /** Puts each record into its partition's open batch, encoded once, or lets it wait for metadata or memory (rules C1, C14). */
 export class Accumulator {
   readonly topics = new Map<string, TopicState>();
-  /** Records that are taken, and in no batch yet. */
+  /** Records accepted but not yet in a batch. */
   waitingRecords = 0;
 
   readonly #options: ResolvedOptions;
@@ -53,7 +53,7 @@ export class Accumulator {
   readonly #flushes: FlushTracker;
   readonly #sender: Sender;
   readonly #memoryWaiters = new Fifo<WaitingRecord>();
-  /** Ids of forgotten topics, the longest forgotten first. */
+  /** IDs of dropped topics, oldest first. */
   readonly #formerTopicIds = new Map<string, string>();
   #readyWaiters: (() => void)[] = [];
   #lastTopic: TopicState | null = null;
@@ -68,7 +68,7 @@ export class Accumulator {
     this.#memory.whenFreed(() => this.#admitMemoryWaiters());
   }
 
-  /** Whether callers of `enqueue` may go on: at least half of the memory is free, and nobody waits for it. */
+  /** Whether `enqueue` callers may continue: at least half the buffer is free, and no record waits for memory. */
   get hasRoom(): boolean {
     return this.#memory.usedBytes * 2 <= this.#memory.limitBytes && this.#memoryWaiters.length === 0;
   }
@@ -95,7 +95,7 @@ export class Accumulator {
   }
 
   /**
-   * Takes a record, or throws and has kept nothing of it. The settler hears of it exactly once after this returned.
+   * Accepts a record, or throws and keeps nothing. After it returns, the settler is called exactly once.
    * @throws {RecordTooLargeError | ConfigError | BufferFullError | DeliveryError}
    */
   take(
@@ -109,8 +109,8 @@ export class Accumulator {
     const timestamp = record.timestamp ?? this.#options.runtime.wallClockMs();
     if (record.timestamp !== undefined)
       reportOldTimestamp(topic, record.timestamp, this.#options, this.#ports.observer);
-    // Chosen now, whoever waits for memory: a record must not get ahead of one that waits for a partition which is not there yet.
-    // And what a partitioner sends while such records are let in comes after them.
+    // The partition is chosen now even if records wait for memory, so that this one cannot overtake a record waiting for a new
+    // partition. Records that a partitioner sends while those are admitted queue behind them.
     const partition = topic.isAdmitting || topic.partitions.length === 0 ? null : this.#partitionOf(topic, record);
     if (partition === null) {
       topic.waiting.push(this.#wait(topic, record, timestamp, settler, rejectOrIndex, mode, 'topic', signal));
@@ -121,7 +121,7 @@ export class Accumulator {
     ) {
       this.#flushes.pendingRecords++;
     } else if (mode === 'now') {
-      throw bufferFullError(this.#memory.limitBytes, 'enqueue does not wait: wait for producer.ready() first.');
+      throw bufferFullError(this.#memory.limitBytes, 'enqueue does not block; await producer.ready() first.');
     } else {
       const waiting = this.#wait(topic, record, timestamp, settler, rejectOrIndex, mode, 'memory', signal);
       waiting.partition = partition.index;
@@ -173,15 +173,15 @@ export class Accumulator {
         waiting.waitsFor = 'memory';
         this.#memoryWaiters.push(waiting);
       }
-      // It stays in line while the partitioner is asked, so that whatever fails the line then fails it, too.
+      // It stays queued while the partitioner runs, so that anything that fails the queue fails it too.
       if (topic.waiting.peek() === waiting) topic.waiting.shift();
     }
     topic.isAdmitting = false;
   }
 
-  /** Drops a topic for which nothing waits and of which nothing is under way: topics that come and go must not add up. */
+  /** Drops an idle topic, so that short-lived topics do not accumulate. */
   forget(topic: TopicState): void {
-    // Who waits for memory has a partition already.
+    // A record that waits for memory already has a partition.
     if (topic.isWaitedFor || this.#memoryWaiters.length > 0) return;
     const partitions = [...topic.allPartitions()];
     if (!partitions.every(({ isIdle }) => isIdle) || !this.#sender.forget(partitions)) return;
@@ -223,7 +223,7 @@ export class Accumulator {
   #partitionOf(topic: TopicState, record: ProducerRecord): Partition | null {
     const partition = topic.partitions[choosePartition(topic, record, this.#options.partitioner)];
     if (partition !== undefined) return partition;
-    // The topic may have grown: worth one question, unless it was asked just now.
+    // The topic may have gained partitions: refresh its metadata, unless that just happened.
     const age = this.#options.runtime.monotonicMs() - topic.refreshedAtMs;
     if (age > this.#options.retryBackoffMs) return null;
     throw noPartitionError(topic, record.partition!);
@@ -252,7 +252,7 @@ export class Accumulator {
       if (batch !== null) this.#appended(partition, batch, settler, rejectOrIndex, timestamp);
       return batch;
     } finally {
-      // Whatever became of the record: the batch that was closed for it is ready.
+      // Even if the record failed, the batch that was closed for it is ready.
       if (open !== null) this.#sender.wake(partition);
     }
   }
@@ -323,7 +323,7 @@ export class Accumulator {
     if (chargedBytes > 0 && chargedBytes > this.#memory.availableBytes) {
       throw bufferFullError(
         this.#memory.limitBytes,
-        `${topic.name}'s metadata is not there yet, and what waits for it fills the memory.`,
+        `Records waiting for the metadata of topic ${topic.name} have filled it.`,
       );
     }
     this.#memory.charge(chargedBytes);
@@ -409,11 +409,11 @@ export class Accumulator {
     this.#memory.discharge(waiting.chargedBytes);
     this.#dropSettledHeads(waiting.topic.waiting);
     this.#dropSettledHeads(this.#memoryWaiters);
-    const { observer, tellings } = this.#ports;
-    tellings.add(() => {
+    const { observer, deferred } = this.#ports;
+    deferred.add(() => {
       const { topic, record, settler, rejectOrIndex, flushGroup } = waiting;
       observer.recordRefused(topic.name, error);
-      if (!tellFailure(settler, rejectOrIndex, error, observer.callbackFailed)) {
+      if (!notifyFailure(settler, rejectOrIndex, error, observer.callbackFailed)) {
         observer.unheard(topic.name, record.partition ?? -1, 1, error);
       }
       this.#flushes.pendingRecords--;
@@ -425,7 +425,7 @@ export class Accumulator {
     for (let head = list.peek(); head?.isSettled; head = list.peek()) list.shift();
   }
 
-  /** Lets in those who wait for memory, in order. */
+  /** Admits the records that wait for memory, in order. */
   #admitMemoryWaiters(): void {
     if (this.#isStopped) return;
     for (let waiting = this.#memoryWaiters.peek(); waiting !== null; waiting = this.#memoryWaiters.peek()) {

@@ -16,7 +16,7 @@ export function choosePartition(
     const partition = ask(partitioner, record, topic);
     if (!Number.isInteger(partition) || (partition as number) < 0 || (partition as number) >= partitions.length) {
       throw new ConfigError(
-        `Option partitioner returned ${typeof partition === 'number' ? partition : kindOf(partition)} for topic ${topic.name}; it must return a whole number from 0 to ${partitions.length - 1}.`,
+        `Option partitioner returned ${typeof partition === 'number' ? partition : kindOf(partition)} for topic ${topic.name}; it must return an integer from 0 to ${partitions.length - 1}.`,
         ['partitioner'],
       );
     }
@@ -33,7 +33,7 @@ function ask(partitioner: Partitioner, record: ProducerRecord, { name, partition
     return partitioner(record, partitions.length);
   } catch (cause) {
     throw new ConfigError(
-      `Option partitioner threw for a record of topic ${name}. Nothing of the record was kept.`,
+      `Option partitioner threw for a record of topic ${name}. The record was not sent.`,
       ['partitioner'],
       { cause },
     );

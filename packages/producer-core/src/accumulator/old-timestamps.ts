@@ -3,8 +3,8 @@ import type { ResolvedOptions } from '../options.ts';
 import type { TopicState } from './topic-state.ts';
 
 /**
- * Rule C19: brokers forget a producer by its records' timestamps. So a record is not protected when it is so old that they may do so before
- * its last retry. Told once a topic.
+ * Rule C19: brokers expire producer state by record timestamp, so it may expire before an old record's last retry. Reported once
+ * per topic.
  */
 export function reportOldTimestamp(
   topic: TopicState,
@@ -17,8 +17,8 @@ export function reportOldTimestamp(
   topic.hasReportedOldTimestamps = true;
   observer.event({ type: 'retries-unprotected', topic: topic.name, timestamp, producerIdExpirationMs });
   observer.warn(
-    `Topic ${topic.name} gets records dated ${new Date(timestamp).toISOString()}. Brokers forget a producer by the dates of its records ` +
-      `(after producerIdExpirationMs, ${producerIdExpirationMs} ms): a retry of such a record may be stored twice. Deduplicate them by a business key.`,
+    `Topic ${topic.name} is being sent records with timestamp ${new Date(timestamp).toISOString()}. Brokers expire producer state by record timestamp ` +
+      `(after producerIdExpirationMs, ${producerIdExpirationMs} ms), so a retry of such a record may be written twice. Deduplicate them by a business key.`,
     'SENDONCE_RETRIES_UNPROTECTED',
   );
 }

@@ -5,8 +5,9 @@ import { maxPartitions, type PartitionMetadata } from '../transport/transport.ts
  * exist, or leaves one out, would send records where nobody reads them.
  */
 export function partitionsFault(partitions: readonly PartitionMetadata[]): string | null {
-  if (partitions.length === 0) return 'it has no partition';
-  if (partitions.length > maxPartitions) return `it has ${partitions.length} partitions, ${maxPartitions} are allowed`;
+  if (partitions.length === 0) return 'it has no partitions';
+  if (partitions.length > maxPartitions)
+    return `it has ${partitions.length} partitions, and the limit is ${maxPartitions}`;
   const at = partitions.findIndex(({ partition }, index) => partition !== index);
-  return at < 0 ? null : `partition ${partitions[at]!.partition} is told in the place of partition ${at}`;
+  return at < 0 ? null : `partition ${partitions[at]!.partition} is listed in place of partition ${at}`;
 }

@@ -19,7 +19,7 @@ export function recordTooLargeError(
 ): RecordTooLargeError {
   return new RecordTooLargeError(
     `The record takes ${neededBytes} bytes with its batch header, more than maxRequestSize (${maxRequestSize}). ` +
-      'Send less, or raise maxRequestSize together with the topic’s max.message.bytes.',
+      'Send smaller records, or raise maxRequestSize together with the topic’s max.message.bytes.',
     { fate: 'not-stored', attempts: 0, topic, partition },
   );
 }
@@ -31,7 +31,7 @@ export function metadataTimeoutError(
 ): DeliveryError {
   const isMissing = lastError instanceof SendonceError && lastError.code === 'UNKNOWN_TOPIC';
   const problem = isMissing
-    ? `The cluster had no topic ${topic} for maxBlockMs (${maxBlockMs} ms). Nothing was sent. Create it, or correct its name.`
+    ? `Topic ${topic} still did not exist after maxBlockMs (${maxBlockMs} ms). Nothing was sent. Create it, or correct its name.`
     : `No metadata for topic ${topic} within maxBlockMs (${maxBlockMs} ms). Nothing was sent. Check that the brokers can be reached.`;
   return new DeliveryError(problem, {
     code: isMissing ? 'UNKNOWN_TOPIC' : 'METADATA_TIMEOUT',
@@ -46,7 +46,7 @@ export function metadataTimeoutError(
 
 export function bufferFullError(bufferMemory: number, detail: string): BufferFullError {
   return new BufferFullError(
-    `bufferMemory (${bufferMemory} bytes) is full of records that are not acknowledged. ${detail} ` +
-      'The record was not kept. Send more slowly, or raise bufferMemory.',
+    `bufferMemory (${bufferMemory} bytes) is full of unacknowledged records. ${detail} ` +
+      'The record was not sent. Send more slowly, or raise bufferMemory.',
   );
 }

@@ -1,9 +1,9 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 import { AuthorizationError, DeliveryError, type DeliveryErrorOptions, SendonceError } from '../errors.ts';
 import type { MetadataListener } from '../metadata/metadata-refresher.ts';
+import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { Outages } from '../observe/outages.ts';
-import type { Tellings } from '../observe/tellings.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Runtime } from '../runtime.ts';
 import { unknownTopicLimit } from '../sender/attempt-outcomes.ts';
@@ -20,7 +20,7 @@ export class TopicDirectory implements MetadataListener {
   readonly #sender: Sender;
   readonly #observer: Observer;
   readonly #outages: Outages;
-  readonly #tellings: Tellings;
+  readonly #deferred: DeferredCallbacks;
   readonly #runtime: Runtime;
 
   constructor(
@@ -28,14 +28,14 @@ export class TopicDirectory implements MetadataListener {
     sender: Sender,
     observer: Observer,
     outages: Outages,
-    tellings: Tellings,
+    deferred: DeferredCallbacks,
     runtime: Runtime,
   ) {
     this.#accumulator = accumulator;
     this.#sender = sender;
     this.#observer = observer;
     this.#outages = outages;
-    this.#tellings = tellings;
+    this.#deferred = deferred;
     this.#runtime = runtime;
   }
 
@@ -53,42 +53,42 @@ export class TopicDirectory implements MetadataListener {
   onMetadata(metadata: ClusterMetadata): readonly string[] {
     const again: string[] = [];
     this.#sender.pass(() => {
-      this.#outages.clusterAnswered(this.#runtime.monotonicMs());
-      for (const answer of metadata.topics) {
-        const topic = this.#accumulator.topics.get(answer.topic);
-        if (topic !== undefined && !this.#take(topic, answer)) again.push(topic.name);
+      this.#outages.clusterResponded(this.#runtime.monotonicMs());
+      for (const response of metadata.topics) {
+        const topic = this.#accumulator.topics.get(response.topic);
+        if (topic !== undefined && !this.#take(topic, response)) again.push(topic.name);
       }
     });
     return again;
   }
 
   onMetadataFailed(error: Error, topics: readonly string[]): void {
-    // Its code tells a caller what to mend, wherever it is met: refused credentials, most of all.
+    // A non-retriable error, such as an authentication failure, keeps its code so that the caller knows what to fix.
     const finalCode = error instanceof SendonceError && !error.retriable ? error.code : null;
     this.#sender.pass(() => {
-      this.#tellings.add(() => this.#observer.event({ type: 'metadata-failed', error }));
+      this.#deferred.add(() => this.#observer.event({ type: 'metadata-failed', error }));
       this.#outages.clusterFailed(error, this.#runtime.monotonicMs());
       for (const name of topics) {
         const topic = this.#accumulator.topics.get(name);
         if (topic === undefined) continue;
         topic.lastError = error;
-        if (finalCode !== null) this.#giveUp(topic, finalCode, `Its metadata can't be had: ${error.message}`, error);
+        if (finalCode !== null) this.#giveUp(topic, finalCode, `The metadata request failed: ${error.message}`, error);
       }
     });
   }
 
-  /** False when the topic is to be asked about again. */
-  #take(topic: TopicState, answer: TopicMetadata): boolean {
-    switch (answer.errorCode) {
+  /** False if the topic's metadata must be requested again. */
+  #take(topic: TopicState, response: TopicMetadata): boolean {
+    switch (response.errorCode) {
       case code.NONE: {
-        const fault = partitionsFault(answer.partitions);
-        if (fault === null) return this.#takePartitions(topic, answer);
-        const error = new SendonceError(`The cluster's answer about topic ${topic.name} makes no sense: ${fault}.`, {
+        const fault = partitionsFault(response.partitions);
+        if (fault === null) return this.#takePartitions(topic, response);
+        const error = new SendonceError(`The metadata for topic ${topic.name} is invalid: ${fault}.`, {
           code: 'MALFORMED_METADATA',
           retriable: true,
         });
-        this.#tellings.add(() => this.#observer.event({ type: 'metadata-failed', error }));
-        return this.#unanswered(topic, error);
+        this.#deferred.add(() => this.#observer.event({ type: 'metadata-failed', error }));
+        return this.#noteError(topic, error);
       }
       case code.UNKNOWN_TOPIC_OR_PARTITION:
       case code.UNKNOWN_TOPIC_ID:
@@ -96,70 +96,72 @@ export class TopicDirectory implements MetadataListener {
           this.#accumulator.forget(topic);
           return true;
         }
-        topic.lastError = new SendonceError(`The cluster has no topic ${topic.name}.`, {
+        topic.lastError = new SendonceError(`Topic ${topic.name} does not exist.`, {
           code: 'UNKNOWN_TOPIC',
           retriable: true,
         });
-        topic.unknownAnswers++;
-        // It may be in the making, so what waits has its whole time. But a mistake in its name should show at once.
-        if (!topic.wasWritten && topic.unknownAnswers === unknownTopicLimit) this.#reportMissing(topic.name);
-        if (!topic.wasWritten || topic.unknownAnswers < unknownTopicLimit) return false;
+        topic.unknownResponses++;
+        // The topic may still be being created, so records wait the full time. A mistyped name is reported early.
+        if (!topic.wasWritten && topic.unknownResponses === unknownTopicLimit) this.#reportMissing(topic.name);
+        if (!topic.wasWritten || topic.unknownResponses < unknownTopicLimit) return false;
         this.#giveUp(
           topic,
           'UNKNOWN_TOPIC',
-          `The cluster has no such topic (asked ${topic.unknownAnswers} times). Create it, or correct the name.`,
+          `It does not exist (checked ${topic.unknownResponses} times). Create it, or correct the name.`,
         );
         return true;
       case code.TOPIC_AUTHORIZATION_FAILED:
         this.#giveUp(
           topic,
           'AUTHORIZATION',
-          'This client may not describe or write to it. Grant it DESCRIBE and WRITE on the topic.',
+          'This client is not authorized to describe or write to it. Grant it DESCRIBE and WRITE on the topic.',
         );
         return true;
       case code.INVALID_TOPIC_EXCEPTION:
         this.#giveUp(
           topic,
           'INVALID_TOPIC',
-          'That is not a valid topic name: letters, digits, ".", "_" and "-", at most 249.',
+          'That is not a valid topic name. Use at most 249 letters, digits, ".", "_" and "-".',
         );
         return true;
       default:
-        return this.#unanswered(
+        return this.#noteError(
           topic,
           new SendonceError(
-            `The cluster answered ${protocolErrorName(answer.errorCode)} (${answer.errorCode}) for topic ${topic.name}.`,
+            `The metadata request returned ${protocolErrorName(response.errorCode)} (${response.errorCode}) for topic ${topic.name}.`,
             { code: 'METADATA_FAILED', retriable: true },
           ),
         );
     }
   }
 
-  /** It may last. So the topic is asked about again only while somebody waits for it: else that would keep the process alive. */
-  #unanswered(topic: TopicState, error: Error): boolean {
+  /**
+   * The error may persist, so metadata is retried only while records wait; otherwise the retries would keep the process alive.
+   */
+  #noteError(topic: TopicState, error: Error): boolean {
     topic.lastError = error;
     return !topic.isWaitedFor;
   }
 
   #reportMissing(topic: string): void {
-    this.#tellings.add(() => {
+    this.#deferred.add(() => {
       this.#observer.event({ type: 'topic-missing', topic });
       this.#observer.warn(
-        `The cluster has no topic ${topic}. What is sent to it waits, for maxBlockMs at the longest: create it, or correct its name.`,
+        `Topic ${topic} does not exist. Its records wait for up to maxBlockMs. Create it, or correct its name.`,
         'SENDONCE_TOPIC_MISSING',
       );
     });
   }
 
-  #takePartitions(topic: TopicState, answer: TopicMetadata): boolean {
-    topic.unknownAnswers = 0;
+  #takePartitions(topic: TopicState, response: TopicMetadata): boolean {
+    topic.unknownResponses = 0;
     topic.lastError = null;
     topic.refreshedAtMs = this.#runtime.monotonicMs();
-    if (answer.topicId !== undefined) this.#takeTopicId(topic, answer.topicId, answer.partitions.length);
-    let isComplete = this.#takeCount(topic, answer.partitions.length);
-    for (const { partition, leader, leaderEpoch } of answer.partitions) {
+    if (response.topicId !== undefined) this.#takeTopicId(topic, response.topicId, response.partitions.length);
+    let isComplete = this.#takeCount(topic, response.partitions.length);
+    for (const { partition, leader, leaderEpoch } of response.partitions) {
       const known = topic.partitions[partition] ?? this.#addPartition(topic, partition);
-      // Nobody is kept from anything by a leader that is missing elsewhere, and an idle producer asks nothing.
+      // A missing leader matters only for partitions with pending records; an idle producer sends no requests.
       if (leader < 0 && known.isWaitedFor) {
         isComplete = false;
         this.#hasNoLeader(known);
@@ -171,7 +173,7 @@ export class TopicDirectory implements MetadataListener {
   }
 
   #hasNoLeader(partition: Partition): void {
-    const error = new SendonceError(`No broker leads ${partition.topic.name}-${partition.index} at present.`, {
+    const error = new SendonceError(`Partition ${partition.topic.name}-${partition.index} has no leader.`, {
       code: 'NO_LEADER',
       retriable: true,
     });
@@ -180,8 +182,8 @@ export class TopicDirectory implements MetadataListener {
   }
 
   /**
-   * A topic never loses partitions. So an answer that has fewer is behind, or those that had more were wrong: the next answer decides.
-   * False when it is wanted for that.
+   * A topic never loses partitions, so a response with fewer is stale, or the earlier ones were wrong. The next response decides;
+   * returns false if one is needed.
    */
   #takeCount(topic: TopicState, partitionCount: number): boolean {
     if (partitionCount >= topic.partitions.length) topic.hasFewerPartitions = false;
@@ -200,10 +202,10 @@ export class TopicDirectory implements MetadataListener {
     if (!isAnother) return;
     this.#sender.topicRecreated(topic.allPartitions());
     this.#shrink(topic, partitionCount);
-    this.#tellings.add(() => {
+    this.#deferred.add(() => {
       this.#observer.event({ type: 'topic-recreated', topic: topic.name, topicId });
       this.#observer.warn(
-        `Topic ${topic.name} was deleted and made again: what was acknowledged before is gone. What is still waiting goes to the new one.`,
+        `Topic ${topic.name} was deleted and recreated, so previously acknowledged records are gone. Pending records go to the new topic.`,
         'SENDONCE_TOPIC_RECREATED',
       );
     });
@@ -217,14 +219,14 @@ export class TopicDirectory implements MetadataListener {
   }
 
   #giveUp(topic: TopicState, errorCode: string, problem: string, cause?: Error): void {
-    topic.unknownAnswers = 0;
+    topic.unknownResponses = 0;
     const error = (options: DeliveryErrorOptions): DeliveryError => {
-      const known = options.fate === 'not-stored' ? 'It is certainly not stored.' : 'It may be stored.';
-      const message = `Topic ${topic.name} can't be written to. ${problem} ${known}`;
+      const known = options.fate === 'not-stored' ? 'The record was not written.' : 'The record may have been written.';
+      const message = `Cannot write to topic ${topic.name}. ${problem} ${known}`;
       const all = { ...options, code: errorCode, ...(cause === undefined ? {} : { cause }) };
       return errorCode === 'AUTHORIZATION' ? new AuthorizationError(message, all) : new DeliveryError(message, all);
     };
-    for (const partition of topic.allPartitions()) partition.unknownTopicAnswers = 0;
+    for (const partition of topic.allPartitions()) partition.unknownTopicResponses = 0;
     this.#accumulator.failWaiting(topic, (partition) =>
       error({ fate: 'not-stored', attempts: 0, topic: topic.name, partition }),
     );

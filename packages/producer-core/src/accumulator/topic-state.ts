@@ -7,14 +7,14 @@ import type { ProducerRecord } from '../record.ts';
 import { type CallbackDeadline, Deadline } from '../time/deadline.ts';
 import { Fifo } from './fifo.ts';
 
-/** Somebody who waits for a topic's metadata without a record. */
+/** A `partitionFor` call that waits for a topic's metadata. */
 export interface TopicArrival {
   readonly deadline: CallbackDeadline;
   readonly resolve: () => void;
   readonly reject: (error: Error) => void;
 }
 
-/** A topic that a record named, and who waits for it. */
+/** A topic in use, and the records that wait for its metadata. */
 export class TopicState extends Topic {
   /** By partition number. Empty until the metadata is there. */
   partitions: Partition[] = [];
@@ -26,14 +26,14 @@ export class TopicState extends Topic {
   isAdmitting = false;
   readonly arrivals = new Set<TopicArrival>();
   refreshedAtMs = Number.NEGATIVE_INFINITY;
-  /** The last answer told fewer partitions than are known. */
+  /** The last metadata response listed fewer partitions than are known. */
   hasFewerPartitions = false;
-  /** Metadata answers in a row that did not know the topic. */
-  unknownAnswers = 0;
-  /** Why the last question about it failed. */
+  /** Consecutive metadata responses in which the topic was unknown. */
+  unknownResponses = 0;
+  /** Why the last metadata request for it failed. */
   lastError: Error | null = null;
   readonly sticky: StickyPartition;
-  /** That records are too old for brokers to recognise a retry is reported once a topic (rule C19). */
+  /** Old timestamps are reported once per topic (rule C19). */
   hasReportedOldTimestamps = false;
 
   constructor(name: string, sticky: StickyPartition, nowMs: number) {

@@ -1,11 +1,17 @@
 import { RecordTooLargeError } from '../errors.ts';
 import type { RecordWatch } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
-import { type CallSettler, type RejectOrIndex, type Settler, tellFailure, tellSuccess } from '../partition/settler.ts';
+import {
+  type CallSettler,
+  notifyFailure,
+  notifySuccess,
+  type RejectOrIndex,
+  type Settler,
+} from '../partition/settler.ts';
 import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record.ts';
 import type { Accumulator, TakeMode } from './accumulator.ts';
 
-/** Stands in for a record's settler when a hook watches the record: tells the hook, then whoever else hears of it. */
+/** Wraps a record's settler when a hook watches the record: notifies the hook, then the caller. */
 export class WatchedRecord implements CallSettler {
   readonly watch: RecordWatch;
   readonly #settler: Settler;
@@ -21,8 +27,8 @@ export class WatchedRecord implements CallSettler {
 
   settle(_index: number, error: Error | null, metadata: RecordMetadata | null): boolean {
     this.#observer.recordSettled(this.watch, error, metadata);
-    if (error !== null) return tellFailure(this.#settler, this.#rejectOrIndex, error, this.#observer.callbackFailed);
-    tellSuccess(this.#settler, this.#rejectOrIndex, metadata!, this.#observer.callbackFailed);
+    if (error !== null) return notifyFailure(this.#settler, this.#rejectOrIndex, error, this.#observer.callbackFailed);
+    notifySuccess(this.#settler, this.#rejectOrIndex, metadata!, this.#observer.callbackFailed);
     return true;
   }
 }

@@ -3,7 +3,7 @@ import type { ProducerRecord } from '../record.ts';
 import type { ProducerHooks, ProducerInfo, RecordWatch } from './hooks.ts';
 import { joinWatches } from './join-watches.ts';
 
-/** What is published on `sendonce:producer:record`. A subscriber that wants to go on with the record adds a watch. */
+/** The message on `sendonce:producer:record`. To follow the record through delivery, a subscriber adds a watch. */
 export interface RecordMessage {
   readonly record: ProducerRecord;
   readonly producer: ProducerInfo;
@@ -30,7 +30,7 @@ export interface RecordMessage {
  * | `sendonce:producer:transaction-ended` | `{ transaction, end }` |
  * | `sendonce:producer:event` | `{ event, producer }` |
  *
- * Channels are the process's: all producers with these hooks publish on them. A subscriber that throws fails no send, but Node raises
+ * Channels are process-wide: all producers with these hooks share them. A subscriber that throws does not fail the send, but Node raises
  * its error as an uncaught exception.
  */
 export function channelHooks(): ProducerHooks {

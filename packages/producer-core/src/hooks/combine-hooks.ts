@@ -5,10 +5,9 @@ import { callAll, joinWatches } from './join-watches.ts';
 type AnyHook = (...args: never[]) => unknown;
 
 /**
- * One set of hooks that calls several, in the order given: `hooks: combineHooks(telemetry.producerHooks, channelHooks())`.
+ * Combines several sets of hooks, called in the given order: `hooks: combineHooks(telemetry.producerHooks, channelHooks())`.
  *
- * Each hears everything, also when another throws. Headers add up: a later `onRecord` is shown the record with the headers that an earlier
- * one asked for.
+ * Each is called even if another throws. Headers accumulate: a later `onRecord` sees the headers that an earlier one set.
  */
 export function combineHooks(...all: readonly ProducerHooks[]): ProducerHooks {
   const combined: Partial<Record<keyof ProducerHooks, AnyHook>> = {};
@@ -39,7 +38,7 @@ function watchByAll(
       if (watch.headers !== undefined) checkHeaders(watch.headers);
       headers = watch.headers ?? headers;
     } catch (error) {
-      // The others have watches that must hear how it ends, so the error is thrown where it loses nothing.
+      // The other watches must still be notified, so the error is deferred until the record completes.
       watches.push({
         onSettled: () => {
           throw error;

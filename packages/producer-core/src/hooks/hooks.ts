@@ -4,7 +4,7 @@ import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record.ts
 import type { ProducerStats } from '../stats/stats.ts';
 import type { ProducerIdentity } from '../transport/transport.ts';
 
-/** The producer that calls: the same object in each of its calls. */
+/** Identifies the producer that calls a hook. Every call from one producer passes the same object. */
 export interface ProducerInfo {
   readonly clientId: string;
   readonly guarantees: Guarantees;
@@ -12,19 +12,21 @@ export interface ProducerInfo {
 }
 
 /**
- * What a hook gives back for a record that it wants to go on with. A closure or an object a record: return one only for the records
+ * Returned by `onRecord` to follow a record through delivery. It costs an allocation per record, so return one only for records
  * that need it.
  */
 export interface RecordWatch {
-  /** The record leaves with these headers in place of its own; its own object is left alone. Left out when they would make it too large. */
+  /**
+   * Replaces the headers that are sent, without modifying the caller's record. Ignored if they would make the record too large.
+   */
   readonly headers?: RecordHeaders | undefined;
-  /** Its batch is about to leave for the first time: once, and again after a bump or a split. Comes before `onBatchDrained`. */
+  /** Called before the record's batch is first sent, and again after an epoch bump or a split. Precedes `onBatchDrained`. */
   onDrained?: ((batch: BatchInfo) => void) | undefined;
-  /** Once, whatever becomes of the record, just before its caller is told. */
+  /** Called exactly once, on success or failure, just before the caller is notified. */
   onSettled?: ((error: Error | null, metadata: RecordMetadata | null) => void) | undefined;
 }
 
-/** A batch as hooks see it: the same object in each call for that batch. It shows the batch as it is when it is read. */
+/** A live, read-only view of a batch. Every hook call for that batch passes the same object. */
 export interface BatchInfo {
   readonly producer: ProducerInfo;
   readonly topic: string;
@@ -34,16 +36,16 @@ export interface BatchInfo {
   readonly sizeBytes: number;
   /** On the runtime's monotonic clock, as all times here. */
   readonly createdAtMs: number;
-  /** -1n, -1 and -1 until the batch is numbered, and always without idempotence. */
+  /** Producer ID, epoch and base sequence number are -1n, -1 and -1 until they are assigned, and always without idempotence. */
   readonly producerId: bigint;
   readonly epoch: number;
   readonly baseSequence: number;
 }
 
-/** One produce request's part for one batch. */
+/** One attempt to send a batch: its part of one produce request. */
 export interface AttemptInfo {
   readonly batch: BatchInfo;
-  /** From 1: which of the requests that left it is, if it leaves. Above 1 it is a retry. */
+  /** The attempt number, starting at 1 and counting only requests that were sent. Above 1, it is a retry. */
   readonly number: number;
   readonly brokerId: number;
   readonly startedAtMs: number;
@@ -51,22 +53,26 @@ export interface AttemptInfo {
 
 export interface AttemptOutcome {
   readonly endedAtMs: number;
-  /** What the sender makes of it (rule C11); `lost` when the request ended without an answer. */
+  /** The producer's action for the response (rule C11), or `lost` if there was no response. */
   readonly action: string;
-  /** What this attempt did to the log, as far as is known: `none` also when nothing of it left. */
+  /** Whether this attempt wrote the batch, as far as is known. Also `none` if the request was never sent. */
   readonly effect: 'none' | 'maybe' | 'stored';
-  /** Kafka's error code; `null` when there was no answer. */
+  /** The Kafka error code; `null` if there was no response. */
   readonly errorCode: number | null;
-  /** Kafka's name of it, or the transport error's code when there was no answer; `null` without an error. */
+  /** The Kafka error name, or the transport error's code if there was no response; `null` on success. */
   readonly errorName: string | null;
-  /** Whether it was the partition's oldest numbered batch. Out of order for another one is the echo of an earlier failure. */
+  /**
+   * Whether this was the partition's oldest batch with sequence numbers. OUT_OF_ORDER_SEQUENCE_NUMBER for a later batch is only a
+   * consequence of an earlier failure.
+   */
   readonly isOldest: boolean;
-  /** -1n when the answer had none. */
+  /** -1n if the response had no offset. */
   readonly baseOffset: bigint;
   readonly error: Error | null;
 }
 
 export interface BatchOutcome {
+  /** The delivery status. */
   readonly fate: Fate;
   readonly attempts: number;
   readonly createdAtMs: number;
@@ -80,8 +86,8 @@ export interface BatchOutcome {
 export interface ProducerIdRequest {
   readonly producer: ProducerInfo;
   /**
-   * `epochs-used-up`: a partition took its last epoch, and goes on under a new producer id (rule C10). `new-epoch`: the last transaction left
-   * something that the next one must not meet (rule X3).
+   * `epochs-used-up`: a partition exhausted its epochs and continues under a new producer ID (rule C10). `new-epoch`: the epoch
+   * is bumped so that late requests of the previous transaction cannot affect the next one (rule X3).
    */
   readonly reason: 'start' | 'epochs-used-up' | 'new-epoch';
   readonly startedAtMs: number;
@@ -89,12 +95,15 @@ export interface ProducerIdRequest {
 
 export interface ProducerIdOutcome {
   readonly endedAtMs: number;
-  /** `null` when it failed. It is asked again, unless the error can't pass by itself or time is up. */
+  /** `null` if the request failed. It is retried unless the error is not retriable or the time limit has passed. */
   readonly identity: ProducerIdentity | null;
   readonly error: Error | null;
 }
 
-/** One transaction: the same object in each call for it. A producer has one at a time, and what it sends meanwhile belongs to it. */
+/**
+ * One transaction; every hook call for it passes the same object. A producer has one at a time, and everything it sends meanwhile
+ * belongs to it.
+ */
 export interface TransactionInfo {
   readonly producer: ProducerInfo;
   readonly transactionalId: string;
@@ -104,12 +113,13 @@ export interface TransactionInfo {
 export interface TransactionEnd {
   readonly endedAtMs: number;
   readonly outcome: TransactionOutcome;
-  /** Why it is not known to be committed; `null` when it is. */
+  /** Why the transaction was aborted or its outcome is unknown; `null` if it committed. */
   readonly error: Error | null;
 }
 
-/** Something a person who runs the producer should know. Nothing is weakened without one. */
+/** An operational event. Whenever a delivery guarantee is weakened at run time, an event reports it. */
 export type ProducerEvent =
+  /** A partition bumped its producer epoch and restarted its sequence numbers; `renumbered` batches are resent under the new epoch. */
   | {
       readonly type: 'epoch-bumped';
       readonly topic: string;
@@ -119,31 +129,37 @@ export type ProducerEvent =
       readonly trigger: string;
       readonly renumbered: number;
     }
-  /** A partition began to find out what is stored before it goes on (rule C9). */
+  /** A partition paused to determine which in-flight batches were written before it continues (rule C9). */
   | { readonly type: 'resolving'; readonly topic: string; readonly partition: number; readonly trigger: string }
-  /** The broker does not have what it acknowledged: an unclean election, or a log that was cut. */
+  /** The broker has lost records that it acknowledged, through an unclean leader election or log truncation. */
   | {
       readonly type: 'data-loss-suspected';
       readonly topic: string;
       readonly partition: number;
       readonly trigger: string;
     }
-  /** The cluster doesn't know a topic that records wait for: it is still being made, or its name is wrong. Once a topic. */
+  /**
+   * Records are waiting for a topic that does not exist: it is still being created, or its name is wrong. Emitted once per topic.
+   */
   | { readonly type: 'topic-missing'; readonly topic: string }
-  /** The topic was deleted and made again under its name: what was acknowledged before is gone. */
+  /** The topic was deleted and recreated under the same name. Previously acknowledged records are gone. */
   | {
       readonly type: 'topic-recreated';
       readonly topic: string;
-      /** The id of the topic that bears the name now. */
+      /** The ID of the new topic. */
       readonly topicId: string;
     }
-  /** Records so old that the broker may forget the producer before a retry, and store it twice (rule C19). Once a topic. */
+  /**
+   * Record timestamps are so old that the producer state may expire before a retry, causing duplicates (rule C19). Emitted once
+   * per topic.
+   */
   | {
       readonly type: 'retries-unprotected';
       readonly topic: string;
       readonly timestamp: number;
       readonly producerIdExpirationMs: number;
     }
+  /** A partition has a new leader or leader epoch. */
   | {
       readonly type: 'leader-changed';
       readonly topic: string;
@@ -151,8 +167,9 @@ export type ProducerEvent =
       readonly brokerId: number;
       readonly leaderEpoch: number;
     }
+  /** The broker rejected a batch as too large, and it was split in two. */
   | { readonly type: 'batch-split'; readonly topic: string; readonly partition: number; readonly recordCount: number }
-  /** Records failed for which nobody listens: `enqueue` without a callback. */
+  /** Unhandled ("unheard") failures: records sent by `enqueue` without a callback have failed. */
   | {
       readonly type: 'unheard-failures';
       readonly topic: string;
@@ -160,49 +177,66 @@ export type ProducerEvent =
       readonly records: number;
       readonly error: Error;
     }
+  /** A metadata request failed, or its response was invalid. */
   | { readonly type: 'metadata-failed'; readonly error: Error }
-  /** Nothing got through to a partition, or to the cluster, for five seconds. Once, however much fails. */
+  /**
+   * A partition or the cluster has been unavailable for five seconds. Emitted once per outage, however many partitions it
+   * affects.
+   */
   | { readonly type: 'outage-began'; readonly reason: string }
-  /** Everything gets through again. */
+  /** The outage is over: all partitions are available again. */
   | { readonly type: 'outage-ended'; readonly durationMs: number }
+  /** The producer stopped permanently, for example because it was fenced. */
   | { readonly type: 'fatal'; readonly error: Error }
-  /** Many short-lived producers in this process (rule C16). Once a process. */
+  /** This process creates many short-lived producers (rule C16). Emitted once per process. */
   | { readonly type: 'producer-churn'; readonly producersCreated: number; readonly withinMs: number };
 
 /**
- * Called synchronously while the producer works: keep them short. All optional; where one is absent nothing is allocated for it. One
- * that throws is counted in `stats().hookFailures` and changes nothing else; a promise is not waited for.
+ * Hooks are called synchronously, so keep them short. All are optional, and an absent hook costs no allocation. If one throws,
+ * that is only counted in `stats().hookFailures`. Returned promises are not awaited.
  *
- * `onRecord` runs in the async context of whoever sends; all others run outside any caller's (rule C17), except `onRecordRefused`, which
- * may be either.
+ * `onRecord` runs in the sender's async context. The others run outside any caller's context (rule C17), except
+ * `onRecordRefused`, which may run in either.
  */
 export interface ProducerHooks {
-  /** Ready to take records. Once a producer. */
+  /** The producer is ready to accept records. Called once per producer. */
   onProducerStarted?: ((producer: ProducerInfo) => void) | undefined;
-  /** Everything is settled and the transport is closed. Once for each `onProducerStarted`, if the producer is closed. */
+  /** No records are pending and the transport is closed. Called once per `onProducerStarted`, if the producer is closed. */
   onProducerClosed?: ((producer: ProducerInfo) => void) | undefined;
-  /** A producer id is asked for: at the start, and when epochs are used up. Once a request. */
+  /** An InitProducerId request is sent: at start-up, or when epochs are exhausted. Called once per request. */
   onProducerIdRequested?: ((request: ProducerIdRequest) => void) | undefined;
-  /** Once for each `onProducerIdRequested`. */
+  /** That request succeeded or failed. Called once per `onProducerIdRequested`. */
   onProducerIdAnswered?: ((request: ProducerIdRequest, outcome: ProducerIdOutcome) => void) | undefined;
-  /** `send`, `sendBatch` (once for each of its records) or `enqueue` was called with a record that is in order. Nothing of it is kept yet. */
+  /** `send`, `sendBatch` (once per record) or `enqueue` was called with a valid record. It has not been buffered yet. */
   onRecord?: ((record: ProducerRecord, producer: ProducerInfo) => RecordWatch | undefined) | undefined;
-  /** A record failed before it got into a batch: it was wrong, memory was full, its topic unknown, the producer closed. Once a record. */
+  /**
+   * A record failed before it was added to a batch: it was invalid, the buffer was full, its topic was unknown or the producer
+   * was closed. Called once per record.
+   */
   onRecordRefused?: ((topic: string | null, error: Error, producer: ProducerInfo) => void) | undefined;
-  /** A batch left for the first time: it has its numbers. Once a batch, again after a bump. */
+  /**
+   * A batch was assigned its sequence numbers and sent for the first time. Called once per batch, and again after an epoch bump.
+   */
   onBatchDrained?: ((batch: BatchInfo) => void) | undefined;
-  /** The broker found the batch too large. Its records and numbers go on in `parts`; nothing more is heard of `batch`. */
+  /**
+   * The broker rejected the batch as too large. Its records and sequence numbers move to `parts`; no more hooks are called for
+   * `batch`.
+   */
   onBatchSplit?: ((batch: BatchInfo, parts: readonly BatchInfo[]) => void) | undefined;
-  /** A produce request leaves; once for each batch in it. */
+  /** A produce request is sent. Called once per batch in it. */
   onAttemptStarted?: ((attempt: AttemptInfo) => void) | undefined;
-  /** That request's answer came, or will not come. Once for each `onAttemptStarted`; perhaps after the batch was settled. */
+  /** That request got a response or failed. Called once per `onAttemptStarted`, possibly after `onBatchSettled`. */
   onAttemptEnded?: ((attempt: AttemptInfo, outcome: AttemptOutcome) => void) | undefined;
-  /** The batch's callers are about to be told. Once a batch that was not split. */
+  /** The batch succeeded or failed, and its callers are about to be notified. Called once per batch that was not split. */
   onBatchSettled?: ((batch: BatchInfo, outcome: BatchOutcome) => void) | undefined;
   /** A transaction has begun. Runs in the async context of whoever began it. */
   onTransactionStarted?: ((transaction: TransactionInfo) => void) | undefined;
-  /** Nothing of it is under way any more, and its caller is about to be told. Once for each `onTransactionStarted`, unless the producer stops before. */
+  /**
+   * The transaction has no more requests in flight, and its caller is about to be notified. Called once per
+   * `onTransactionStarted`, unless the producer stops first.
+   */
   onTransactionEnded?: ((transaction: TransactionInfo, end: TransactionEnd) => void) | undefined;
+  /** Receives every {@link ProducerEvent}. */
   onEvent?: ((event: ProducerEvent, producer: ProducerInfo) => void) | undefined;
 }
 
@@ -223,7 +257,7 @@ export const hookNames = [
   'onEvent',
 ] as const satisfies readonly (keyof ProducerHooks)[];
 
-/** Where the producer says what a person should read. `console` fits; so does pino behind a two-line adapter. */
+/** Receives the producer's log messages. `console` works as is; pino needs a two-line adapter. */
 export interface ProducerLogger {
   info(message: string): void;
   warn(message: string): void;

@@ -3,15 +3,15 @@ import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
 import type { ClusterMetadata, Transport } from '../transport/transport.ts';
-import { askForMetadata } from './ask-for-metadata.ts';
+import { requestMetadata } from './request-metadata.ts';
 
 export interface MetadataListener {
-  /** Takes an answer; returns the topics to ask about again after a pause. */
+  /** Handles a response; returns the topics to request again after a backoff. */
   onMetadata(metadata: ClusterMetadata): readonly string[];
   onMetadataFailed(error: Error, topics: readonly string[]): void;
   /** Forgets the topics that were not used since then, and returns the others. */
   topicsInUse(sinceMs: number): readonly string[];
-  /** Whether anybody waits to write to the topic. */
+  /** Whether the topic has pending records. */
   isWaitedFor(topic: string): boolean;
 }
 
@@ -19,16 +19,16 @@ export interface MetadataRefresherOptions extends RetryPolicyOptions {
   readonly metadataMaxAgeMs: number;
 }
 
-/** Asks for metadata: one request at a time, each topic at its own time, with a pause after failures. */
+/** Refreshes metadata, one request at a time, with a separate schedule and backoff for each topic. */
 export class MetadataRefresher {
   readonly #transport: Transport;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
   readonly #options: MetadataRefresherOptions;
   #listener: MetadataListener | null = null;
-  /** When to ask about each topic. */
+  /** When each topic is due. */
   readonly #wanted = new Map<string, number>();
-  /** Answers in a row after which a topic had to be asked about again: one that is missing delays no other. */
+  /** Consecutive unusable responses per topic, so that one missing topic does not delay the others. */
   readonly #troubles = new Map<string, number>();
   readonly #next = new CallbackDeadline(() => this.#ask());
   #asked: readonly string[] = [];
@@ -47,12 +47,14 @@ export class MetadataRefresher {
     this.#refreshedAllAtMs = runtime.monotonicMs();
   }
 
-  /** Who takes the answers. Before there is somebody, nothing is asked. */
-  answerTo(listener: MetadataListener): void {
+  /** Sets the listener. No request is sent before there is one. */
+  setListener(listener: MetadataListener): void {
     this.#listener = listener;
   }
 
-  /** Asks about a topic: at once for the first time, else a pause after the last question, or leader errors become a storm. */
+  /**
+   * Requests a topic's metadata: immediately the first time, later with a backoff so that leader errors do not flood the cluster.
+   */
   want(topic: string, isFirst = false): void {
     if (this.#closed || this.#wanted.has(topic) || (isFirst && this.#asked.includes(topic))) return;
     const isNew = isFirst && !this.#troubles.has(topic);
@@ -62,8 +64,8 @@ export class MetadataRefresher {
   }
 
   /**
-   * Asks about every topic in use when the last time is `metadataMaxAgeMs` ago. Called while requests go out, and not by a timer: a
-   * producer that has nothing to send asks nothing, and keeps no process alive.
+   * Refreshes all topics in use once `metadataMaxAgeMs` has passed. Called when requests are sent, not by a timer, so an idle
+   * producer sends nothing and does not keep the process alive.
    */
   refreshIfOld(nowMs: number): void {
     if (this.#closed || nowMs - this.#refreshedAllAtMs < this.#options.metadataMaxAgeMs) return;
@@ -97,7 +99,7 @@ export class MetadataRefresher {
     this.#deadlines.remove(this.#next);
     const nowMs = this.#runtime.monotonicMs();
     const due = [...this.#wanted].filter(([, atMs]) => atMs <= nowMs).map(([topic]) => topic);
-    // A question may create a missing topic. Only what somebody writes to is worth that, not one that was deleted.
+    // Metadata requests auto-create only topics with pending records, so a deleted topic is not recreated.
     const awaited = due.filter((topic) => this.#listener!.isWaitedFor(topic));
     const allowAutoTopicCreation = awaited.length > 0;
     const topics = allowAutoTopicCreation ? awaited : due;
@@ -108,7 +110,7 @@ export class MetadataRefresher {
     for (const topic of topics) this.#wanted.delete(topic);
     this.#asked = topics;
     this.#lastAskedAtMs = nowMs;
-    askForMetadata(
+    requestMetadata(
       this.#transport,
       topics,
       { allowAutoTopicCreation },
@@ -138,7 +140,7 @@ export class MetadataRefresher {
     if (this.#closed) return;
     this.#pausedUntilMs = this.#runtime.monotonicMs() + this.#pauseMs(++this.#failures);
     this.#listener!.onMetadataFailed(error, topics);
-    // One that nobody waits for would be asked about for as long as the cluster is down, and keep the process alive.
+    // Retrying a topic without pending records would keep the process alive for as long as the cluster is down.
     for (const topic of topics) {
       if (this.#listener!.isWaitedFor(topic)) this.#wanted.set(topic, this.#pausedUntilMs);
       else this.#troubles.delete(topic);

@@ -18,12 +18,12 @@ import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import { checkHeaders, type ProducerRecord, type RecordHeaders, type RecordMetadata } from '../record.ts';
 import { BatchView } from './batch-view.ts';
 
-/** Calls hooks and logger, and survives them: their failures are counted (`hookFailures`) and go no further. */
+/** Calls hooks and the logger, isolating their failures: those are only counted (`hookFailures`). */
 export class Observer {
   hookFailures = 0;
   unheardFailures = 0;
   recordsRefused = 0;
-  /** Asked once a record, so it is a field. */
+  /** Read for every record, so it is a field. */
   readonly watchesRecords: boolean;
   readonly #hooks: ProducerHooks;
   readonly #logger: ProducerLogger | undefined;
@@ -54,7 +54,7 @@ export class Observer {
     this.#guard(() => this.#hooks.onProducerIdAnswered?.(request, outcome));
   }
 
-  /** Called in the caller's async context. `null` when no hook goes on with the record. */
+  /** Called in the caller's async context. `null` if no hook watches the record. */
   record(record: ProducerRecord): RecordWatch | null {
     try {
       const watch = this.#hooks.onRecord!(record, this.#producer);
@@ -66,7 +66,7 @@ export class Observer {
     }
   }
 
-  /** Whether a hook wants to hear of the record again. */
+  /** Whether the watch has any callbacks. */
   hears(watch: RecordWatch): boolean {
     try {
       return watch.onSettled !== undefined || watch.onDrained !== undefined;
@@ -97,7 +97,7 @@ export class Observer {
     this.#guard(() => this.#hooks.onRecordRefused?.(topic, error, this.#producer));
   }
 
-  /** Whether anyone hears that a batch leaves. */
+  /** Whether any hook observes batches being sent. */
   get watchesDeparture(): boolean {
     const { onBatchDrained, onAttemptStarted, onAttemptEnded } = this.#hooks;
     return this.watchesRecords || (onBatchDrained ?? onAttemptStarted ?? onAttemptEnded) !== undefined;
@@ -176,7 +176,7 @@ export class Observer {
     else this.#guard(() => this.#logger!.warn(message));
   }
 
-  /** Records failed and nobody listens: said all the same. */
+  /** Reports failures that have no callback or promise. */
   unheard(topic: string, partition: number, records: number, error: Error): void {
     this.unheardFailures += records;
     this.event({ type: 'unheard-failures', topic, partition, records, error });

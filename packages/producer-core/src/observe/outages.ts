@@ -1,19 +1,19 @@
+import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
-import type { Tellings } from './tellings.ts';
 
-/** What can fail for a while: a partition, or the cluster as a whole. */
-export interface Place {
-  /** For people: `partition payments-3`. */
+/** What can be unavailable: a partition, or the whole cluster. */
+export interface ErrorSource {
+  /** For messages: `partition payments-3`. */
   readonly name: string;
-  /** Nobody hears of what nobody waits for. */
+  /** Only sources with pending records are reported. */
   readonly isWaitedFor: boolean;
 }
 
-export const cluster: Place = { name: 'the cluster', isWaitedFor: true };
+export const cluster: ErrorSource = { name: 'the cluster', isWaitedFor: true };
 
-/** A place that fails, and has done so since its last success. */
+/** A source that has failed since its last success. */
 export interface Failing {
-  readonly place: Place;
+  readonly source: ErrorSource;
   readonly sinceMs: number;
   /** When it failed last. What happened only once, and was not tried again, is no outage. */
   readonly lastAtMs: number;
@@ -24,29 +24,29 @@ export interface Failing {
 export const outageAfterMs = 5_000;
 
 /**
- * Hears of each failure, and of the success that ends a series of them. Tells people when an outage begins, and when it is over. A producer
- * that works pays next to nothing for it.
+ * Tracks failures and the successes that end them, and reports when an outage begins and ends. Nearly free while the producer is
+ * healthy.
  */
 export class Outages {
-  /** When a broker last answered anything. */
-  heardAtMs = Number.NEGATIVE_INFINITY;
+  /** When any broker last responded. */
+  respondedAtMs = Number.NEGATIVE_INFINITY;
   /** When anything was last stored. */
   storedAtMs = Number.NEGATIVE_INFINITY;
-  /** Whether the last question to the cluster failed. */
+  /** Whether the last metadata request failed. */
   isClusterFailing = false;
   readonly #observer: Observer;
-  readonly #tellings: Tellings;
-  readonly #failing = new Map<Place, Failing>();
-  /** The outage that people know of. */
-  #toldSinceMs: number | null = null;
+  readonly #deferred: DeferredCallbacks;
+  readonly #failing = new Map<ErrorSource, Failing>();
+  /** When the reported outage began; `null` if none is ongoing. */
+  #reportedSinceMs: number | null = null;
 
-  constructor(observer: Observer, tellings: Tellings) {
+  constructor(observer: Observer, deferred: DeferredCallbacks) {
     this.#observer = observer;
-    this.#tellings = tellings;
+    this.#deferred = deferred;
   }
 
-  clusterAnswered(nowMs: number): void {
-    this.heardAtMs = nowMs;
+  clusterResponded(nowMs: number): void {
+    this.respondedAtMs = nowMs;
     this.isClusterFailing = false;
     this.ended(cluster, nowMs);
   }
@@ -56,54 +56,54 @@ export class Outages {
     this.failed(cluster, error, nowMs, triedAtMs);
   }
 
-  /** `triedAtMs`: since when there was no answer, where none came. */
-  failed(place: Place, error: Error, nowMs: number, triedAtMs = nowMs): void {
-    const known = this.#failing.get(place);
+  /** `triedAtMs`: when the request was sent, if it got no response. */
+  failed(source: ErrorSource, error: Error, nowMs: number, triedAtMs = nowMs): void {
+    const known = this.#failing.get(source);
     // What was stored meanwhile, anywhere, got through to the cluster.
-    const isNew = known === undefined || (place === cluster && this.storedAtMs > known.sinceMs);
+    const isNew = known === undefined || (source === cluster && this.storedAtMs > known.sinceMs);
     const sinceMs = isNew ? Math.max(triedAtMs, this.storedAtMs) : known.sinceMs;
-    this.#note({ place, sinceMs, lastAtMs: nowMs, reason: error.message });
+    this.#note({ source, sinceMs, lastAtMs: nowMs, reason: error.message });
   }
 
-  /** A request is out, and since `triedAtMs` nothing was answered there. */
-  silent(place: Place, reason: string, nowMs: number, triedAtMs: number): void {
-    const sinceMs = Math.min(triedAtMs, this.#failing.get(place)?.sinceMs ?? triedAtMs);
-    this.#note({ place, sinceMs, lastAtMs: nowMs, reason });
+  /** A request is in flight, and there has been no response since `triedAtMs`. */
+  silent(source: ErrorSource, reason: string, nowMs: number, triedAtMs: number): void {
+    const sinceMs = Math.min(triedAtMs, this.#failing.get(source)?.sinceMs ?? triedAtMs);
+    this.#note({ source, sinceMs, lastAtMs: nowMs, reason });
   }
 
   #note(failing: Failing): void {
-    const { place, sinceMs, lastAtMs: nowMs, reason } = failing;
-    // One that nobody waits for any more ended without a word.
-    if (this.#toldSinceMs !== null && !this.#isAnyLasting) this.#toldSinceMs = null;
-    this.#failing.set(place, failing);
-    if (this.#toldSinceMs !== null || !isLasting(failing)) return;
-    this.#toldSinceMs = sinceMs;
+    const { source, sinceMs, lastAtMs: nowMs, reason } = failing;
+    // An outage without pending records ended unreported.
+    if (this.#reportedSinceMs !== null && !this.#isAnyLasting) this.#reportedSinceMs = null;
+    this.#failing.set(source, failing);
+    if (this.#reportedSinceMs !== null || !isLasting(failing)) return;
+    this.#reportedSinceMs = sinceMs;
     const problem = sentenceOf(reason);
-    this.#tellings.add(() => {
-      this.#observer.event({ type: 'outage-began', reason: `${place.name}: ${problem}` });
+    this.#deferred.add(() => {
+      this.#observer.event({ type: 'outage-began', reason: `${source.name}: ${problem}` });
       this.#observer.warn(
-        `Nothing gets through to ${place.name} for ${inSeconds(nowMs - sinceMs)}: ${problem} What is sent there waits meanwhile, for deliveryTimeoutMs at the longest.`,
+        `Unable to write to ${source.name} for ${inSeconds(nowMs - sinceMs)}: ${problem} Pending records are retried for up to deliveryTimeoutMs.`,
         'SENDONCE_OUTAGE',
       );
     });
   }
 
   /** It works again. */
-  ended(place: Place, nowMs: number): void {
-    if (!this.#failing.delete(place) || this.#toldSinceMs === null || this.#isAnyLasting) return;
+  ended(source: ErrorSource, nowMs: number): void {
+    if (!this.#failing.delete(source) || this.#reportedSinceMs === null || this.#isAnyLasting) return;
     // It is over also where every record ran out of time, so that nothing could show it.
     for (const other of this.#failing.keys()) if (!other.isWaitedFor) this.#failing.delete(other);
-    const durationMs = nowMs - this.#toldSinceMs;
-    this.#toldSinceMs = null;
-    this.#tellings.add(() => {
+    const durationMs = nowMs - this.#reportedSinceMs;
+    this.#reportedSinceMs = null;
+    this.#deferred.add(() => {
       this.#observer.event({ type: 'outage-ended', durationMs });
-      this.#observer.info(`Everything gets through again, after ${inSeconds(durationMs)}.`);
+      this.#observer.info(`The outage ended after ${inSeconds(durationMs)}.`);
     });
   }
 
-  /** Nobody will hear of the place again. */
-  forget(place: Place): void {
-    this.#failing.delete(place);
+  /** Stops tracking the source. */
+  forget(source: ErrorSource): void {
+    this.#failing.delete(source);
   }
 
   /** What has failed for long enough to be called an outage, and is waited for. */
@@ -117,8 +117,8 @@ export class Outages {
   }
 }
 
-function isLasting({ place, sinceMs, lastAtMs }: Failing): boolean {
-  return lastAtMs >= sinceMs + outageAfterMs && place.isWaitedFor;
+function isLasting({ source, sinceMs, lastAtMs }: Failing): boolean {
+  return lastAtMs >= sinceMs + outageAfterMs && source.isWaitedFor;
 }
 
 /** What went wrong, as a sentence that others may follow. */

@@ -2,13 +2,13 @@ import type { ProducerBatch } from './batch.ts';
 import type { BufferPool } from './buffer-pool.ts';
 
 /**
- * A partition's batches in one line, oldest first. Those with numbers, from the oldest one whose fate matters: some may be settled,
- * acknowledged early, or failed with a fate that is still open. Then those that are closed and have none yet. Then the one that takes
- * records, if there is one. To give a batch its numbers, or to take them back, moves only the border between them.
+ * A partition's batches, oldest first. First come those with sequence numbers, starting at the oldest whose delivery status
+ * matters; some may already be acknowledged, or failed with unknown status. Then the closed batches without sequence numbers,
+ * then the open one, if any. Assigning or releasing sequence numbers only moves the boundary.
  */
 export class BatchLine {
   readonly #batches: ProducerBatch[] = [];
-  #numberedCount = 0;
+  #sequencedCount = 0;
   readonly #memory: BufferPool;
 
   constructor(memory: BufferPool) {
@@ -19,59 +19,59 @@ export class BatchLine {
     return this.#batches;
   }
 
-  /** How many of them, from the oldest on, carry numbers. */
-  get numberedCount(): number {
-    return this.#numberedCount;
+  /** How many of them, from the oldest, have sequence numbers. */
+  get sequencedCount(): number {
+    return this.#sequencedCount;
   }
 
-  get numbered(): readonly ProducerBatch[] {
-    return this.#batches.slice(0, this.#numberedCount);
+  get sequenced(): readonly ProducerBatch[] {
+    return this.#batches.slice(0, this.#sequencedCount);
   }
 
   get unsent(): readonly ProducerBatch[] {
-    return this.#batches.slice(this.#numberedCount);
+    return this.#batches.slice(this.#sequencedCount);
   }
 
   get oldestUnsent(): ProducerBatch | null {
-    return this.#batches[this.#numberedCount] ?? null;
+    return this.#batches[this.#sequencedCount] ?? null;
   }
 
   add(batch: ProducerBatch): void {
     this.#batches.push(batch);
   }
 
-  /** The oldest one without numbers has some now. */
-  noteNumbered(): void {
-    this.#batches[this.#numberedCount]!.isNumbered = true;
-    this.#numberedCount++;
+  /** The oldest unsent batch was assigned sequence numbers. */
+  noteSequenced(): void {
+    this.#batches[this.#sequencedCount]!.hasSequence = true;
+    this.#sequencedCount++;
   }
 
   /**
-   * C8: batches that never left use up no number. From the newest back, since a gap may not arise. Returns the first sequence that is free
-   * again; `null` when all are in use.
+   * C8: releases the sequence numbers of batches that were never sent, newest first to avoid gaps. Returns the first free
+   * sequence number, or `null` if none was released.
    */
-  takeBackNumbers(): number | null {
+  releaseSequences(): number | null {
     let freeSequence: number | null = null;
-    while (this.#numberedCount > 0) {
-      const batch = this.#batches[this.#numberedCount - 1]!;
+    while (this.#sequencedCount > 0) {
+      const batch = this.#batches[this.#sequencedCount - 1]!;
       if (batch.left || batch.attempt !== null || batch.state === 'settled') break;
       freeSequence = batch.baseSequence;
-      this.#numberedCount--;
-      batch.forgetNumbers();
+      this.#sequencedCount--;
+      batch.resetProducerState();
       batch.moveTo('ready');
     }
     return freeSequence;
   }
 
-  /** None keeps its numbers. What is not settled waits for new ones, before everything that never had any. Returns how many those are. */
-  takeAllNumbers(): number {
-    const numbered = this.#batches.splice(0, this.#numberedCount);
-    this.#numberedCount = 0;
-    const waiting = numbered.filter(({ state }) => state !== 'settled');
-    for (const batch of numbered) {
+  /** Clears all sequence numbers. Pending batches queue for new ones, ahead of unsent batches. Returns their count. */
+  releaseAllSequences(): number {
+    const sequenced = this.#batches.splice(0, this.#sequencedCount);
+    this.#sequencedCount = 0;
+    const waiting = sequenced.filter(({ state }) => state !== 'settled');
+    for (const batch of sequenced) {
       if (batch.state === 'settled') this.#forget(batch);
       else {
-        batch.forgetNumbers();
+        batch.resetProducerState();
         batch.moveTo('ready');
       }
     }
@@ -79,23 +79,23 @@ export class BatchLine {
     return waiting.length;
   }
 
-  /** Puts two halves, numbered within the range of the whole, in its place. */
+  /** Replaces a batch with its two halves, which share its sequence range. */
   replace(whole: ProducerBatch, halves: readonly ProducerBatch[]): void {
     this.#batches.splice(this.#batches.indexOf(whole), 1, ...halves);
-    this.#numberedCount += halves.length - 1;
+    this.#sequencedCount += halves.length - 1;
     whole.moveTo('settled');
     this.#forget(whole);
   }
 
-  /** Drops what no longer counts for the span: the oldest batches, as far as their callers know that they are stored. */
+  /** Drops the oldest batches that are complete and known to be written. */
   trim(): void {
-    while (this.#numberedCount > 0) {
+    while (this.#sequencedCount > 0) {
       const batch = this.#batches[0]!;
       if (batch.state !== 'settled' || !batch.knownStored) break;
       this.#forget(batch);
       // The engine moves the array's start for this. `splice` moves every batch: a quarter of all time, where thousands wait.
       this.#batches.shift();
-      this.#numberedCount--;
+      this.#sequencedCount--;
     }
   }
 
@@ -103,21 +103,21 @@ export class BatchLine {
     const index = this.#batches.indexOf(batch);
     if (index < 0) return;
     this.#batches.splice(index, 1);
-    if (index < this.#numberedCount) this.#numberedCount--;
+    if (index < this.#sequencedCount) this.#sequencedCount--;
     this.#forget(batch);
   }
 
   /** Empties it, and returns what was in it. */
   clear(): readonly ProducerBatch[] {
     const batches = this.#batches.splice(0);
-    this.#numberedCount = 0;
+    this.#sequencedCount = 0;
     for (const batch of batches) this.#forget(batch);
     return batches;
   }
 
-  /** Nothing will be asked about it any more. */
+  /** It will not be probed any more. */
   #forget(batch: ProducerBatch): void {
-    batch.isNumbered = false;
+    batch.hasSequence = false;
     batch.releaseIfDone(this.#memory);
   }
 }

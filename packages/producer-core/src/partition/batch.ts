@@ -8,12 +8,12 @@ import type { FlushGroup } from './flush-tracker.ts';
 import type { Topic } from './topic.ts';
 
 /**
- * - `open`: takes records.
- * - `ready`: closed, waiting for its first attempt (or, after a bump, for its first under new numbers).
- * - `inFlight`: an attempt is out.
- * - `retrying`: numbered, waiting to be sent again.
- * - `resolving`: numbered, and asked about by rule C9.
- * - `settled`: its callers were told. The partition may still wait for its fate.
+ * - `open`: accepts records.
+ * - `ready`: closed, and waiting for its first attempt (or the first after an epoch bump).
+ * - `inFlight`: an attempt is in flight.
+ * - `retrying`: has sequence numbers, and waits for a retry.
+ * - `resolving`: has sequence numbers, and takes part in resolution (C9).
+ * - `settled`: its callers were notified. The partition may still need its delivery status.
  */
 export type BatchState = 'open' | 'ready' | 'inFlight' | 'retrying' | 'resolving' | 'settled';
 
@@ -27,7 +27,7 @@ const transitions: Readonly<Record<BatchState, readonly BatchState[]>> = {
 };
 
 /** The partition that a batch belongs to, as far as the batch knows it. */
-export interface BatchPlace {
+export interface BatchPartition {
   readonly topic: Topic;
   /** Kafka's number of the partition. */
   readonly index: number;
@@ -43,13 +43,13 @@ export interface Attempt {
   readonly startedAtMs: number;
   /** What hooks saw when it started; `null` when none looked. */
   view: AttemptInfo | null;
-  /** It was out when its topic turned out to be made again: its answer tells of a log that is gone. */
+  /** It was in flight when its topic was found to be recreated, so its response describes a deleted log. */
   ofFormerTopic: boolean;
 }
 
-/** Records of one partition that are numbered, sent and settled together. Is its own delivery deadline (C8). */
+/** Records of one partition that are sequenced, sent and completed together. The batch is its own delivery deadline (C8). */
 export class ProducerBatch extends Deadline {
-  readonly partition: BatchPlace;
+  readonly partition: BatchPartition;
   readonly createdAtMs: number;
   flushGroup: FlushGroup;
   state: BatchState;
@@ -70,38 +70,38 @@ export class ProducerBatch extends Deadline {
   maxTimestampMs = 0;
   /** Bytes at which it is full. */
   limitBytes = 0;
-  /** The broker's timestamp, once it answered with one. */
+  /** The broker's timestamp, if a response had one. */
   logAppendTimeMs = -1;
-  /** Whether it is among its partition's numbered ones. */
-  isNumbered = false;
-  /** Whether the header carries the present numbers. */
+  /** Whether it has been assigned sequence numbers. */
+  hasSequence = false;
+  /** Whether the header has the current producer ID, epoch and sequence. */
   isStamped = false;
 
   producerId = -1n;
   epoch = -1;
   baseSequence = -1;
 
-  /** The attempt that is out, if any; a reply to another one is stale (C12). */
+  /** The attempt in flight, if any. A response to any other is stale (C12). */
   attempt: Attempt | null = null;
-  /** Attempts that left. */
+  /** Attempts that were sent. */
   attempts = 0;
-  /** Attempts under the present numbers that may have been stored, for all we know. */
-  unanswered = 0;
-  /** How many of those were made to a topic of the same name that was deleted: the one in its place can't have the batch by them. */
-  unansweredInFormerTopic = 0;
-  /** Whether a topic of the same name that was deleted may have had it under former numbers, whatever is known of the one in its place. */
+  /** Attempts with the current sequence numbers that may have written it. */
+  inDoubtAttempts = 0;
+  /** How many of those went to a since deleted topic of the same name, and so cannot have written to the new one. */
+  inDoubtInFormerTopic = 0;
+  /** Whether it may have been written to a since deleted topic, under earlier sequence numbers. */
   mayBeInFormerTopic = false;
-  /** Whether any byte of it left under the present numbers. */
+  /** Whether any byte of it was sent with the current sequence numbers. */
   left = false;
   /** A later batch of the same epoch was stored, so this one is too. */
   knownStored = false;
-  /** The log was cut beneath it: a later batch that is stored proves nothing about this one. */
-  answersForItself = false;
-  /** The leader was asked about it since the present resolution began, and refused it. */
+  /** The log was truncated, so a later batch's success proves nothing about this one. */
+  needsOwnAck = false;
+  /** The leader rejected its probe in the current resolution. */
   isRefused = false;
-  /** The last refusal was not about sequences, so the broker may take a later batch. */
+  /** The last rejection was not a sequence error, so the broker may accept a later batch. */
   refusedOtherwise = false;
-  /** Refused as out of order behind another batch: sent again when it is the oldest. */
+  /** Rejected as out of order behind another batch; retried once it is the oldest. */
   waitsForHead = false;
   /** Why the latest attempt failed; becomes the `cause` when time runs out. */
   lastError: Error | null = null;
@@ -112,7 +112,7 @@ export class ProducerBatch extends Deadline {
   readonly callers = new Callers();
 
   constructor(
-    partition: BatchPlace,
+    partition: BatchPartition,
     writer: RecordBatchWriter | null,
     createdAtMs: number,
     flushGroup: FlushGroup,
@@ -138,17 +138,17 @@ export class ProducerBatch extends Deadline {
   }
 
   /**
-   * An attempt under the present numbers may have stored it, or may yet: one that was not answered can arrive however late, and what a
-   * leader stored before it lost its place comes back with it.
+   * Whether an attempt with the current sequence numbers may have written it, or still may. A request without a response can
+   * arrive at any time, and a former leader's log can return with it.
    */
   get mayBeStored(): boolean {
-    return this.unanswered > this.unansweredInFormerTopic;
+    return this.inDoubtAttempts > this.inDoubtInFormerTopic;
   }
 
-  /** What is known now. `not-stored` only when no attempt can have been stored. */
+  /** The delivery status: `not-stored` only if no attempt can have written it. */
   get fate(): Fate {
     if (this.knownStored) return 'stored';
-    return this.unanswered > 0 || this.attempt !== null || this.mayBeInFormerTopic ? 'unknown' : 'not-stored';
+    return this.inDoubtAttempts > 0 || this.attempt !== null || this.mayBeInFormerTopic ? 'unknown' : 'not-stored';
   }
 
   /** What every attempt sends from now on. */
@@ -169,9 +169,9 @@ export class ProducerBatch extends Deadline {
     if (chargedBytes > 0) memory.discharge(chargedBytes);
   }
 
-  /** Its bytes are needed while an attempt holds them, and while its partition may have to ask about it (C9). */
+  /** The bytes are needed while an attempt is in flight, and while the partition may have to probe with them (C9). */
   releaseIfDone(memory: BufferPool): void {
-    if (this.state !== 'settled' || this.attempt !== null || (this.isNumbered && !this.knownStored)) return;
+    if (this.state !== 'settled' || this.attempt !== null || (this.hasSequence && !this.knownStored)) return;
     const { buffer, chargedBytes } = this;
     this.buffer = null;
     this.writer = null;
@@ -181,20 +181,22 @@ export class ProducerBatch extends Deadline {
     if (chargedBytes > 0) memory.discharge(chargedBytes);
   }
 
-  /** Fresh numbers are due: what was said about the old ones no longer counts. Only when none of it is stored (C9). */
-  forgetNumbers(): void {
-    this.isNumbered = false;
+  /**
+   * Clears producer ID, epoch and sequence, and all that was learned under them. Only valid if the batch was not written (C9).
+   */
+  resetProducerState(): void {
+    this.hasSequence = false;
     this.producerId = -1n;
     this.epoch = -1;
     this.baseSequence = -1;
-    if (this.unansweredInFormerTopic > 0) this.mayBeInFormerTopic = true;
-    this.unanswered = 0;
-    this.unansweredInFormerTopic = 0;
+    if (this.inDoubtInFormerTopic > 0) this.mayBeInFormerTopic = true;
+    this.inDoubtAttempts = 0;
+    this.inDoubtInFormerTopic = 0;
     this.left = false;
     this.isRefused = false;
     this.refusedOtherwise = false;
     this.waitsForHead = false;
-    this.answersForItself = false;
+    this.needsOwnAck = false;
     this.isStamped = false;
   }
 }

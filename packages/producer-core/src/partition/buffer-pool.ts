@@ -20,12 +20,12 @@ export class BufferPool {
     this.largestPooledBytes = Math.min(batchSize, limitBytes);
   }
 
-  /** Who lets in what waits for memory. Called by {@link letIn}. */
+  /** Sets the callback that admits records waiting for memory. Called by {@link letIn}. */
   whenFreed(onFreed: () => void): void {
     this.#onFreed = onFreed;
   }
 
-  /** Memory that was given back since the last call goes to those who wait for it. To be called when no state is half changed. */
+  /** Offers memory freed since the last call to waiting records. Call only when no state is half updated. */
   letIn(): void {
     if (!this.#hasFreed) return;
     this.#onFreed();

@@ -15,7 +15,7 @@ function listeningAt(...indexes: number[]) {
 }
 
 function store(callers: Callers, baseOffset: bigint): void {
-  callers.tellStored({ topic: 't', partition: 0, baseOffset, logAppendTimeMs: -1 }, () => {});
+  callers.notifyStored({ topic: 't', partition: 0, baseOffset, logAppendTimeMs: -1 }, () => {});
 }
 
 describe('a batch of whose records only some are listened for', () => {
@@ -44,7 +44,7 @@ describe('a batch of whose records only some are listened for', () => {
 
   it('says how many heard of its failure', () => {
     const { callers, told } = listeningAt(2, 7);
-    expect(callers.tellFailed(new Error('late'), () => {})).toBe(2);
+    expect(callers.notifyFailed(new Error('late'), () => {})).toBe(2);
     expect(told).toEqual(['late', 'late']);
   });
 });

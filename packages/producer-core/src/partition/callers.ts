@@ -1,6 +1,6 @@
 import type { RecordWatch } from '../hooks/hooks.ts';
 import { type BatchAcknowledgement, RecordMetadata } from '../record.ts';
-import { type CallSettler, type RejectOrIndex, type Settler, tellFailure, tellSuccess } from './settler.ts';
+import { type CallSettler, notifyFailure, notifySuccess, type RejectOrIndex, type Settler } from './settler.ts';
 
 // A caller's slots, after the first: its record's offset delta.
 const settlerSlot = 1;
@@ -11,10 +11,10 @@ const slotsPerCaller = 4;
 const expectedMax = 4_000;
 
 /**
- * Who hears of a batch's records, in their order. A record that nobody listens for costs nothing here.
+ * The callbacks and promises of a batch's records, in order. A record without one costs nothing here.
  *
- * One flat list, made at the length that it is likely to reach. With 2,000 callers on Kafka, lists that grow and an object
- * for each caller both measured 3 to 4 % slower.
+ * One flat list, preallocated at its likely length. With 2,000 callers on Kafka, growing lists and an object per caller each
+ * measured 3 to 4% slower.
  */
 export class Callers {
   #slots: unknown[] = [];
@@ -52,7 +52,7 @@ export class Callers {
     }
   }
 
-  tellStored(acknowledgement: BatchAcknowledgement, onCallbackError: (error: unknown) => void): void {
+  notifyStored(acknowledgement: BatchAcknowledgement, onCallbackError: (error: unknown) => void): void {
     const { topic, partition, baseOffset, logAppendTimeMs } = acknowledgement;
     const slots = this.#slots;
     const end = this.#end;
@@ -66,7 +66,7 @@ export class Callers {
       // BigInt(1) would cost half as much again as all the rest of a record's metadata.
       if (isPlaced && step > 0) offset += step === 1 ? 1n : BigInt(step);
       const timestamp = logAppendTimeMs < 0 ? (slots[at + timestampSlot] as number) : logAppendTimeMs;
-      tellSuccess(
+      notifySuccess(
         slots[at + settlerSlot] as Settler,
         slots[at + rejectOrIndexSlot] as RejectOrIndex,
         new RecordMetadata(topic, partition, offset, timestamp),
@@ -75,20 +75,20 @@ export class Callers {
     }
   }
 
-  /** Returns how many of them heard it. */
-  tellFailed(error: Error, onCallbackError: (error: unknown) => void): number {
+  /** Returns how many records had a listener. */
+  notifyFailed(error: Error, onCallbackError: (error: unknown) => void): number {
     const callers = this.#list();
     this.forget();
     let heard = 0;
     for (const [, settler, rejectOrIndex] of callers) {
-      if (tellFailure(settler, rejectOrIndex, error, onCallbackError)) heard++;
+      if (notifyFailure(settler, rejectOrIndex, error, onCallbackError)) heard++;
     }
     return heard;
   }
 
   /**
-   * Each is told once. And a batch may be looked at for some time after it was settled, by an attempt or a hook:
-   * thousands of promises with their callers' contexts must not live as long.
+   * Each caller is notified once. An attempt or hook may keep a completed batch alive, and must not retain thousands of promises
+   * with their async contexts.
    */
   forget(): void {
     this.#slots = [];

@@ -44,7 +44,7 @@ export class Exchange {
 
   /** Batches about which nothing will be asked any more, in the order in which they were added. */
   get forgotten(): ProducerBatch[] {
-    return this.#batches.filter(({ state, isNumbered }) => state === 'settled' && !isNumbered);
+    return this.#batches.filter(({ state, hasSequence }) => state === 'settled' && !hasSequence);
   }
 
   add(count: number): ProducerBatch[] {
@@ -87,7 +87,7 @@ export class Exchange {
         case 'report-bump':
           this.bumps.push(decision.report);
           break;
-        case 'report-cut-log':
+        case 'report-truncation':
           this.logsWentBack++;
           break;
         case 'renew-identity':
@@ -131,8 +131,8 @@ export class Exchange {
   lose(...attempts: Attempt[]): void {
     for (const attempt of attempts) {
       this.partition.attemptEnded(attempt, true);
-      attempt.batch.unanswered++;
-      if (attempt.ofFormerTopic) attempt.batch.unansweredInFormerTopic++;
+      attempt.batch.inDoubtAttempts++;
+      if (attempt.ofFormerTopic) attempt.batch.inDoubtInFormerTopic++;
       this.partition.connectionLost();
       this.carryOut(this.partition.retriable(attempt.batch, this.nowMs));
     }
@@ -145,7 +145,7 @@ export class Exchange {
 
   /** The broker can't tell now whether it keeps the batch. */
   retry(attempt: Attempt): void {
-    attempt.batch.unanswered++;
+    attempt.batch.inDoubtAttempts++;
     this.refuseForNow(attempt);
   }
 
@@ -178,7 +178,7 @@ export class Exchange {
     const halves = [0, 1].map((at) => {
       const half = new ProducerBatch(this.partition, null, this.nowMs, this.#flushes.enter(), 'retrying');
       const { producerId, epoch, baseSequence } = batch;
-      const facts = { recordCount: 1, prepared: true, isNumbered: true, left: true };
+      const facts = { recordCount: 1, prepared: true, hasSequence: true, left: true };
       return Object.assign(half, facts, { producerId, epoch, baseSequence: baseSequence + at });
     });
     this.partition.replace(batch, halves);
@@ -187,7 +187,7 @@ export class Exchange {
   #fail(batch: ProducerBatch): void {
     this.failed.push(batch.baseSequence);
     this.#settle(batch);
-    batch.callers.tellFailed(
+    batch.callers.notifyFailed(
       new DeliveryError('late', { fate: 'unknown', attempts: 1, topic: 't', partition: 0 }),
       () => {},
     );

@@ -9,9 +9,12 @@ interface SealedGroup {
   readonly resolve: () => void;
 }
 
-/** What is not settled: how many records, and in how many batches and waiting ones, in groups that end where `flush` was called: constant cost, however much is pending. */
+/**
+ * Counts pending records, and pending batches and waiting records in groups delimited by `flush` calls, so that the cost is
+ * constant.
+ */
 export class FlushTracker {
-  /** Records taken and not settled. */
+  /** Records accepted but not yet acknowledged or failed. */
   pendingRecords = 0;
   #current: FlushGroup = { id: 0, pending: 0 };
   #sealed: SealedGroup[] = [];

@@ -1,12 +1,12 @@
 /**
- * For how long after an acknowledgement the gate stays open. A broker that is replaced while nothing is on its way to it, is not missed;
- * and the new one knows only producers whose records are still in the log. None are deleted that fast.
+ * How long the gate stays open after an acknowledgement. A broker that is replaced while nothing is in flight goes unnoticed, and
+ * its successor knows only producers whose records are still in the log. No retention is this short.
  */
 const staysOpenMs = 1_000;
 
 /**
- * Rule C7: more than one batch of a partition may be in flight only to a broker that surely knows the producer. Any other takes every
- * sequence from it, and so the second batch without the first.
+ * Rule C7: a partition may have several batches in flight only to a broker that certainly has its producer state. Any other
+ * accepts any sequence number, and so could write the second batch without the first.
  */
 export class Gate {
   #brokerId = -1;

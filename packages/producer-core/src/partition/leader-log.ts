@@ -2,30 +2,27 @@ import { isSequenceAfter } from '../record-batch/sequence.ts';
 import type { ProducerBatch } from './batch.ts';
 import type { ResolutionTrigger } from './resolution.ts';
 
-/**
- * What a partition's leader said of its log, by what it acknowledged to this producer and what it refused. From that follows whether the log
- * was cut, and whether something is lost (C11).
- */
+/** What acknowledgements and rejections have revealed about the leader's log, to detect truncation and data loss (C11). */
 export class LeaderLog {
-  /** Its start, as the last refusal told it: what lies before was deleted on purpose. */
+  /** The log start offset from the last rejection. Earlier records were deleted on purpose. */
   startOffset = -1n;
   /**
-   * A broker forgets a producer that is idle, and then takes any sequence from it: it may refuse the first of two batches in
-   * flight and store the second. Until then it surely has not forgotten.
+   * Until this time the producer state has certainly not expired. Afterwards the broker accepts any sequence number, so it could
+   * reject the first of two batches in flight and write the second.
    */
   rememberedUntilMs = Number.NEGATIVE_INFINITY;
   /** Whether anything was acknowledged under the present producer id and epoch. */
   #acknowledgedInEpoch = false;
-  /** The topic was made again in this epoch: its gaps have that reason, and it was told. */
+  /** The topic was recreated in this epoch, which explains gaps and was already reported. */
   #recreatedInEpoch = false;
   #lastAcknowledgedOffset = -1n;
   /** The last sequence of the batch at that offset; -1 when it was of another epoch. */
   #lastAcknowledgedSequence = -1;
 
   /**
-   * Notes that it has the batch; -1n when no answer said where. True when the log was cut: it grows, so a batch with a higher sequence has a
-   * higher offset. One that has not was stored by a leader that lost what it, or another, acknowledged, and that may know nothing of this
-   * producer and take any sequence.
+   * Records an acknowledgement (offset -1n if unknown). Returns true if the log was truncated: a higher sequence number must have
+   * a higher offset. Otherwise the leader has lost acknowledged records, may have no producer state, and may accept any sequence
+   * number.
    */
   acknowledged(batch: ProducerBatch, baseOffset: bigint, rememberedUntilMs: number): boolean {
     this.#acknowledgedInEpoch = true;
@@ -40,7 +37,7 @@ export class LeaderLog {
     return wentBack;
   }
 
-  /** The topic was made again: its offsets begin again. */
+  /** The topic was recreated, so its offsets restart. */
   recreated(): void {
     this.#lastAcknowledgedOffset = -1n;
     this.#recreatedInEpoch = true;
@@ -51,11 +48,11 @@ export class LeaderLog {
     this.#acknowledgedInEpoch = false;
     this.#recreatedInEpoch = false;
     this.#lastAcknowledgedSequence = -1;
-    // One loss is told once: what is stored next lies before what was lost.
+    // Each loss is reported once, although the next offsets are also below the lost ones.
     if (isLossTold) this.#lastAcknowledgedOffset = -1n;
   }
 
-  /** Whether it seems to lack what was acknowledged, after it refused all that was asked about. */
+  /** Whether acknowledged records seem to be missing, after every probe was rejected. */
   lacksAcknowledged(trigger: ResolutionTrigger, nowMs: number): boolean {
     if (!this.#acknowledgedInEpoch || this.#recreatedInEpoch) return false;
     // Deleted on purpose. A broker that restarted then may remember an older batch as the last one.

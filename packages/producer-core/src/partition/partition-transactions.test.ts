@@ -40,6 +40,6 @@ test('X3: a batch that may be missing spoils the transaction with its error, and
   batch.lastError = new Error('no answer');
   expect(partition.retriable(batch, 0)).toEqual([]);
   expect(partition.resolve('delivery-timeout', 0)).toEqual([
-    { do: 'spoil-transaction', trigger: 'delivery-timeout', cause: batch.lastError },
+    { do: 'abort-transaction', trigger: 'delivery-timeout', cause: batch.lastError },
   ]);
 });

@@ -123,7 +123,7 @@ describe('answers', () => {
     exchange.add(2);
     const [first, second] = exchange.drain();
     exchange.partition.attemptEnded(first!, true);
-    first!.batch.unanswered++;
+    first!.batch.inDoubtAttempts++;
     exchange.carryOut(exchange.partition.retriable(first!.batch, 0));
     exchange.stored(second!, 4n);
     expect(first!.batch.fate).toBe('stored');
@@ -199,7 +199,7 @@ describe('C9: resolve, then bump', () => {
     const attempts = exchange.drain();
     for (const attempt of attempts) {
       exchange.partition.attemptEnded(attempt, true);
-      attempt.batch.unanswered++;
+      attempt.batch.inDoubtAttempts++;
     }
     exchange.expire(attempts[2]!.batch);
     for (const attempt of attempts.slice(0, 2)) exchange.carryOut(exchange.partition.retriable(attempt.batch, 0));
@@ -426,7 +426,7 @@ test('whatever comes, numbers have no gaps, five is kept, and every batch is tol
       const told = new Set<ProducerBatch>();
       let offset = 0n;
       const outstanding = (which: number): Attempt | undefined => {
-        const attempts = exchange.partition.numbered.flatMap(({ attempt }) => (attempt === null ? [] : [attempt]));
+        const attempts = exchange.partition.sequenced.flatMap(({ attempt }) => (attempt === null ? [] : [attempt]));
         return attempts[which % Math.max(1, attempts.length)];
       };
       for (const { what, which } of steps) {
@@ -435,7 +435,7 @@ test('whatever comes, numbers have no gaps, five is kept, and every batch is tol
         else if (what === 'drain') exchange.drain();
         else if (what === 'new-leader') exchange.carryOut(exchange.partition.leaderChanged(exchange.nowMs));
         else if (what === 'expire') {
-          const batch = exchange.partition.numbered.find(
+          const batch = exchange.partition.sequenced.find(
             ({ state, knownStored }) => state !== 'settled' && !knownStored,
           );
           if (batch !== undefined) {
@@ -452,14 +452,14 @@ test('whatever comes, numbers have no gaps, five is kept, and every batch is tol
           else if (what === 'not-sent' && !attempt.batch.left) exchange.notSent(attempt);
           else if (what === 'retry') exchange.retry(attempt);
         }
-        const { numbered } = exchange.partition;
-        expect(numbered.length).toBeLessThanOrEqual(5);
-        expect(exchange.partition.outstanding).toBe(numbered.filter((batch) => batch.attempt !== null).length);
-        for (let index = 1; index < numbered.length; index++) {
-          expect(numbered[index]!.baseSequence).toBe(numbered[index - 1]!.baseSequence + 2);
-          expect(numbered[index]!.epoch).toBe(numbered[0]!.epoch);
+        const { sequenced } = exchange.partition;
+        expect(sequenced.length).toBeLessThanOrEqual(5);
+        expect(exchange.partition.outstanding).toBe(sequenced.filter((batch) => batch.attempt !== null).length);
+        for (let index = 1; index < sequenced.length; index++) {
+          expect(sequenced[index]!.baseSequence).toBe(sequenced[index - 1]!.baseSequence + 2);
+          expect(sequenced[index]!.epoch).toBe(sequenced[0]!.epoch);
         }
-        if (numbered.length > 0) expect(exchange.partition.nextSequence).toBe(numbered.at(-1)!.baseSequence + 2);
+        if (sequenced.length > 0) expect(exchange.partition.nextSequence).toBe(sequenced.at(-1)!.baseSequence + 2);
         for (const batch of exchange.partition.unsent) expect(batch.baseSequence).toBe(-1);
       }
     }),

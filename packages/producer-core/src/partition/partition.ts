@@ -1,24 +1,27 @@
 import { sequenceAfter } from '../record-batch/sequence.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { ProducerIdentity } from '../transport/transport.ts';
-import type { Attempt, BatchPlace, ProducerBatch } from './batch.ts';
+import type { Attempt, BatchPartition, ProducerBatch } from './batch.ts';
 import { BatchLine } from './batch-line.ts';
 import type { BufferPool } from './buffer-pool.ts';
 import type { Decision } from './decision.ts';
 import { Gate } from './gate.ts';
 import { LeaderLog } from './leader-log.ts';
-import { type ResolutionTrigger, resolutionStep, withoutNewNumbers } from './resolution.ts';
+import { notResequenced, type ResolutionTrigger, resolutionStep } from './resolution.ts';
 import type { Topic } from './topic.ts';
 
-/** Rule C5: what the broker remembers of a producer, and so what may lie between the oldest unsettled batch and the newest. */
+/**
+ * Rule C5: the broker keeps the last five batches per producer, which limits the span from the oldest pending batch to the
+ * newest.
+ */
 const spanMax = 5;
 /** The largest epoch that the protocol can carry; after it comes a new producer id (rule C10). */
 export const lastEpoch = 32_767;
 
 /**
- * - `flowing`: batches leave and come back.
- * - `resolving`: rule C9 finds out what is stored before anything gets new numbers.
- * - `awaitingIdentity`: epochs are used up; nothing leaves until there is a new producer id (C10).
+ * - `flowing`: normal operation.
+ * - `resolving`: determining which batches were written, before any gets new sequence numbers (C9).
+ * - `awaitingIdentity`: the epochs are exhausted; nothing is sent until there is a new producer ID (C10).
  */
 export type PartitionState = 'flowing' | 'resolving' | 'awaitingIdentity';
 
@@ -35,7 +38,7 @@ export interface PartitionSettings {
   readonly transactionalId?: string | undefined;
 }
 
-/** What the queue of deadlines calls when one of a partition's times has come. */
+/** The callbacks for a partition's timers. */
 export interface PartitionTimes {
   onDeliveryTimeout(partition: Partition, batch: ProducerBatch, nowMs: number): void;
   onLinger(partition: Partition): void;
@@ -43,29 +46,30 @@ export interface PartitionTimes {
 }
 
 /**
- * One partition: which of its batches carries which numbers, which may be sent now, and what to do when it is not clear whether one is
- * stored (rules C2 to C7, C9, C10). Knows no transport and no clock: each call brings the time, and returns what was decided.
+ * The state machine of one partition: it assigns sequence numbers, picks the next batch to send, and resolves batches whose
+ * delivery status is unknown (rules C2 to C7, C9, C10). It does no I/O and reads no clock: calls pass the time and return
+ * decisions.
  */
-export class Partition implements BatchPlace {
+export class Partition implements BatchPartition {
   readonly topic: Topic;
   readonly index: number;
 
-  // ---- its leader, and what the sender notes about it
+  // ---- leader and sender state
 
   /** The broker that leads it; -1 while none is known. */
   leaderId = -1;
   leaderEpoch = -1;
   /** In the sender's list for the end of this turn. */
   isInTurn = false;
-  /** In its lane's list of partitions whose open batch waits for an answer. */
+  /** In its lane's list of lingering partitions. */
   isLingering = false;
   /** In its lane's list of partitions to look at. */
   isInLane = false;
-  /** Failures since the last success: what the pause before the next attempt grows with. */
+  /** Failures since the last success, for exponential backoff. */
   failures = 0;
   retryAtMs = 0;
-  unknownTopicAnswers = 0;
-  /** When a loss was last put into words: a log that is cut again and again must not fill another. */
+  unknownTopicResponses = 0;
+  /** When data loss was last logged, to rate-limit the warning. */
   lossWarnedAtMs = Number.NEGATIVE_INFINITY;
 
   readonly linger: CallbackDeadline;
@@ -75,21 +79,21 @@ export class Partition implements BatchPlace {
   // ---- its batches
 
   readonly #line: BatchLine;
-  /** The batch that takes records: the newest, unless that is closed. Asked for with each record, so it is kept. */
+  /** The batch that accepts records, if any. Cached because every record needs it. */
   open: ProducerBatch | null = null;
-  /** Rule C18: the open batch may leave although it is not full. */
+  /** Rule C18: the open batch may be sent although it is not full. */
   openIsDue = false;
   /** Capacity that the last batch needed: the next one starts with it. */
   capacityHintBytes = 0;
-  /** When an attempt was last answered. */
-  answeredAtMs = Number.NEGATIVE_INFINITY;
-  /** Attempts that are out. */
+  /** When the last response arrived. */
+  respondedAtMs = Number.NEGATIVE_INFINITY;
+  /** Attempts in flight. */
   outstanding = 0;
-  /** Nothing that is still out matters any more. */
+  /** Responses to attempts still in flight are ignored. */
   #isStopped = false;
   readonly #memory: BufferPool;
 
-  // ---- its numbers
+  // ---- producer ID, epoch and sequence
 
   state: PartitionState = 'flowing';
   producerId: bigint;
@@ -100,11 +104,11 @@ export class Partition implements BatchPlace {
   readonly #gate = new Gate();
   readonly #log = new LeaderLog();
 
-  // ---- finding out what is stored
+  // ---- resolution
 
   #trigger: ResolutionTrigger = 'delivery-timeout';
-  #asking: ProducerBatch | null = null;
-  /** Not every refusal of this resolution was about sequences, so they prove nothing about what the broker has. */
+  #probe: ProducerBatch | null = null;
+  /** Some rejections in this resolution were not sequence errors, so they prove nothing about the broker's log. */
   #wasRefusedOtherwise = false;
   #decisions: Decision[] = [];
 
@@ -132,42 +136,42 @@ export class Partition implements BatchPlace {
     this.#times.onDeliveryTimeout(this, batch, nowMs);
   }
 
-  // ---- the line
+  // ---- the batch queue
 
-  /** Those that carry numbers, oldest first. */
-  get numbered(): readonly ProducerBatch[] {
-    return this.#line.numbered;
+  /** Batches with sequence numbers, oldest first. */
+  get sequenced(): readonly ProducerBatch[] {
+    return this.#line.sequenced;
   }
 
-  /** Those without, oldest first, the open one included. */
+  /** Batches without sequence numbers, oldest first, including the open one. */
   get unsent(): readonly ProducerBatch[] {
     return this.#line.unsent;
   }
 
-  /** Whether anything of the partition is under way, so that its end will make room for the open batch (C18). */
+  /** Whether an earlier batch is in flight or queued, whose completion will release the open batch (C18). */
   get isBusy(): boolean {
     if (this.outstanding > 0) return true;
     const oldest = this.#line.oldestUnsent;
     return oldest !== null && oldest.state !== 'open';
   }
 
-  /** For people. */
+  /** For messages. */
   get name(): string {
     return `partition ${this.topic.name}-${this.index}`;
   }
 
-  /** Whether anybody waits for a batch of the partition. */
+  /** Whether the partition has pending records. */
   get isWaitedFor(): boolean {
     return this.#line.all.some(({ state }) => state !== 'settled');
   }
 
-  /** Why what waits here does not leave: for the errors of those whose time runs out meanwhile. */
+  /** Records why the queued batches cannot be sent, as the cause for those that time out meanwhile. */
   noteProblem(error: Error): void {
     for (const batch of this.#line.all)
       if (batch.state !== 'settled' && batch.attempt === null) batch.lastError = error;
   }
 
-  /** Whether nothing is under way and nothing will look at it again: it can be forgotten. */
+  /** Whether the partition has no work and no timers, so it can be dropped. */
   get isIdle(): boolean {
     if (this.state !== 'flowing' || this.#line.all.length > 0 || this.outstanding > 0) return false;
     return !(this.isInTurn || this.isLingering || this.isInLane || this.retry.isSet);
@@ -178,9 +182,9 @@ export class Partition implements BatchPlace {
     return this.#line.all.length > 0 || this.capacityHintBytes > 0;
   }
 
-  /** Whether it is the oldest numbered batch. Out of order for another one is the echo of an earlier failure. */
+  /** Whether this is the oldest sequenced batch. An out-of-order error for a later one only follows from an earlier failure. */
   isOldest(batch: ProducerBatch): boolean {
-    return this.#line.numberedCount > 0 && this.#line.all[0] === batch;
+    return this.#line.sequencedCount > 0 && this.#line.all[0] === batch;
   }
 
   /** Takes in a new batch, which takes records until it is closed. */
@@ -204,46 +208,46 @@ export class Partition implements BatchPlace {
     return batch;
   }
 
-  // ---- which may leave
+  // ---- choosing the next batch
 
   /** Whether more than one batch may be in flight to this broker (C7). */
   gateIsOpen(brokerId: number, nowMs: number): boolean {
     return !this.#settings.idempotence || this.#gate.isOpenTo(brokerId, nowMs);
   }
 
-  /** The batch to send now: a numbered one, or the oldest without numbers, which may still be open. `null` when nothing may leave. */
+  /** The batch to send now: a retry, or the oldest unsent batch, which may still be open. `null` if nothing may be sent. */
   next(leaderId: number, nowMs: number): ProducerBatch | null {
     if (this.state === 'awaitingIdentity') return null;
-    if (this.state === 'resolving') return this.outstanding === 0 ? this.#asking : null;
+    if (this.state === 'resolving') return this.outstanding === 0 ? this.#probe : null;
     const gateIsOpen = this.gateIsOpen(leaderId, nowMs);
     if (this.outstanding >= (gateIsOpen ? this.#settings.maxInFlight : 1)) return null;
-    const { all, numberedCount, oldestUnsent } = this.#line;
-    for (let index = 0; index < numberedCount; index++) {
+    const { all, sequencedCount, oldestUnsent } = this.#line;
+    for (let index = 0; index < sequencedCount; index++) {
       const batch = all[index]!;
       if (batch.attempt !== null || batch.state === 'settled') continue;
-      // It waits to be sent again, and everything before it is out or settled (C4). Nothing later passes it (C6).
+      // It awaits a retry, and all earlier batches are in flight or complete (C4). No later batch may overtake it (C6).
       if (index >= spanMax) return null;
       return batch.waitsForHead && index > 0 ? null : batch;
     }
-    if (numberedCount >= spanMax && this.#settings.idempotence) return null;
+    if (sequencedCount >= spanMax && this.#settings.idempotence) return null;
     if (oldestUnsent === null || (oldestUnsent.state === 'open' && !this.openIsDue)) return null;
     return oldestUnsent;
   }
 
-  /** C2: numbers are given when the batch leaves for the first time. The caller writes them into the header. */
-  #assignNumbers(batch: ProducerBatch): void {
+  /** C2: producer ID, epoch and sequence are assigned on the first attempt. The caller writes them into the header. */
+  #assignSequence(batch: ProducerBatch): void {
     batch.producerId = this.producerId;
     batch.epoch = this.epoch;
     if (this.#settings.idempotence) {
       batch.baseSequence = this.nextSequence;
       this.nextSequence = sequenceAfter(this.nextSequence, batch.recordCount);
     }
-    this.#line.noteNumbered();
+    this.#line.noteSequenced();
   }
 
-  /** The batch that `next` gave leaves now. */
+  /** Starts an attempt for the batch that `next` returned. */
   startAttempt(batch: ProducerBatch, brokerId: number, nowMs: number): Attempt {
-    if (!batch.isNumbered) this.#assignNumbers(batch);
+    if (!batch.hasSequence) this.#assignSequence(batch);
     if (batch.state !== 'settled') batch.moveTo('inFlight');
     const attempt: Attempt = {
       batch,
@@ -258,7 +262,7 @@ export class Partition implements BatchPlace {
     return attempt;
   }
 
-  // ---- what became of it
+  // ---- outcomes
 
   /** Every attempt ends here, once, before its outcome is looked at. False when the batch no longer waits for it (C12). */
   attemptEnded(attempt: Attempt, left: boolean): boolean {
@@ -270,27 +274,30 @@ export class Partition implements BatchPlace {
       batch.left = true;
       batch.attempts++;
     } else if (!batch.left) {
-      // A later one that is stored seemed to prove that this one is. It can't be, since nothing of it ever left.
+      // A later batch's success suggested that this one was written, but it was never sent.
       batch.knownStored = false;
     }
     batch.releaseIfDone(this.#memory);
     return !this.#isStopped;
   }
 
-  /** The broker has the batch, and remembers the producer until then: it is stored, and so is every earlier one of its epoch. */
+  /**
+   * The batch was written, and therefore so was every earlier one of its epoch. The producer state lasts until
+   * `rememberedUntilMs`.
+   */
   stored(attempt: Attempt, baseOffset: bigint, nowMs: number, rememberedUntilMs: number): readonly Decision[] {
     const { batch } = attempt;
-    const { all, numberedCount } = this.#line;
+    const { all, sequencedCount } = this.#line;
     const index = all.indexOf(batch);
     if (!attempt.ofFormerTopic) this.#leaderHas(attempt, index, baseOffset, nowMs, rememberedUntilMs);
     batch.knownStored = true;
     this.#acknowledge(batch, baseOffset);
-    for (let later = index + 1; later < numberedCount; later++) all[later]!.waitsForHead = false;
+    for (let later = index + 1; later < sequencedCount; later++) all[later]!.waitsForHead = false;
     this.#line.trim();
     return this.#goOn(nowMs);
   }
 
-  /** What the answer says of the leader's log, beside that it has the batch. */
+  /** Applies what else the acknowledgement reveals about the leader's log. */
   #leaderHas(
     { batch, brokerId }: Attempt,
     index: number,
@@ -299,51 +306,51 @@ export class Partition implements BatchPlace {
     rememberedUntilMs: number,
   ): void {
     if (this.#log.acknowledged(batch, baseOffset, rememberedUntilMs)) {
-      this.#logCut(index);
-      this.#decisions.push({ do: 'report-cut-log' });
+      this.#logTruncated(index);
+      this.#decisions.push({ do: 'report-truncation' });
       return;
     }
     this.#gate.openTo(brokerId, nowMs, rememberedUntilMs);
     if (!this.#settings.idempotence) return;
     for (let earlier = 0; earlier < index; earlier++) {
       const before = this.#line.all[earlier]!;
-      // One whose attempts were all refused is not stored, whatever this leader takes.
-      const mayBeStored = before.unanswered > 0 || before.attempt !== null;
-      if (!before.answersForItself && mayBeStored) before.knownStored = true;
+      // A batch whose attempts were all rejected was not written, whatever this leader accepts.
+      const mayBeStored = before.inDoubtAttempts > 0 || before.attempt !== null;
+      if (!before.needsOwnAck && mayBeStored) before.knownStored = true;
     }
   }
 
   /**
-   * The leader's log is not the one that this producer wrote to. So it may have a batch without the ones before it: each of the
-   * first `count` batches is stored only when an answer to itself says so.
+   * The leader's log was truncated, so it may hold a batch without its predecessors. Each of the first `count` batches now counts
+   * as written only by its own acknowledgement.
    */
-  #logCut(count = this.#line.numberedCount): void {
+  #logTruncated(count = this.#line.sequencedCount): void {
     this.#gate.close();
-    for (let index = 0; index < count; index++) this.#line.all[index]!.answersForItself = true;
+    for (let index = 0; index < count; index++) this.#line.all[index]!.needsOwnAck = true;
   }
 
   /**
-   * The topic was deleted, and made again under its name: its offsets begin again, and it knows nothing of this producer. What is still
-   * answered of the former one says nothing about it.
+   * The topic was recreated: offsets restart and it has no producer state. Late responses about the old topic say nothing about
+   * it.
    */
   topicRecreated(): void {
     this.#log.recreated();
-    this.#logCut();
-    for (const batch of this.numbered) {
-      batch.unansweredInFormerTopic = batch.unanswered;
+    this.#logTruncated();
+    for (const batch of this.sequenced) {
+      batch.inDoubtInFormerTopic = batch.inDoubtAttempts;
       if (batch.attempt !== null) batch.attempt.ofFormerTopic = true;
     }
   }
 
-  /** The attempt ended without an answer that settles it; the batch is sent again under the same numbers (C3). */
+  /** The attempt was inconclusive; the batch is retried with the same sequence numbers (C3). */
   retriable(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
-    if (!batch.left && this.state === 'flowing') this.#takeBackNumbers();
+    if (!batch.left && this.state === 'flowing') this.#releaseSequences();
     this.#line.trim();
     return this.#goOn(nowMs);
   }
 
-  /** Answered out of order, or by a broker that does not know the producer. */
+  /** Handles OUT_OF_ORDER_SEQUENCE_NUMBER and UNKNOWN_PRODUCER_ID. */
   outOfOrder(
     batch: ProducerBatch,
     trigger: 'out-of-order' | 'unknown-producer',
@@ -351,13 +358,13 @@ export class Partition implements BatchPlace {
     nowMs: number,
   ): readonly Decision[] {
     if (batch.knownStored) {
-      // It is too long ago for the broker to say where.
+      // The broker no longer has its offset.
       this.#acknowledge(batch, -1n);
       this.#line.trim();
       return this.#goOn(nowMs);
     }
     if (this.state === 'resolving') {
-      if (batch === this.#asking) {
+      if (batch === this.#probe) {
         batch.isRefused = true;
         batch.refusedOtherwise = false;
       }
@@ -374,7 +381,7 @@ export class Partition implements BatchPlace {
     return this.#decided();
   }
 
-  /** Refused in a way that says nothing about earlier attempts, and is not to be repeated under these numbers. */
+  /** Rejected for a reason that says nothing about earlier attempts. It must not be retried with these sequence numbers. */
   refusedWhileResolving(batch: ProducerBatch, nowMs: number): readonly Decision[] {
     batch.isRefused = true;
     batch.refusedOtherwise = true;
@@ -383,23 +390,23 @@ export class Partition implements BatchPlace {
     return this.#goOn(nowMs);
   }
 
-  /** Puts two halves, numbered within the range of the whole, in its place. */
+  /** Replaces a batch with its two halves, which share its sequence range. */
   replace(whole: ProducerBatch, halves: readonly ProducerBatch[]): void {
     this.#line.replace(whole, halves);
   }
 
   /**
-   * The batch is settled, and failed for its callers. One with numbers may or may not be stored: the partition is resolved (C9).
-   * Gives back the numbers instead when nothing of it and nothing after it ever left (C8).
+   * The batch has failed for its callers. If it has sequence numbers it may still have been written, so the partition is resolved
+   * (C9). If neither it nor a later batch was ever sent, its sequence numbers are released instead (C8).
    */
   ended(batch: ProducerBatch, trigger: ResolutionTrigger, nowMs: number): readonly Decision[] {
-    if (batch.isNumbered && this.#settings.idempotence) {
+    if (batch.hasSequence && this.#settings.idempotence) {
       if (batch.knownStored) {
         this.#line.trim();
         return this.#goOn(nowMs);
       }
-      const isLastNumber = this.#line.all[this.#line.numberedCount - 1] === batch;
-      if (this.state !== 'flowing' || batch.left || batch.attempt !== null || !isLastNumber) {
+      const isLastSequenced = this.#line.all[this.#line.sequencedCount - 1] === batch;
+      if (this.state !== 'flowing' || batch.left || batch.attempt !== null || !isLastSequenced) {
         return this.resolve(trigger, nowMs);
       }
       this.nextSequence = batch.baseSequence;
@@ -412,14 +419,14 @@ export class Partition implements BatchPlace {
   resolve(trigger: ResolutionTrigger, nowMs: number): readonly Decision[] {
     if (this.#settings.transactionalId !== undefined) {
       const cause = this.#line.all[0]?.lastError ?? null;
-      this.#decisions.push({ do: 'spoil-transaction', trigger, cause });
+      this.#decisions.push({ do: 'abort-transaction', trigger, cause });
       return this.#decided();
     }
     if (this.state === 'flowing') {
       this.#moveTo('resolving');
       this.#trigger = trigger;
       this.#wasRefusedOtherwise = false;
-      for (const batch of this.numbered) {
+      for (const batch of this.sequenced) {
         batch.isRefused = false;
         if (batch.state === 'retrying') batch.moveTo('resolving');
       }
@@ -428,20 +435,20 @@ export class Partition implements BatchPlace {
     return this.#goOn(nowMs);
   }
 
-  /** A new leader may know more, or less: all are asked of one leader. */
+  /** A new leader may have different producer state, so resolution restarts: all batches must be checked against one leader. */
   leaderChanged(nowMs: number): readonly Decision[] {
     this.#gate.close();
     this.connectionLost();
     return this.#goOn(nowMs);
   }
 
-  /** Who answers on the next connection may not be who refused before: the questions begin again. */
+  /** The next connection may reach a broker with different state, so resolution restarts. */
   connectionLost(): void {
     if (this.state !== 'resolving') return;
-    for (const batch of this.numbered) batch.isRefused = false;
+    for (const batch of this.sequenced) batch.isRefused = false;
   }
 
-  /** The producer stops, or its transaction is lost: nothing is asked or sent any more. Returns what is not settled yet. */
+  /** Stops sending, because the producer stopped or its transaction failed. Returns the pending batches. */
   stop(): readonly ProducerBatch[] {
     this.#isStopped = true;
     this.open = null;
@@ -449,11 +456,12 @@ export class Partition implements BatchPlace {
   }
 
   /**
-   * The partition's first batch in a transaction is about to leave. Sequences go on where the last one was committed under the same epoch (X3).
+   * Called before the partition's first batch in a transaction. Under the same epoch, sequences continue from the last commit
+   * (X3).
    */
   joinTransaction({ producerId, epoch }: ProducerIdentity): void {
     if (this.producerId === producerId && this.epoch === epoch && !this.#isStopped) return;
-    if (this.outstanding > 0) throw new Error(`${this.name} has requests of an earlier transaction out`);
+    if (this.outstanding > 0) throw new Error(`${this.name} still has requests of an earlier transaction in flight`);
     this.#isStopped = false;
     this.producerId = producerId;
     this.epoch = epoch;
@@ -481,7 +489,7 @@ export class Partition implements BatchPlace {
     return this.#decided();
   }
 
-  /** What was decided since this was asked last. */
+  /** Takes the decisions made since the last call. */
   #decided(): readonly Decision[] {
     if (this.#decisions.length === 0) return nothing;
     const decisions = this.#decisions;
@@ -489,7 +497,7 @@ export class Partition implements BatchPlace {
     return decisions;
   }
 
-  /** Settles a batch that is stored, unless its callers were told before. */
+  /** Completes a written batch, unless its callers were already notified. */
   #acknowledge(batch: ProducerBatch, baseOffset: bigint): void {
     if (batch.state === 'settled') return;
     batch.moveTo('settled');
@@ -497,39 +505,39 @@ export class Partition implements BatchPlace {
     this.#decisions.push({ do: 'acknowledge', batch, baseOffset });
   }
 
-  #takeBackNumbers(): void {
-    this.nextSequence = this.#line.takeBackNumbers() ?? this.nextSequence;
+  #releaseSequences(): void {
+    this.nextSequence = this.#line.releaseSequences() ?? this.nextSequence;
   }
 
-  /** Goes on with rule C9 as far as it can without an answer. */
+  /** Advances resolution (C9) as far as possible without another response. */
   #advance(nowMs: number): void {
     if (this.state !== 'resolving' || this.outstanding > 0) return;
-    this.#asking = null;
-    for (const batch of this.numbered) if (batch.knownStored) this.#acknowledge(batch, -1n);
+    this.#probe = null;
+    for (const batch of this.sequenced) if (batch.knownStored) this.#acknowledge(batch, -1n);
     this.#line.trim();
-    const step = resolutionStep(this.numbered);
+    const step = resolutionStep(this.sequenced);
     switch (step.do) {
       case 'ask':
-        this.#asking = step.batch;
+        this.#probe = step.batch;
         return;
       case 'continue':
         this.#moveTo('flowing');
-        this.#takeBackNumbers();
+        this.#releaseSequences();
         return;
       case 'bump':
         this.#bump(nowMs);
     }
   }
 
-  /** What waits gets new numbers when it leaves again. */
+  /** Bumps the epoch. Pending batches get new sequence numbers when they are next sent. */
   #bump(nowMs: number): void {
-    const { numbered } = this;
-    const dataLossSuspected = this.#suspectsDataLoss(numbered[0]!, nowMs);
-    for (const batch of withoutNewNumbers(numbered)) {
+    const { sequenced } = this;
+    const dataLossSuspected = this.#suspectsDataLoss(sequenced[0]!, nowMs);
+    for (const batch of notResequenced(sequenced)) {
       batch.moveTo('settled');
       this.#decisions.push({ do: batch.mayBeStored ? 'give-up' : 'fail-overtaken', batch });
     }
-    const renumbered = this.#line.takeAllNumbers();
+    const renumbered = this.#line.releaseAllSequences();
     const { producerId, epoch } = this;
     this.nextSequence = 0;
     this.#gate.close();
@@ -547,10 +555,10 @@ export class Partition implements BatchPlace {
     });
   }
 
-  /** C11: all were refused and nothing unresolved lies before the oldest. */
+  /** C11: every batch was rejected, and nothing unresolved precedes the oldest. */
   #suspectsDataLoss(oldest: ProducerBatch, nowMs: number): boolean {
-    // One that failed or never left is a gap of our own, and a log that was cut was told of: each explains the refusals.
-    const hasGap = oldest.state === 'settled' || !oldest.left || oldest.answersForItself;
+    // A failed or unsent batch is our own gap, and truncation was already reported; either explains the rejections.
+    const hasGap = oldest.state === 'settled' || !oldest.left || oldest.needsOwnAck;
     return !hasGap && !this.#wasRefusedOtherwise && this.#log.lacksAcknowledged(this.#trigger, nowMs);
   }
 }

@@ -41,9 +41,9 @@ describe('a topic that was made again', () => {
     const [first, second, third] = exchange.drain();
     exchange.partition.topicRecreated();
     exchange.lose(first!, second!, third!);
-    for (const batch of exchange.partition.numbered) batch.answersForItself = true;
+    for (const batch of exchange.partition.sequenced) batch.needsOwnAck = true;
     third!.batch.knownStored = true;
-    third!.batch.unanswered = 1;
+    third!.batch.inDoubtAttempts = 1;
     exchange.carryOut(exchange.partition.resolve('out-of-order', exchange.nowMs));
     exchange.outOfOrder(exchange.only());
     exchange.outOfOrder(exchange.only());
@@ -119,7 +119,7 @@ describe('a topic that was made again', () => {
     exchange.outOfOrder(exchange.only());
     expect(exchange.bumps).toHaveLength(1);
     const [batch] = exchange.partition.unsent;
-    expect(batch!.unanswered).toBe(0);
+    expect(batch!.inDoubtAttempts).toBe(0);
     expect(batch!.fate).toBe('unknown');
   });
 

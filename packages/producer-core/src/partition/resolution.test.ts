@@ -4,7 +4,7 @@ import { Exchange } from './exchange.testkit.ts';
 import { resolutionStep } from './resolution.ts';
 
 type Facts = Partial<
-  Pick<ProducerBatch, 'left' | 'unanswered' | 'unansweredInFormerTopic' | 'isRefused' | 'refusedOtherwise'> & {
+  Pick<ProducerBatch, 'left' | 'inDoubtAttempts' | 'inDoubtInFormerTopic' | 'isRefused' | 'refusedOtherwise'> & {
     readonly settled: boolean;
   }
 >;
@@ -20,13 +20,13 @@ function batches(...facts: readonly Facts[]): ProducerBatch[] {
 }
 
 describe('C9: what a resolution does next', () => {
-  test('with nothing numbered, or only what never left, the same epoch goes on', () => {
+  test('with nothing sequenced, or only what never left, the same epoch goes on', () => {
     expect(resolutionStep([])).toEqual({ do: 'continue' });
     expect(resolutionStep(batches({ left: false }))).toEqual({ do: 'continue' });
   });
 
   test('when only failed batches are left, their numbers are a gap: bump', () => {
-    expect(resolutionStep(batches({ settled: true, unanswered: 1 }))).toEqual({ do: 'bump' });
+    expect(resolutionStep(batches({ settled: true, inDoubtAttempts: 1 }))).toEqual({ do: 'bump' });
     expect(resolutionStep(batches({ settled: true }, { left: false }))).toEqual({ do: 'bump' });
   });
 
@@ -45,28 +45,28 @@ describe('C9: what a resolution does next', () => {
 
   test('where the log was cut, what never left is asked about before a later one, and not after it', () => {
     const [before, asked, after] = batches({ left: false }, {}, { left: false });
-    for (const batch of [before!, asked!, after!]) batch.answersForItself = true;
-    const numbered = [before!, asked!, after!];
-    expect(resolutionStep(numbered)).toEqual({ do: 'ask', batch: before });
+    for (const batch of [before!, asked!, after!]) batch.needsOwnAck = true;
+    const sequenced = [before!, asked!, after!];
+    expect(resolutionStep(sequenced)).toEqual({ do: 'ask', batch: before });
     before!.isRefused = true;
-    expect(resolutionStep(numbered)).toEqual({ do: 'ask', batch: asked });
+    expect(resolutionStep(sequenced)).toEqual({ do: 'ask', batch: asked });
     asked!.isRefused = true;
-    expect(resolutionStep(numbered)).toEqual({ do: 'bump' });
+    expect(resolutionStep(sequenced)).toEqual({ do: 'bump' });
   });
 
   test('behind one that was refused for what it is, only what may be stored already is asked about', () => {
     const tooLarge = { isRefused: true, refusedOtherwise: true };
     expect(resolutionStep(batches(tooLarge, {}))).toEqual({ do: 'bump' });
-    const behind = batches(tooLarge, {}, { unanswered: 1 }, { settled: true, unanswered: 1 });
+    const behind = batches(tooLarge, {}, { inDoubtAttempts: 1 }, { settled: true, inDoubtAttempts: 1 });
     expect(resolutionStep(behind)).toEqual({ do: 'ask', batch: behind[2] });
     // When the questions begin again, it is the first to be asked about; and one that failed holds up nobody.
-    const again = batches({ ...tooLarge, isRefused: false }, { unanswered: 1 });
+    const again = batches({ ...tooLarge, isRefused: false }, { inDoubtAttempts: 1 });
     expect(resolutionStep(again)).toEqual({ do: 'ask', batch: again[0] });
     const behindFailed = batches({ ...tooLarge, settled: true }, {});
     expect(resolutionStep(behindFailed)).toEqual({ do: 'ask', batch: behindFailed[1] });
     // Seed 35474: what a topic that was deleted may have is not in the one made in its place, which would take it as new.
-    expect(resolutionStep(batches(tooLarge, { unanswered: 1, unansweredInFormerTopic: 1 }))).toEqual({ do: 'bump' });
-    const inBoth = batches(tooLarge, { unanswered: 2, unansweredInFormerTopic: 1 });
+    expect(resolutionStep(batches(tooLarge, { inDoubtAttempts: 1, inDoubtInFormerTopic: 1 }))).toEqual({ do: 'bump' });
+    const inBoth = batches(tooLarge, { inDoubtAttempts: 2, inDoubtInFormerTopic: 1 });
     expect(resolutionStep(inBoth)).toEqual({ do: 'ask', batch: inBoth[1] });
     const before = batches({}, tooLarge);
     expect(resolutionStep(before)).toEqual({ do: 'ask', batch: before[0] });
@@ -74,9 +74,9 @@ describe('C9: what a resolution does next', () => {
 
   test('a failed batch after all that wait is asked about when it may be stored, one before them never', () => {
     const refused = { isRefused: true };
-    const after = batches(refused, { settled: true, unanswered: 1 });
+    const after = batches(refused, { settled: true, inDoubtAttempts: 1 });
     expect(resolutionStep(after)).toEqual({ do: 'ask', batch: after[1] });
-    expect(resolutionStep(batches(refused, { settled: true, unanswered: 0 }))).toEqual({ do: 'bump' });
-    expect(resolutionStep(batches({ settled: true, unanswered: 1 }, refused))).toEqual({ do: 'bump' });
+    expect(resolutionStep(batches(refused, { settled: true, inDoubtAttempts: 0 }))).toEqual({ do: 'bump' });
+    expect(resolutionStep(batches({ settled: true, inDoubtAttempts: 1 }, refused))).toEqual({ do: 'bump' });
   });
 });

@@ -1,54 +1,56 @@
 import type { ProducerBatch } from './batch.ts';
 
-/** Why a partition has to find out what is stored (C9). */
+/** Why a partition must determine which batches were written (C9). */
 export type ResolutionTrigger = 'delivery-timeout' | 'refused' | 'out-of-order' | 'unknown-producer';
 
 export type ResolutionStep =
-  /** Send this batch under its old numbers, alone. */
+  /** Probe: resend this batch alone, with its original sequence numbers. */
   | { readonly do: 'ask'; readonly batch: ProducerBatch }
-  /** No numbered batch is left that could be missing: the same epoch goes on. */
+  /** No sequenced batch can be missing, so the epoch is kept. */
   | { readonly do: 'continue' }
   /** The leader has none of what is left. */
   | { readonly do: 'bump' };
 
 /**
- * What rule C9 does next, given the numbered batches (oldest first, no attempt out). One that is known to be stored is among them only
- * behind batches that answer for themselves, and needs no question.
+ * The next step of resolution (C9), given the sequenced batches, oldest first, with none in flight. A batch known to be written
+ * appears only behind batches that need their own acknowledgement, and needs no probe.
  *
- * Each batch that left is asked, oldest first. A refusal settles nothing alone, because a restarted leader remembers only the last
- * batch; so all are asked, up to the newest. When all were refused, the leader has none of them. What an attempt that was never
- * answered may still bring there, nobody can know: see `mayStillArrive`.
+ * Every batch that was sent is probed, oldest first. One rejection proves nothing, because a restarted leader remembers only the
+ * last batch; only if all are rejected does the leader have none of them. An attempt without a response may still arrive later:
+ * see `mayBeStored`.
  *
- * A batch whose callers were told that it failed is asked only when it comes after all that still wait: it may be the one that
- * the leader remembers. That can't store it, since its predecessor was refused just before. Any other would be stored by being
- * asked, perhaps after the application sent it anew; its later neighbours tell its fate. One that never left needs no question; but where
- * the log was cut, the leader may know nothing of the producer and take any number, so such a one has to go before a later one is asked about.
- * For the same reason, behind one that was refused for what it is, and not for its number, only what may be stored already is asked about.
+ * A batch already reported as failed is probed only if it follows all pending ones, since it may be the one that the leader
+ * remembers. That cannot write it, because its predecessor was just rejected. Probing any other failed batch would write it,
+ * perhaps after the application resent its records; later batches reveal its status instead.
+ *
+ * A batch that was never sent needs no probe, except after truncation: the leader may then have no producer state and accept any
+ * sequence number, so it must go before later batches. For the same reason, behind a batch rejected for its content rather than
+ * its sequence number, only batches that may already be written are probed.
  */
-export function resolutionStep(numbered: readonly ProducerBatch[]): ResolutionStep {
-  const newestWaiting = numbered.findLastIndex((batch) => batch.state !== 'settled' && batch.left);
+export function resolutionStep(sequenced: readonly ProducerBatch[]): ResolutionStep {
+  const newestWaiting = sequenced.findLastIndex((batch) => batch.state !== 'settled' && batch.left);
   if (newestWaiting < 0) {
-    return numbered.some((batch) => batch.state === 'settled') ? { do: 'bump' } : { do: 'continue' };
+    return sequenced.some((batch) => batch.state === 'settled') ? { do: 'bump' } : { do: 'continue' };
   }
-  // Once refused for another reason, it is asked before those behind it, and its answer then says anew.
-  const oldestNotTaken = numbered.findIndex((batch) => batch.state !== 'settled' && batch.refusedOtherwise);
-  const next = numbered.find((batch, index) => {
+  // A batch rejected for another reason is probed before those behind it, and the new response replaces the old.
+  const oldestNotTaken = sequenced.findIndex((batch) => batch.state !== 'settled' && batch.refusedOtherwise);
+  const next = sequenced.find((batch, index) => {
     if (batch.isRefused) return false;
     if (oldestNotTaken >= 0 && index > oldestNotTaken && !batch.mayBeStored) return false;
     return batch.state === 'settled'
-      ? index > newestWaiting && batch.unanswered > 0 && !batch.knownStored
-      : batch.left || (batch.answersForItself && index < newestWaiting);
+      ? index > newestWaiting && batch.inDoubtAttempts > 0 && !batch.knownStored
+      : batch.left || (batch.needsOwnAck && index < newestWaiting);
   });
   return next === undefined ? { do: 'bump' } : { do: 'ask', batch: next };
 }
 
 /**
- * Which of the numbered batches fail when a partition takes its next epoch. What may still arrive under its old numbers gets no new ones:
- * it could be stored under both. So an acknowledged record is stored once, and one of unknown fate at most once, however late a request
- * arrives while the broker remembers the producer. Nor does one get new numbers when a later one is stored, which happens when the leader lost
- * its log and takes what comes first: records would be acknowledged out of order.
+ * The sequenced batches that must fail on an epoch bump. One that may still arrive under the old epoch is not resequenced, since
+ * it could be written under both. So an acknowledged record is written once and one of unknown status at most once, however late
+ * a request arrives while the producer state lasts. A batch is not resequenced either if a later one was written, which happens
+ * when the leader lost its log, since that would reorder records.
  */
-export function withoutNewNumbers(numbered: readonly ProducerBatch[]): readonly ProducerBatch[] {
-  const newestStored = numbered.findLastIndex(({ knownStored }) => knownStored);
-  return numbered.filter((batch, index) => batch.state !== 'settled' && (batch.mayBeStored || index < newestStored));
+export function notResequenced(sequenced: readonly ProducerBatch[]): readonly ProducerBatch[] {
+  const newestStored = sequenced.findLastIndex(({ knownStored }) => knownStored);
+  return sequenced.filter((batch, index) => batch.state !== 'settled' && (batch.mayBeStored || index < newestStored));
 }

@@ -5,21 +5,22 @@ import type { RecordMetadata } from '../record.ts';
 export interface CallSettler {
   /** What the hooks gave back for the record; `null` for a call of many. */
   readonly watch: RecordWatch | null;
-  /** Exactly one of `error` and `metadata` is not null. False when a failure reaches nobody. */
+  /** Exactly one of `error` and `metadata` is not null. False if a failure has no listener. */
   settle(index: number, error: Error | null, metadata: RecordMetadata | null): boolean;
 }
 
+/** The delivery callback of `enqueue`. Exactly one of `error` and `metadata` is not null. */
 export type OnSettled = (error: Error | null, metadata: RecordMetadata | null) => void;
 
 /**
- * Who hears of one record. `send` leaves its promise's resolve and reject, `enqueue` a callback and nothing, `sendBatch` its
- * settler and the record's index in the call. Two values, so that no closure is made for a record.
+ * Where a record's result goes: the promise's resolve and reject for `send`, the callback for `enqueue`, or the call and the
+ * record's index for `sendBatch`. Two values, to avoid a closure per record.
  */
 export type Settler = ((metadata: RecordMetadata) => void) | OnSettled | CallSettler | undefined;
 export type RejectOrIndex = ((error: Error) => void) | number | null;
 
-/** Tells whoever hears of a record that it failed. False when nobody does. */
-export function tellFailure(
+/** Reports a record's failure. False if there is no listener. */
+export function notifyFailure(
   settler: Settler,
   rejectOrIndex: RejectOrIndex,
   error: Error,
@@ -32,8 +33,8 @@ export function tellFailure(
   return true;
 }
 
-/** Tells whoever hears of a record that it is stored. */
-export function tellSuccess(
+/** Reports a record's success. */
+export function notifySuccess(
   settler: Settler,
   rejectOrIndex: RejectOrIndex,
   metadata: RecordMetadata,
@@ -47,7 +48,7 @@ export function tellSuccess(
 
 /** An async callback is not waited for; its rejection must not become an unhandled one. */
 function callBack(
-  onSettled: (...told: Parameters<OnSettled>) => unknown,
+  onSettled: (...result: Parameters<OnSettled>) => unknown,
   error: Error | null,
   metadata: RecordMetadata | null,
   onCallbackError: (error: unknown) => void,

@@ -3,8 +3,8 @@ import { ProducerBatch } from './batch.ts';
 import type { FlushTracker } from './flush-tracker.ts';
 
 /**
- * Rule C11, MESSAGE_TOO_LARGE: two batches that carry the records and the numbers of the one that was refused. Only for one
- * that is certainly not stored: the broker would take a half for something new.
+ * Rule C11, MESSAGE_TOO_LARGE: splits a rejected batch in two, within its sequence range. Only for a batch that was definitely
+ * not written, since the broker would not recognize a half as a duplicate.
  */
 export function splitInTwo(
   whole: ProducerBatch,
@@ -28,7 +28,7 @@ export function splitInTwo(
     batch.producerId = whole.producerId;
     batch.epoch = whole.epoch;
     batch.baseSequence = whole.baseSequence < 0 ? -1 : sequenceAfter(whole.baseSequence, from);
-    batch.isNumbered = true;
+    batch.hasSequence = true;
     batch.attempts = whole.attempts;
     batch.left = true;
     batch.lastError = whole.lastError;

@@ -1,13 +1,13 @@
 /** A topic, as its partitions and batches name it. */
 export class Topic {
   readonly name: string;
-  /** Kafka's id of it, where the cluster gives one: a topic that was deleted and made again has another. */
+  /** The topic ID, if the cluster provides one. A recreated topic has a new ID. */
   id: string | undefined;
 
   /** When a batch was last begun for it. */
   usedAtMs: number;
 
-  /** Whether it stored anything of this producer. One that never did may still be in the making. */
+  /** Whether this producer has written to it. If not, it may still be being created. */
   wasWritten = false;
 
   constructor(name: string, nowMs: number) {

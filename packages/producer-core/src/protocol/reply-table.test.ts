@@ -1,6 +1,6 @@
 import { type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { describe, expect, test } from 'vitest';
-import { describeAnswer, isRetriableForIdentity, type ReplyRow, replyRow, replyTable } from './reply-table.ts';
+import { describeErrorCode, isRetriableForIdentity, type ReplyRow, replyRow, replyTable } from './reply-table.ts';
 
 const code = protocolErrorCodes;
 
@@ -99,7 +99,7 @@ test('InitProducerId is asked again after what passes by itself, and after nothi
 });
 
 test('an answer is described by its name, its number and the broker’s words', () => {
-  expect(describeAnswer(10, undefined)).toBe('MESSAGE_TOO_LARGE (10)');
-  expect(describeAnswer(87, 'bad timestamp')).toBe('INVALID_RECORD (87): bad timestamp');
-  expect(describeAnswer(999, '')).toBe('UNKNOWN_ERROR_CODE_999 (999)');
+  expect(describeErrorCode(10, undefined)).toBe('MESSAGE_TOO_LARGE (10)');
+  expect(describeErrorCode(87, 'bad timestamp')).toBe('INVALID_RECORD (87): bad timestamp');
+  expect(describeErrorCode(999, '')).toBe('UNKNOWN_ERROR_CODE_999 (999)');
 });

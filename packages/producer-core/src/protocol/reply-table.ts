@@ -1,34 +1,35 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 
 /**
- * What the producer does with an answer (rule C11). One row per error; a code without a row is `refused`, with `effect: 'maybe'`.
+ * How the producer handles each error code of a produce response (rule C11). A code without a row is `refused`, with `effect:
+ * 'maybe'`.
  *
- * `effect` says what the answered attempt did to the log: `none` when the broker checks this before it appends, `maybe` when
- * the same code is also used after an append (NOT_LEADER_OR_FOLLOWER is what a leader answers that stored the batch and lost
- * the leadership while it waited for replicas).
+ * `effect` says whether the attempt wrote the batch: `none` if the broker raises the error before appending, `maybe` if it can
+ * also do so afterwards (a leader that appends and then loses leadership while waiting for replicas returns
+ * NOT_LEADER_OR_FOLLOWER).
  */
 export interface ReplyRow {
-  readonly action: /** Stored, at the offset in the answer. */
+  readonly action: /** Written, at the offset in the response. */
     | 'stored'
-    /** Stored before; the offset in the answer is not the batch's. */
+    /** Written by an earlier attempt; the offset in the response is not the batch's. */
     | 'duplicate'
-    /** Same numbers again, after a pause (C3). */
+    /** Retry with the same sequence numbers after a backoff (C3). */
     | 'retry'
-    /** Same numbers again, after the metadata named a leader. */
+    /** Retry with the same sequence numbers after a metadata refresh. */
     | 'refresh-and-retry'
-    /** As above, and the topic is given up after a few answers like this. */
+    /** As `refresh-and-retry`, but the batch fails after several such responses. */
     | 'unknown-topic'
-    /** A gap before this batch: wait when it is not the oldest, resolve when it is (C9). */
+    /** A sequence gap: wait if this is not the oldest batch, otherwise resolve the partition (C9). */
     | 'out-of-order'
-    /** The broker knows nothing of this producer: resolve, then bump. */
+    /** The broker has no state for this producer: resolve the partition, then bump the epoch. */
     | 'unknown-producer'
-    /** Split in two within the same numbers. */
+    /** Split the batch in two within the same sequence range. */
     | 'split'
     /** The producer stops. */
     | 'fenced'
-    /** Not allowed: the batch fails. */
+    /** Not authorized: the batch fails. */
     | 'unauthorized'
-    /** The batch fails, and its partition finds out what is stored (C9). */
+    /** The batch fails, and its partition determines which batches were written (C9). */
     | 'refused';
   readonly effect: 'none' | 'maybe' | 'stored';
 }
@@ -57,10 +58,11 @@ export const replyTable: ReadonlyMap<number, ReplyRow> = new Map([
   [code.CORRUPT_MESSAGE, row('retry', 'none')],
   [code.THROTTLING_QUOTA_EXCEEDED, row('retry', 'none')],
   [code.COORDINATOR_LOAD_IN_PROGRESS, row('retry', 'none')],
-  // The leader asked the coordinator, which still ends the transaction before.
+  // The coordinator is still completing the previous transaction.
   [code.CONCURRENT_TRANSACTIONS, row('retry', 'none')],
 
-  // Checked before the append. Of earlier attempts it says nothing alone (C9): a restarted leader answers so for a batch that it has.
+  // Checked before the append. Alone it proves nothing about earlier attempts (C9): a restarted leader returns it for a batch it
+  // has.
   [code.OUT_OF_ORDER_SEQUENCE_NUMBER, row('out-of-order', 'none')],
   [code.UNKNOWN_PRODUCER_ID, row('unknown-producer', 'none')],
   [code.MESSAGE_TOO_LARGE, row('split', 'none')],
@@ -84,7 +86,7 @@ export const replyTable: ReadonlyMap<number, ReplyRow> = new Map([
   [code.INVALID_TXN_STATE, row('refused', 'none')],
   [code.INVALID_PRODUCER_ID_MAPPING, row('refused', 'none')],
   [code.TRANSACTION_ABORTABLE, row('refused', 'none')],
-  // Kafka 4.1 answers it for a compressed body that can't be read; the same bytes would be refused for ever.
+  // Kafka 4.1 returns this for an unreadable compressed batch, so retrying the same bytes cannot succeed.
   [code.UNKNOWN_SERVER_ERROR, row('refused', 'maybe')],
 ]);
 
@@ -94,7 +96,9 @@ export function replyRow(errorCode: number): ReplyRow {
   return replyTable.get(errorCode) ?? unknownCode;
 }
 
-/** Codes after which InitProducerId is asked again (broker-facts: 14 while the broker waits for a block of ids). */
+/**
+ * Codes after which InitProducerId is retried. A broker returns COORDINATOR_LOAD_IN_PROGRESS while it waits for a block of IDs.
+ */
 export function isRetriableForIdentity(errorCode: number): boolean {
   switch (errorCode) {
     case code.COORDINATOR_LOAD_IN_PROGRESS:
@@ -112,8 +116,8 @@ export function isRetriableForIdentity(errorCode: number): boolean {
   }
 }
 
-/** The broker's answer in words: its name, and what it said where it said something. */
-export function describeAnswer(errorCode: number, errorMessage: string | undefined): string {
+/** Formats an error code with its name and the broker's message, if any. */
+export function describeErrorCode(errorCode: number, errorMessage: string | undefined): string {
   const name = `${protocolErrorName(errorCode)} (${errorCode})`;
   return errorMessage === undefined || errorMessage === '' ? name : `${name}: ${errorMessage}`;
 }

@@ -17,9 +17,9 @@ function compressedBatch(batch: Buffer, codec: CompressionCodec, section: unknow
 }
 
 /**
- * A copy of an uncompressed batch with its records section compressed, its attributes saying so and its CRC right; numbers are
- * kept. The batch itself must not change until then. Rejects or throws what the codec does.
- * @throws {ConfigError} when the codec answers something else than bytes.
+ * Returns a compressed copy of an uncompressed batch, with updated attributes and CRC and the same producer ID, epoch and
+ * sequence. The input must not change until it is done. Errors from the codec are passed on.
+ * @throws {ConfigError} if the codec returns anything but bytes.
  */
 export function compressBatch(batch: Buffer, codec: CompressionCodec): Buffer | Promise<Buffer> {
   const section = codec.compress(batch.subarray(batchHeaderBytes));

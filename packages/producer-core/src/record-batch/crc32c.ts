@@ -17,7 +17,7 @@ function buildTable(): Int32Array {
 
 let table: Int32Array | null = null;
 
-/** CRC32C without a native package: the same answer, some ten times slower. */
+/** CRC32C without a native package: the same result, some ten times slower. */
 export function plainCrc32c(bytes: Uint8Array): number {
   table ??= buildTable();
   let crc = -1;

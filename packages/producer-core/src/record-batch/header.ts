@@ -44,7 +44,7 @@ const controlBit = 0b10_0000;
 
 export type TimestampType = 'CreateTime' | 'LogAppendTime';
 
-/** A batch's header as it is in the bytes: nothing of it was checked. */
+/** A batch header as decoded, without validation. */
 export interface RecordBatchHeader {
   readonly baseOffset: bigint;
   /** Bytes of the batch after this field: all but the first {@link batchLengthOverheadBytes}. */
@@ -79,7 +79,7 @@ function readInt64(at: number): number {
 }
 
 /**
- * Reads a batch's header, without judging it.
+ * Reads a batch's header, without validating it.
  * @throws {RecordBatchError} `TRUNCATED` when fewer than {@link batchHeaderBytes} bytes follow `at`.
  */
 export function readBatchHeader(bytes: Uint8Array, at = 0): RecordBatchHeader {
@@ -136,7 +136,10 @@ export interface FinishedBatch {
   readonly recordCount: number;
 }
 
-/** Writes the header of a batch of `size` bytes as a producer sends it, without numbers and CRC: rule C2 writes those later. */
+/**
+ * Writes the header of a producer's batch of `size` bytes, except for producer ID, epoch, sequence and CRC, which are written
+ * later (rule C2).
+ */
 export function writeBatchHeader(batch: Buffer, size: number, finished: FinishedBatch): void {
   writeInt64(headerAt.baseOffset, 0);
   view.setInt32(headerAt.batchLength, size - batchLengthOverheadBytes);
@@ -154,7 +157,7 @@ export function writeBatchHeader(batch: Buffer, size: number, finished: Finished
   batch.set(scratch);
 }
 
-/** What rule C2 writes when a batch is drained for its first attempt. */
+/** The producer ID, epoch and base sequence number (the batch's "numbers"), assigned when it is first sent (rule C2). */
 export interface BatchNumbers {
   readonly producerId: bigint;
   readonly epoch: number;
@@ -166,12 +169,15 @@ export function writeBatchCrc(batch: Buffer, size: number): void {
   batch.writeUInt32BE(crc32c(batch.subarray(headerAt.attributes, size)), headerAt.crc);
 }
 
-/** Says in a batch's header that it belongs to a transaction. Its CRC32C is written later. */
+/** Sets the transactional flag in a batch's header. The CRC32C is written later. */
 export function markTransactional(batch: Buffer): void {
   batch.writeInt16BE(batch.readInt16BE(headerAt.attributes) | transactionalBit, headerAt.attributes);
 }
 
-/** Rule C2: numbers a finished batch of `size` bytes, then seals it with its CRC32C. Nothing else of it changes. */
+/**
+ * Writes producer ID, epoch and base sequence into a finished batch of `size` bytes, then its CRC32C (rule C2). Nothing else
+ * changes.
+ */
 export function stampBatch(batch: Buffer, size: number, numbers: BatchNumbers): void {
   writeBigInt64(batch, headerAt.producerId, numbers.producerId);
   batch.writeInt16BE(numbers.epoch, headerAt.producerEpoch);
@@ -186,7 +192,7 @@ export function sealCompressedBatch(batch: Buffer, codecId: number): void {
   writeBatchCrc(batch, batch.length);
 }
 
-/** A broker's part: where the batch is in the log. The CRC does not cover these two fields. */
+/** For brokers: sets the batch's base offset and leader epoch, which the CRC does not cover. */
 export function placeBatch(batch: Buffer, baseOffset: bigint, partitionLeaderEpoch: number, at = 0): void {
   writeBigInt64(batch, at + headerAt.baseOffset, baseOffset);
   batch.writeInt32BE(partitionLeaderEpoch, at + headerAt.partitionLeaderEpoch);

@@ -21,11 +21,15 @@ import {
 const defaultMaxDecompressedBytes = 64 * 1024 * 1024;
 
 export interface DecodeOptions {
-  /** Decoders for compressed batches, as `loadAvailableCodecs` gives them. Default: none, so that only plain batches can be read. */
+  /**
+   * Decoders for compressed batches, e.g. from `loadAvailableCodecs`. Without them, only uncompressed batches can be read.
+   * @defaultValue `[]`
+   */
   readonly codecs?: readonly CompressionCodec[] | undefined;
   /**
-   * Bounds the memory of a decoded batch: its records section, and the objects for its records and headers, counted at some
-   * hundred bytes each. Default 64 MiB. More is an error, not an allocation.
+   * Limits the memory of a decoded batch: its records section, plus a few hundred bytes for each record and header object. A
+   * larger batch is an error, raised before allocating.
+   * @defaultValue `67108864` (64 MiB)
    */
   readonly maxDecompressedBytes?: number | undefined;
 }
@@ -104,7 +108,7 @@ function checkCounts({ recordCount, lastOffsetDelta }: RecordBatchHeader): void 
 }
 
 /**
- * Checks the batch that starts at `at`, its records section apart: length, magic, CRC, record count and last offset delta, in
+ * Checks the batch that starts at `at`, except for its records section: length, magic, CRC, record count and last offset delta, in
  * this order. Bytes may follow it.
  * @throws {RecordBatchError}
  */
@@ -122,7 +126,7 @@ export function checkBatch(bytes: Uint8Array, at = 0): RecordBatchHeader {
 
 /**
  * The batches of a log or of a fetch response, one after another, each checked as `checkBatch` does.
- * @throws {RecordBatchError} on the first unsound one, and when the last is cut off.
+ * @throws {RecordBatchError} on the first invalid batch, and if the last is truncated.
  */
 export function* readBatches(bytes: Uint8Array): Generator<RawBatch, void, undefined> {
   const buffer = asBuffer(bytes);
@@ -177,7 +181,7 @@ export function decodeRecordBatch(bytes: Uint8Array, options: DecodeOptions = {}
 }
 
 /**
- * The records of a batch whose header `header` is. For a batch whose CRC and counts were checked before, as a broker does.
+ * Decodes the records of a batch whose header, CRC and counts were already checked.
  * @throws {RecordBatchError}
  */
 export function decodeRecords(batch: Buffer, header: RecordBatchHeader, options: DecodeOptions = {}): DecodedRecord[] {
@@ -194,8 +198,8 @@ export function decodeRecords(batch: Buffer, header: RecordBatchHeader, options:
 }
 
 /**
- * Reads the records of a batch piece by piece, in a shape of the caller's: `make` gets the fields of each. For a batch whose CRC was checked
- * before. What is made of a large batch needs not be in memory all at once.
+ * Decodes a batch's records incrementally, so that a large batch need not be materialized at once. `make` builds each result from
+ * a record's fields. The CRC must have been checked already.
  */
 export class RecordReader<T> {
   readonly #cursor: RecordCursor;
@@ -244,7 +248,7 @@ export class RecordReader<T> {
 
   /**
    * The next records, all that are left by default.
-   * @throws {RecordBatchError} The reader is of no more use then.
+   * @throws {RecordBatchError} The reader cannot be used afterwards.
    */
   read(most = this.#recordCount): T[] {
     const cursor = this.#cursor;
@@ -275,7 +279,7 @@ export class RecordReader<T> {
   }
 }
 
-/** Decodes batches that follow one another: a log, or what a fetch request answers. */
+/** Decodes batches that follow one another: a log, or the records of a fetch response. */
 export function* decodeRecordBatches(
   bytes: Uint8Array,
   options: DecodeOptions = {},

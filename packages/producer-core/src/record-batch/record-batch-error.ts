@@ -1,13 +1,13 @@
 import { recognise, SendonceError } from '../errors.ts';
 
 /**
- * What is wrong with a batch. Brokers answer these differently, so they are kept apart:
+ * What is wrong with a batch. Brokers return different error codes for these:
  * - `TRUNCATED`: the bytes end before the batch does.
  * - `INVALID_LENGTH`: the batch's length is smaller than a batch's header.
  * - `UNSUPPORTED_MAGIC`: not record batch v2.
- * - `CRC_MISMATCH`: the bytes changed on the way.
+ * - `CRC_MISMATCH`: the bytes are corrupt.
  * - `INVALID_COUNT`: record count and last offset delta contradict one another or the records.
- * - `INVALID_RECORD`: a length inside the records section makes no sense.
+ * - `INVALID_RECORD`: a length inside the records section is invalid.
  * - `TRAILING_BYTES`: bytes follow where the batch, or its last record, should end.
  * - `UNKNOWN_CODEC`: the compression codec has no such id, or its codec was not given.
  * - `DECOMPRESSION_FAILED`: the codec can't read the records section.
@@ -25,7 +25,7 @@ export type RecordBatchErrorCode =
   | 'DECOMPRESSION_FAILED'
   | 'DECOMPRESSED_TOO_LARGE';
 
-/** Bytes that should be a record batch are not a sound one. */
+/** The bytes are not a valid record batch. */
 export class RecordBatchError extends SendonceError {
   override readonly name = 'RecordBatchError';
   declare readonly code: RecordBatchErrorCode;

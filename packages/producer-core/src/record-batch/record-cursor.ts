@@ -1,6 +1,6 @@
 import { RecordBatchError, type RecordBatchErrorCode } from './record-batch-error.ts';
 
-/** What a record batch holds. Keys and values are views of the bytes it was decoded from, not copies. */
+/** A decoded record. Keys and values are views of the source bytes, not copies. */
 export interface DecodedRecord {
   readonly offset: bigint;
   /** Milliseconds since 1970; the nearest number where 64 bits hold more than a number does. */
@@ -20,7 +20,7 @@ const headerBytesMin = 2;
 export const recordMemoryBytes = 320;
 const headerMemoryBytes = 192;
 
-/** A record's fields as they lie in its batch. The next one that is read takes their place: copy what shall last. */
+/** A record's raw fields. The object is reused for the next record, so copy what you need to keep. */
 export interface RecordFields {
   readonly offsetDelta: number;
   readonly timestampDeltaMs: number;

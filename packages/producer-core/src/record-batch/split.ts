@@ -27,8 +27,8 @@ function encodeBatch(records: readonly DecodedRecord[], header: RecordBatchHeade
 /**
  * Rule C11, MESSAGE_TOO_LARGE: two uncompressed batches with the records of one, the first with the larger half. They share the
  * whole's range of sequence numbers and are ready to send. `codecs` must have the whole's, if it is compressed.
- * @throws {RangeError} when there is but one record.
- * @throws {RecordBatchError} when the batch is not a sound one.
+ * @throws {RangeError} when there is only one record.
+ * @throws {RecordBatchError} when the batch is invalid.
  */
 export function splitBatch(whole: Buffer, codecs: readonly CompressionCodec[] = []): [first: Buffer, second: Buffer] {
   const { header, records } = decodeRecordBatch(whole, { codecs, maxDecompressedBytes: Number.MAX_SAFE_INTEGER });

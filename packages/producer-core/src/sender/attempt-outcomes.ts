@@ -8,18 +8,20 @@ import { splitInTwo } from '../partition/split.ts';
 import { replyRow } from '../protocol/reply-table.ts';
 import type { PartitionResult } from '../transport/transport.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
-import { answerError, authorizationError, fencedError, lostError, refusedError, tooLargeError } from './failures.ts';
+import { authorizationError, fencedError, lostError, refusedError, responseError, tooLargeError } from './failures.ts';
 import { pauseBeforeRetry, pauseForMarkers } from './retry-pause.ts';
 import type { SenderPorts } from './sender-ports.ts';
 import type { Settlement } from './settlement.ts';
 
-/** Answers in a row that a topic is unknown before its batches fail (rule C11). A new topic takes a moment to be known everywhere. */
+/**
+ * Consecutive unknown-topic responses before a topic's batches fail (rule C11). A new topic takes a moment to reach all brokers.
+ */
 export const unknownTopicLimit = 5;
 
-/** What is to be done after an outcome: what the partition decided, and what the answer said beside it. */
+/** The follow-up to an attempt: the partition's decisions, plus what else the response implies. */
 export type NextStep =
   | Decision
-  /** The answer named the partition's new leader. */
+  /** The response named the partition's new leader. */
   | { readonly do: 'follow-leader'; readonly brokerId: number; readonly leaderEpoch: number }
   /** The batch was too large: its halves are to be compressed anew. */
   | { readonly do: 'prepare'; readonly batch: ProducerBatch };
@@ -36,10 +38,10 @@ export class AttemptOutcomes {
     this.#deadlines = deadlines;
   }
 
-  /** No answer came. */
+  /** The request got no response. */
   lost(partition: Partition, attempt: Attempt, error: TransportError): readonly NextStep[] {
     const { batch } = attempt;
-    const { observer, stats, tellings } = this.#ports;
+    const { observer, stats, deferred } = this.#ports;
     const nowMs = this.#now();
     const left = error.sent !== 'no';
     stats.attemptsLost++;
@@ -54,10 +56,10 @@ export class AttemptOutcomes {
         baseOffset: -1n,
         error,
       };
-      tellings.add(() => observer.attemptEnded(attempt, outcome));
+      deferred.add(() => observer.attemptEnded(attempt, outcome));
     }
     if (!partition.attemptEnded(attempt, left)) return nothing;
-    if (left) noteUnanswered(attempt, attempt.ofFormerTopic);
+    if (left) noteInDoubt(attempt, attempt.ofFormerTopic);
     batch.lastError = error;
     partition.connectionLost();
     if (batch.state !== 'settled' && !error.retriable) {
@@ -71,11 +73,11 @@ export class AttemptOutcomes {
 
   answered(partition: Partition, attempt: Attempt, result: PartitionResult): readonly NextStep[] {
     const { batch } = attempt;
-    const { observer, stats, tellings } = this.#ports;
+    const { observer, stats, deferred } = this.#ports;
     const nowMs = this.#now();
     const row = replyRow(result.errorCode);
     if (observer.watchesAttempts) {
-      const error = result.errorCode === 0 ? null : answerError(batch, result);
+      const error = result.errorCode === 0 ? null : responseError(batch, result);
       const outcome: AttemptOutcome = {
         endedAtMs: nowMs,
         action: row.action,
@@ -86,13 +88,13 @@ export class AttemptOutcomes {
         baseOffset: result.baseOffset,
         error,
       };
-      tellings.add(() => observer.attemptEnded(attempt, outcome));
+      deferred.add(() => observer.attemptEnded(attempt, outcome));
     }
     stats.answered(row.action);
     if (!partition.attemptEnded(attempt, true)) return nothing;
-    // Who stored it and then does not know the topic, lost the log with the topic.
-    if (row.effect === 'maybe') noteUnanswered(attempt, attempt.ofFormerTopic || row.action === 'unknown-topic');
-    if (row.effect !== 'stored') batch.lastError = answerError(batch, result);
+    // A broker that wrote the batch and then does not know the topic has lost that log with the topic.
+    if (row.effect === 'maybe') noteInDoubt(attempt, attempt.ofFormerTopic || row.action === 'unknown-topic');
+    if (row.effect !== 'stored') batch.lastError = responseError(batch, result);
 
     switch (row.action) {
       case 'stored':
@@ -134,17 +136,17 @@ export class AttemptOutcomes {
     partition.failures = 0;
     this.#ports.outages.ended(partition, nowMs);
     this.#ports.outages.storedAtMs = nowMs;
-    // Nobody may have asked since, and it is known to work again only by an answer.
+    // Only a metadata response ends a cluster outage, and none may have been requested since.
     if (this.#ports.outages.isClusterFailing) this.#ports.metadata.want(partition.topic.name);
     partition.topic.wasWritten = true;
-    partition.unknownTopicAnswers = 0;
+    partition.unknownTopicResponses = 0;
     if (baseOffset >= 0n) batch.logAppendTimeMs = logAppendTimeMs;
     return partition.stored(attempt, baseOffset, nowMs, this.#rememberedUntilMs(batch, nowMs));
   }
 
   /**
-   * Until when the broker surely remembers the producer after it stored this batch. It counts from the newest record's timestamp
-   * (rule C19), by its own clock and at intervals of its own: hence half of the time.
+   * Until when the broker certainly keeps the producer state after writing this batch. Expiry counts from the newest record's
+   * timestamp (rule C19), by the broker's clock and at its own intervals, so only half the time is relied on.
    */
   #rememberedUntilMs(batch: ProducerBatch, nowMs: number): number {
     const { producerIdExpirationMs, runtime } = this.#ports.options;
@@ -154,12 +156,12 @@ export class AttemptOutcomes {
 
   #unknownTopic(partition: Partition, attempt: Attempt, result: PartitionResult, nowMs: number): readonly NextStep[] {
     const { batch } = attempt;
-    const isGivenUp = partition.topic.wasWritten && ++partition.unknownTopicAnswers >= unknownTopicLimit;
+    const isGivenUp = partition.topic.wasWritten && ++partition.unknownTopicResponses >= unknownTopicLimit;
     if (!isGivenUp || batch.state === 'settled' || batch.knownStored) {
       return this.#retryElsewhere(partition, attempt, result, nowMs);
     }
-    // It may have been made again meanwhile, and the next batch may have to hear of that.
-    partition.unknownTopicAnswers = 0;
+    // The topic may have been recreated, which the next batch needs to know.
+    partition.unknownTopicResponses = 0;
     this.#ports.metadata.want(partition.topic.name);
     return this.#refuse(partition, batch, result, nowMs);
   }
@@ -184,7 +186,7 @@ export class AttemptOutcomes {
     const steps: NextStep[] = [...partition.leaderChanged(nowMs), ...partition.retriable(batch, nowMs)];
     const isNews =
       hint !== undefined && !ofFormerTopic && hint.brokerId >= 0 && hint.leaderEpoch > partition.leaderEpoch;
-    // The hint names the leader, so there is nothing to ask and nothing to wait for.
+    // The hint names the leader, so no metadata refresh or backoff is needed.
     if (isNews) steps.push({ do: 'follow-leader', ...hint });
     else this.#ports.metadata.want(partition.topic.name);
     return steps;
@@ -193,8 +195,8 @@ export class AttemptOutcomes {
   #refuse(partition: Partition, batch: ProducerBatch, result: PartitionResult, nowMs: number): readonly NextStep[] {
     const { action, effect } = replyRow(result.errorCode);
     if (batch.state === 'settled') {
-      // Its callers know already, and only its fate is still wanted (C9): the answer did not tell. A broker that refuses it
-      // before it looks at its numbers never will.
+      // Its callers were already notified, and only its delivery status is still needed (C9). A broker that rejects it before
+      // checking its sequence number will never reveal that.
       if (effect === 'none' && partition.state === 'resolving') return partition.refusedWhileResolving(batch, nowMs);
       return this.#retry(partition, batch, nowMs);
     }
@@ -210,8 +212,8 @@ export class AttemptOutcomes {
     nowMs: number,
   ): readonly NextStep[] {
     if (batch.state === 'settled' || batch.knownStored) return this.#refuse(partition, batch, result, nowMs);
-    if (batch.recordCount === 1 || batch.unanswered > 0) {
-      // With an unanswered attempt the whole may be stored: its halves would then be taken for new records.
+    if (batch.recordCount === 1 || batch.inDoubtAttempts > 0) {
+      // After an attempt without a response the whole batch may be written, and its halves would count as new records.
       this.#settlement.end(batch, () => tooLargeError(batch, result));
       return partition.ended(batch, 'refused', nowMs);
     }
@@ -220,7 +222,7 @@ export class AttemptOutcomes {
   }
 
   #split(partition: Partition, batch: ProducerBatch): readonly NextStep[] {
-    const { codec, flushes, memory, observer, stats, tellings } = this.#ports;
+    const { codec, flushes, memory, observer, stats, deferred } = this.#ports;
     const { recordCount } = batch;
     const halves = splitInTwo(batch, flushes, codec === null ? [] : [codec]);
     for (const half of halves) {
@@ -232,7 +234,7 @@ export class AttemptOutcomes {
     partition.replace(batch, halves);
     flushes.leave(batch.flushGroup);
     stats.splits++;
-    tellings.add(() => {
+    deferred.add(() => {
       observer.batchSplit(batch, halves);
       const { topic, index } = partition;
       observer.event({ type: 'batch-split', topic: topic.name, partition: index, recordCount });
@@ -245,9 +247,9 @@ export class AttemptOutcomes {
   }
 }
 
-function noteUnanswered({ batch }: Attempt, inFormerTopic: boolean): void {
-  batch.unanswered++;
-  if (inFormerTopic) batch.unansweredInFormerTopic++;
+function noteInDoubt({ batch }: Attempt, inFormerTopic: boolean): void {
+  batch.inDoubtAttempts++;
+  if (inFormerTopic) batch.inDoubtInFormerTopic++;
 }
 
 const nothing: readonly NextStep[] = [];

@@ -11,8 +11,8 @@ interface Silence {
 }
 
 /**
- * The batches that somebody waits for. Each has its delivery timeout (C8). And for as long as there is one, a look is due
- * every few seconds at whose broker says nothing: one that is frozen fails no request before its time is up.
+ * Tracks pending batches and their delivery timeouts (C8). While any is pending, it also checks every few seconds for
+ * unresponsive brokers, since a frozen broker fails no request before it times out.
  */
 export class BatchDeadlines {
   readonly #queue: DeadlineQueue;
@@ -36,15 +36,15 @@ export class BatchDeadlines {
     if (--this.#count === 0) this.#queue.remove(this.#nextLook);
   }
 
-  /** Returns who has waited for an answer for as long as an outage takes, and sets the time of the next look. */
+  /** Returns the partitions that have had no response for as long as an outage takes, and schedules the next check. */
   look(partitions: Iterable<Partition>, nowMs: number): readonly Silence[] {
     const silences: Silence[] = [];
     let nextAtMs = nowMs + outageAfterMs;
     for (const partition of partitions) {
-      for (const { attempt, state } of partition.numbered) {
+      for (const { attempt, state } of partition.sequenced) {
         if (attempt === null || state === 'settled') continue;
-        // A broker that answers earlier requests meanwhile is only slow.
-        const sinceMs = Math.max(attempt.startedAtMs, partition.answeredAtMs);
+        // A broker that still responds to earlier requests is only slow.
+        const sinceMs = Math.max(attempt.startedAtMs, partition.respondedAtMs);
         const lateAtMs = sinceMs + outageAfterMs;
         if (lateAtMs <= nowMs) silences.push({ partition, brokerId: attempt.brokerId, sinceMs });
         else nextAtMs = Math.min(nextAtMs, lateAtMs);

@@ -1,18 +1,18 @@
 import type { Partition } from '../partition/partition.ts';
-import { AnswerTimes } from './answer-times.ts';
+import { ResponseTimes } from './response-times.ts';
 
-/** The way to one broker: what may go next, and how many requests are out. */
+/** The send queue of one broker: its ready partitions and requests in flight. */
 export class BrokerLane {
   readonly brokerId: number;
   /** How many partitions the broker leads. */
   partitions = 0;
-  /** Requests without an answer. At most `maxInFlight` (C5). */
+  /** Requests in flight, at most `maxInFlight` (C5). */
   inFlight = 0;
   /** Partitions that may have something to send, in turn. A partition is in it at most once. */
   ready: Partition[] = [];
-  /** Partitions whose open batch waits for an answer (C18). */
+  /** Partitions whose open batch lingers until a response arrives (C18). */
   #lingering: Partition[] = [];
-  readonly answerTimes = new AnswerTimes();
+  readonly responseTimes = new ResponseTimes();
   /** In the list of lanes that the sender will come to in its present pass. */
   isTouched = false;
 

@@ -1,12 +1,12 @@
 import type { Partition } from '../partition/partition.ts';
 import { BrokerLane } from './broker-lane.ts';
 
-/** The ways to all brokers: by which of them each partition goes, and which ones the sender has to look at. */
+/** The lanes of all brokers: which one each partition uses, and which need draining. */
 export class BrokerLanes {
   readonly #lanes = new Map<number, BrokerLane>();
   readonly #touched: BrokerLane[] = [];
 
-  /** The way to the partition's leader; `null` while none is known. */
+  /** The lane of the partition's leader; `null` while none is known. */
   of({ leaderId }: Partition): BrokerLane | null {
     if (leaderId < 0) return null;
     let lane = this.#lanes.get(leaderId);
@@ -17,7 +17,7 @@ export class BrokerLanes {
     return lane;
   }
 
-  /** Requests to all brokers that have no answer yet. */
+  /** Requests in flight to all brokers. */
   get inFlight(): number {
     let count = 0;
     for (const lane of this.#lanes.values()) count += lane.inFlight;

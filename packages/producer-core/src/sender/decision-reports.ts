@@ -4,28 +4,28 @@ import type { ResolutionTrigger } from '../partition/resolution.ts';
 import { pauseBeforeRetry } from './retry-pause.ts';
 import type { SenderPorts } from './sender-ports.ts';
 
-/** What a person should hear of a partition's decisions. */
+/** Events and warnings for a partition's decisions. */
 
 export function reportResolution(
   { topic, index }: Partition,
-  { observer, stats, tellings }: SenderPorts,
+  { observer, stats, deferred }: SenderPorts,
   trigger: ResolutionTrigger,
 ): void {
   stats.resolutions++;
-  tellings.add(() => observer.event({ type: 'resolving', topic: topic.name, partition: index, trigger }));
+  deferred.add(() => observer.event({ type: 'resolving', topic: topic.name, partition: index, trigger }));
 }
 
 export function reportBump(partition: Partition, ports: SenderPorts, report: BumpReport): void {
-  const { observer, stats, options, tellings } = ports;
+  const { observer, stats, options, deferred } = ports;
   const { trigger, renumbered, dataLossSuspected } = report;
   const { topic, index, producerId, epoch } = partition;
   stats.epochBumps++;
-  // A broker that refuses every number must not make the producer count epochs at the speed of its replies.
+  // A broker that rejects every sequence number must not make the producer burn through epochs without a backoff.
   if (trigger === 'out-of-order' || trigger === 'unknown-producer') {
     pauseBeforeRetry(partition, ports, options.runtime.monotonicMs());
   }
   if (dataLossSuspected) reportDataLoss(partition, ports, trigger);
-  tellings.add(() =>
+  deferred.add(() =>
     observer.event({
       type: 'epoch-bumped',
       topic: topic.name,
@@ -42,7 +42,7 @@ const lossWarningGapMs = 60_000;
 
 export function reportDataLoss(
   partition: Partition,
-  { observer, stats, options, tellings }: SenderPorts,
+  { observer, stats, options, deferred }: SenderPorts,
   trigger: string,
 ): void {
   const { topic, index } = partition;
@@ -50,12 +50,12 @@ export function reportDataLoss(
   const nowMs = options.runtime.monotonicMs();
   const isFresh = nowMs - partition.lossWarnedAtMs >= lossWarningGapMs;
   if (isFresh) partition.lossWarnedAtMs = nowMs;
-  tellings.add(() => {
+  deferred.add(() => {
     observer.event({ type: 'data-loss-suspected', topic: topic.name, partition: index, trigger });
     if (!isFresh) return;
     observer.warn(
-      `Partition ${topic.name}-${index} does not have what it acknowledged to this producer (${trigger}). ` +
-        'Look for an unclean leader election or a log that was cut.',
+      `Partition ${topic.name}-${index} has lost records that it acknowledged to this producer (${trigger}). ` +
+        'Check for an unclean leader election or log truncation.',
       'SENDONCE_DATA_LOSS_SUSPECTED',
     );
   });

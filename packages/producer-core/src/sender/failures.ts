@@ -13,16 +13,16 @@ import {
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
-import { describeAnswer, replyRow } from '../protocol/reply-table.ts';
+import { describeErrorCode, replyRow } from '../protocol/reply-table.ts';
 import type { PartitionResult } from '../transport/transport.ts';
 
-/** The errors a batch fails with: what happened, what is known of its fate, what to do. */
+/** The errors that a batch fails with. Each gives the cause, the delivery status and what to do. */
 
-function placeOf({ partition }: ProducerBatch): string {
+function topicPartitionOf({ partition }: ProducerBatch): string {
   return `${partition.topic.name}-${partition.index}`;
 }
 
-/** What every error of a batch says of it. An attempt that is under way counts. */
+/** The fields common to all errors of a batch. An attempt in flight counts. */
 export function detailsOf(batch: ProducerBatch, cause: Error | null = batch.lastError): DeliveryErrorOptions {
   const { fate } = batch;
   return {
@@ -34,38 +34,38 @@ export function detailsOf(batch: ProducerBatch, cause: Error | null = batch.last
   };
 }
 
-function fateInWords({ fate }: DeliveryErrorOptions): string {
+function deliveryAdvice({ fate }: DeliveryErrorOptions): string {
   return fate === 'not-stored'
-    ? 'It is certainly not stored; sending it again is safe.'
-    : 'It may be stored or not; before sending it again, look, or let the consumer deduplicate by a business key.';
+    ? 'The record was not written; it is safe to resend.'
+    : 'The record may have been written; check before resending, or deduplicate by a business key in the consumer.';
 }
 
 export function deliveryTimeoutError(batch: ProducerBatch, deliveryTimeoutMs: number): DeliveryTimeoutError {
   const details = detailsOf(batch);
-  const last = batch.lastError === null ? '' : ` Last problem: ${batch.lastError.message}`;
+  const last = batch.lastError === null ? '' : ` Last error: ${batch.lastError.message}`;
   return new DeliveryTimeoutError(
-    `Not acknowledged by ${placeOf(batch)} within deliveryTimeoutMs (${deliveryTimeoutMs} ms), after ${details.attempts} attempts. ${fateInWords(details)}${last}`,
+    `Not acknowledged by ${topicPartitionOf(batch)} within deliveryTimeoutMs (${deliveryTimeoutMs} ms), after ${details.attempts} attempts. ${deliveryAdvice(details)}${last}`,
     details,
   );
 }
 
 /**
- * What was answered to one attempt. It says nothing of the record's fate, unlike the errors that callers get: another attempt may follow, and
- * who reads “sending it again is safe” meanwhile would store it twice.
+ * The error of a single attempt. Unlike the errors that callers get, it omits the delivery status: a retry may follow, so acting
+ * on "safe to resend" would create a duplicate.
  */
-export function answerError(batch: ProducerBatch, { errorCode, errorMessage }: PartitionResult): ProtocolError {
+export function responseError(batch: ProducerBatch, { errorCode, errorMessage }: PartitionResult): ProtocolError {
   return new ProtocolError(
-    `The broker answered ${describeAnswer(errorCode, errorMessage)} for ${placeOf(batch)}.`,
+    `The broker returned ${describeErrorCode(errorCode, errorMessage)} for ${topicPartitionOf(batch)}.`,
     errorCode,
   );
 }
 
 export function refusedError(batch: ProducerBatch, result: PartitionResult): DeliveryError {
-  const details = detailsOf(batch, answerError(batch, result));
+  const details = detailsOf(batch, responseError(batch, result));
   const { action } = replyRow(result.errorCode);
   const advice = action === 'unknown-topic' ? ' Create the topic, or correct its name.' : '';
   return new DeliveryError(
-    `The broker answered ${describeAnswer(result.errorCode, result.errorMessage)} for ${placeOf(batch)}. ${fateInWords(details)}${advice}`,
+    `The broker returned ${describeErrorCode(result.errorCode, result.errorMessage)} for ${topicPartitionOf(batch)}. ${deliveryAdvice(details)}${advice}`,
     { ...details, code: action === 'unknown-topic' ? 'UNKNOWN_TOPIC' : 'REFUSED' },
   );
 }
@@ -73,37 +73,37 @@ export function refusedError(batch: ProducerBatch, result: PartitionResult): Del
 export function tooLargeError(batch: ProducerBatch, result: PartitionResult): RecordTooLargeError {
   const details = detailsOf(batch, null);
   return new RecordTooLargeError(
-    `The broker refused ${batch.recordCount === 1 ? 'a record' : 'a batch'} of ${batch.bytes.length} bytes for ${placeOf(batch)}: ` +
-      `${describeAnswer(result.errorCode, result.errorMessage)}. ${fateInWords(details)} Send less, or raise the topic's max.message.bytes.`,
+    `The broker rejected ${batch.recordCount === 1 ? 'a record' : 'a batch'} of ${batch.bytes.length} bytes for ${topicPartitionOf(batch)}: ` +
+      `${describeErrorCode(result.errorCode, result.errorMessage)}. ${deliveryAdvice(details)} Send smaller records, or raise the topic's max.message.bytes.`,
     details,
   );
 }
 
-const missingRights = new Map<number, string>([
+const requiredAcls = new Map<number, string>([
   [protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED, 'WRITE on the topic'],
   [protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, 'IDEMPOTENT_WRITE on the cluster'],
-  [protocolErrorCodes.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'WRITE and DESCRIBE on the transactional id'],
+  [protocolErrorCodes.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, 'WRITE and DESCRIBE on the transactional ID'],
 ]);
 
 export function authorizationError(batch: ProducerBatch, result: PartitionResult): AuthorizationError {
   const details = detailsOf(batch, null);
   return new AuthorizationError(
-    `This client may not write to ${placeOf(batch)}: ${describeAnswer(result.errorCode, result.errorMessage)}. ` +
-      `${fateInWords(details)} Grant it ${missingRights.get(result.errorCode)}.`,
+    `This client is not authorized to write to ${topicPartitionOf(batch)}: ${describeErrorCode(result.errorCode, result.errorMessage)}. ` +
+      `${deliveryAdvice(details)} Grant it ${requiredAcls.get(result.errorCode)}.`,
     details,
   );
 }
 
 export function fencedError(batch: ProducerBatch, result: PartitionResult): ProducerFencedError {
   return new ProducerFencedError(
-    `Another producer has taken over producer id ${batch.producerId}: the broker no longer takes epoch ${batch.epoch}. This producer has stopped.`,
-    detailsOf(batch, answerError(batch, result)),
+    `This producer was fenced and has stopped: the broker rejects epoch ${batch.epoch} of producer ID ${batch.producerId}, because another producer has a newer one.`,
+    detailsOf(batch, responseError(batch, result)),
   );
 }
 
 export function lostError(batch: ProducerBatch, error: TransportError): DeliveryError {
   const details = detailsOf(batch, error);
-  return new DeliveryError(`${placeOf(batch)} can't be written to: ${error.message} ${fateInWords(details)}`, {
+  return new DeliveryError(`Cannot write to ${topicPartitionOf(batch)}: ${error.message} ${deliveryAdvice(details)}`, {
     ...details,
     code: error.code,
   });
@@ -112,12 +112,12 @@ export function lostError(batch: ProducerBatch, error: TransportError): Delivery
 export function uncertainError(batch: ProducerBatch): DeliveryError {
   const details = detailsOf(batch);
   return new DeliveryError(
-    `${placeOf(batch)} had to go on with new numbers, and this batch may be stored under its old ones, or still be on its way there. ${fateInWords(details)}`,
+    `${topicPartitionOf(batch)} needed a new producer epoch while this batch may have been written under the old one, or may still be in flight, so it cannot be retried. ${deliveryAdvice(details)}`,
     { ...details, code: 'UNCERTAIN' },
   );
 }
 
-/** Why a transaction can't be committed although no caller was told of a failure yet. */
+/** Why a transaction cannot commit although no send has failed yet. */
 export function missingBatchError({ name }: Partition, trigger: ResolutionTrigger, cause: Error | null): SendonceError {
   return new SendonceError(
     `A batch for ${name} may be missing (${trigger}).${cause === null ? '' : ` ${cause.message}`}`,
@@ -132,14 +132,14 @@ export function missingBatchError({ name }: Partition, trigger: ResolutionTrigge
 export function overtakenError(batch: ProducerBatch): DeliveryError {
   const details = detailsOf(batch);
   return new DeliveryError(
-    `${placeOf(batch)} stored a later batch without this one, because it had lost what it knew of the producer: look for an unclean election. ` +
-      `${fateInWords(details)} Sent again, it comes after the later one.`,
+    `${topicPartitionOf(batch)} accepted a later batch without this one, because the leader lost its producer state. Check for an unclean leader election. ` +
+      `${deliveryAdvice(details)} If resent, it will be out of order.`,
     { ...details, code: 'OVERTAKEN' },
   );
 }
 
 export function compressionError(batch: ProducerBatch, codec: string, cause: unknown): DeliveryError {
-  return new DeliveryError(`Codec ${codec} failed to compress a batch. Nothing of it was sent.`, {
+  return new DeliveryError(`Codec ${codec} failed to compress a batch. The batch was not sent.`, {
     code: 'COMPRESSION_FAILED',
     fate: 'not-stored',
     attempts: batch.attempts,
@@ -149,7 +149,7 @@ export function compressionError(batch: ProducerBatch, codec: string, cause: unk
   });
 }
 
-/** A batch of a transaction that can't be committed. It may be stored; nobody who reads committed records will see it. */
+/** A batch of a transaction that cannot commit. It may have been written, but `read_committed` consumers will not see it. */
 export function droppedBatchError(batch: ProducerBatch, cause: Error): DeliveryError {
   return abortedError(detailsOf(batch, cause), cause);
 }
@@ -163,21 +163,24 @@ export function droppedError(
 }
 
 function abortedError(details: DeliveryErrorOptions, cause: Error): DeliveryError {
-  const message = `The record’s transaction is aborted, and nobody who reads committed records will see it: ${cause.message}`;
+  const message = `The record’s transaction was aborted, so read_committed consumers will not see it: ${cause.message}`;
   return new DeliveryError(message, { ...details, code: 'TRANSACTION_ABORTED' });
 }
 
 export function closedError(batch: ProducerBatch): DeliveryError {
   const details = detailsOf(batch);
-  return new DeliveryError(`The producer was closed before ${placeOf(batch)} acknowledged. ${fateInWords(details)}`, {
-    ...details,
-    code: 'PRODUCER_CLOSED',
-  });
+  return new DeliveryError(
+    `The producer was closed before ${topicPartitionOf(batch)} acknowledged the record. ${deliveryAdvice(details)}`,
+    {
+      ...details,
+      code: 'PRODUCER_CLOSED',
+    },
+  );
 }
 
 export function internalError(cause: unknown): SendonceError {
   return new SendonceError(
-    'The producer found a state that should be impossible, and stopped. Please report it with the cause below.',
+    'The producer stopped because an internal invariant was violated. Please report this as a bug, including this error’s cause.',
     { code: 'INTERNAL', cause },
   );
 }

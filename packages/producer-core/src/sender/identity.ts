@@ -15,7 +15,7 @@ import type { IdentitySource } from './sender-ports.ts';
 /** Without idempotence, batches carry these. */
 const noIdentity: ProducerIdentity = { producerId: -1n, epoch: -1 };
 
-/** The producer's id: asked for at the start, and again when a partition has used up its epochs (C10). */
+/** The producer ID: requested at start-up, and again when a partition has exhausted its epochs (C10). */
 export class Identity implements IdentitySource {
   current: ProducerIdentity = noIdentity;
   readonly #transport: Transport;
@@ -56,7 +56,7 @@ export class Identity implements IdentitySource {
     return true;
   }
 
-  /** The first id, asked for until `maxBlockMs` has passed. */
+  /** Obtains the first producer ID, retrying for up to `maxBlockMs`. */
   async first(maxBlockMs: number, signal: AbortSignal): Promise<void> {
     await this.#ask('start', this.#runtime.monotonicMs() + maxBlockMs, signal);
   }
@@ -95,21 +95,21 @@ export class Identity implements IdentitySource {
     if (!isLate && error instanceof SendonceError) return error;
     const problem = asError(error).message;
     return new SendonceError(
-      `No producer id${isLate ? ' within maxBlockMs' : ''}: ${problem} Check that the cluster is up and allows idempotent writes.`,
+      `Could not obtain a producer ID${isLate ? ' within maxBlockMs' : ''}: ${problem} Check that the cluster is up and allows idempotent writes.`,
       { code: 'NO_PRODUCER_ID', retriable: isLate, cause: error },
     );
   }
 
-  /** The answer, unless time is up or nobody wants it any more: a request has a time limit of its own, which may be longer. */
-  #within<T>(untilMs: number, signal: AbortSignal, answer: Promise<T>): Promise<T> {
+  /** The response, unless the deadline passes or the signal aborts first. The request's own timeout may be longer. */
+  #within<T>(untilMs: number, signal: AbortSignal, response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       const onAbort = (): void => reject(signal.reason);
       const deadline = new CallbackDeadline(() =>
-        reject(new TransportError('The request was not answered in time.', { sent: 'maybe', code: 'REQUEST_TIMEOUT' })),
+        reject(new TransportError('The InitProducerId request timed out.', { sent: 'maybe', code: 'REQUEST_TIMEOUT' })),
       );
       if (untilMs < Number.POSITIVE_INFINITY) this.#deadlines.set(deadline, untilMs);
       signal.addEventListener('abort', onAbort, { once: true });
-      answer.then(resolve, reject).finally(() => {
+      response.then(resolve, reject).finally(() => {
         this.#deadlines.remove(deadline);
         signal.removeEventListener('abort', onAbort);
       });
@@ -117,11 +117,11 @@ export class Identity implements IdentitySource {
   }
 }
 
-/** With a negative id a broker takes a batch as one without numbers, and stores it as often as it comes. */
+/** A broker treats a batch with a negative producer ID as non-idempotent, and writes every retry. */
 function checked(identity: ProducerIdentity): ProducerIdentity {
   if (identity.producerId >= 0n && identity.epoch >= 0) return identity;
   throw new TransportError(
-    `The cluster gave ${identity.producerId} as producer id and ${identity.epoch} as its epoch, which are none.`,
+    `The cluster returned an invalid producer ID (${identity.producerId}) or epoch (${identity.epoch}).`,
     { sent: 'maybe', code: 'MALFORMED_REPLY' },
   );
 }

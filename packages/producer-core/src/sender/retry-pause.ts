@@ -8,13 +8,13 @@ interface RetryPausePorts {
   readonly options: RetryPolicyOptions & { readonly runtime: Runtime };
 }
 
-/** A short one, as nothing has failed: the partition lacks the marker of the last transaction. */
+/** A short backoff, since nothing failed: the previous transaction's marker is not written yet. */
 export function pauseForMarkers(partition: Partition, { deadlines }: RetryPausePorts, nowMs: number): void {
   partition.retryAtMs = Math.max(partition.retryAtMs, nowMs + markersPauseMs);
   deadlines.set(partition.retry, partition.retryAtMs);
 }
 
-/** The pause before a partition's next attempt. Several attempts that end together are one failure. */
+/** The backoff before a partition's next attempt. Attempts that fail together count as one failure. */
 export function pauseBeforeRetry(partition: Partition, { deadlines, options }: RetryPausePorts, nowMs: number): void {
   if (nowMs < partition.retryAtMs) return;
   partition.failures++;

@@ -11,23 +11,23 @@ import type { SettlementPorts } from './settlement.ts';
 export interface IdentitySource {
   /** What a partition begins with. */
   readonly current: ProducerIdentity;
-  /** An id that is not `used`. One question for all who ask. */
+  /** A producer ID other than `used`. Concurrent callers share one request. */
   after(used: bigint, signal: AbortSignal): Promise<ProducerIdentity>;
   /**
-   * Partitions with these numbers are forgotten. One of them may be written to again, and must not repeat what its broker remembers: so
-   * whatever begins from now on begins with a higher epoch. False when there is none.
+   * Called when partitions with this ID and epoch are dropped. One may be written to again and must not reuse sequence numbers
+   * that its broker remembers, so new partitions start with a higher epoch. False if the epochs are exhausted.
    */
   retire(numbers: ProducerIdentity): boolean;
 }
 
 /** What a transaction decides for the sender. */
 export interface TransactionRules {
-  /** Whether the partition's batches may leave. Where it has to be added to the transaction before, it is woken when it is (X4). */
+  /** Whether the partition's batches may be sent. If it must first be added to the transaction, it is woken afterwards (X4). */
   admits(partition: Partition): boolean;
   /** What its produce requests say. */
   readonly requestFields: ProduceTransaction;
-  /** Something of it is missing, or may be: it can't be committed (X1). */
-  spoil(error: Error): void;
+  /** Marks the transaction abort-only because a record is, or may be, missing (X1). */
+  markAbortOnly(error: Error): void;
 }
 
 /** What the sender works with. */

@@ -26,7 +26,7 @@ import {
 import type { SenderPorts } from './sender-ports.ts';
 import { Settlement } from './settlement.ts';
 
-/** Failures in a row after which a partition's leader is no longer believed above what metadata says. */
+/** Consecutive failures after which metadata overrides the known leader, even with an older leader epoch. */
 const failuresOfDoubt = 3;
 
 /** One batch of a produce request. */
@@ -36,8 +36,8 @@ interface Sent {
 }
 
 /**
- * One lane for each broker: drain, stamp, send. An answer is decided by its partition, what that makes possible leaves, and callers hear
- * of it last. One pass at a time.
+ * Drains batches into produce requests, with one lane per broker. Work happens in passes, one at a time: a partition decides what
+ * a response means, callers are notified, and whatever became ready is sent.
  */
 export class Sender implements PartitionTimes {
   readonly #ports: SenderPorts;
@@ -70,15 +70,15 @@ export class Sender implements PartitionTimes {
     return this.#lanes.inFlight;
   }
 
-  // ---- ready: what makes a partition worth a look
+  // ---- readiness
 
-  /** A new batch joins its partition's line, and its time runs. */
+  /** Queues a new batch and starts its delivery timeout. */
   open(partition: Partition, batch: ProducerBatch): void {
     partition.add(batch);
     this.#deadlines.add(batch, batch.createdAtMs + this.#ports.options.deliveryTimeoutMs);
   }
 
-  /** A record went into the open batch. Looked at once, at the end of the turn, however many records went in (rule C18). */
+  /** The partition is checked once, at the end of the event-loop turn, however many records were appended (rule C18). */
   recordAppended(partition: Partition): void {
     if (partition.isInTurn) return;
     partition.isInTurn = true;
@@ -99,9 +99,9 @@ export class Sender implements PartitionTimes {
   };
 
   /**
-   * Rule C18. A broker works on one request of a connection at a time. So what is ready while another one is out gains nothing by
-   * leaving, and the partitions share a request if they wait for the answer: for as long as the broker is behind, and `lingerMs`. One
-   * attempt must still fit into the delivery timeout then.
+   * Rule C18. A broker processes one request per connection at a time, so sending while another is in flight gains nothing.
+   * Partitions instead linger and share the next request, for the broker's backlog plus `lingerMs`, as long as one attempt still
+   * fits in the delivery timeout.
    */
   #leaveOrLinger(partition: Partition): void {
     const { open } = partition;
@@ -113,7 +113,7 @@ export class Sender implements PartitionTimes {
       return;
     }
     if (!partition.linger.isSet) {
-      const backlogMs = lane === null ? 0 : lane.answerTimes.backlogMs;
+      const backlogMs = lane === null ? 0 : lane.responseTimes.backlogMs;
       const waitMs = Math.min(lingerMs + backlogMs, deliveryTimeoutMs - requestTimeoutMs);
       this.#ports.deadlines.set(partition.linger, open.createdAtMs + waitMs);
     }
@@ -124,14 +124,14 @@ export class Sender implements PartitionTimes {
     for (const partition of lane.takeLingering()) this.#openIsDue(partition);
   }
 
-  /** The open batch may leave although it is not full. */
+  /** The open batch may be sent although it is not full. */
   #openIsDue(partition: Partition): void {
     if (partition.open === null) return;
     partition.openIsDue = true;
     this.wake(partition);
   }
 
-  /** Looks at the partition at the end of this pass, or at once when there is none. */
+  /** Drains the partition at the end of the current pass, or immediately outside one. */
   wake(partition: Partition): void {
     if (this.#stopped) return;
     const lane = this.#lanes.of(partition);
@@ -148,7 +148,7 @@ export class Sender implements PartitionTimes {
   }
 
   leaderIs(partition: Partition, brokerId: number, leaderEpoch: number): void {
-    // A broker that is behind names a former leader. But when the one we know fails again and again, it may be that one which was wrong.
+    // Stale metadata names a former leader. But if the known leader keeps failing, our own information may be the wrong one.
     if (leaderEpoch >= 0 && leaderEpoch < partition.leaderEpoch && partition.failures < failuresOfDoubt) return;
     const leaderId = Math.max(-1, brokerId);
     const isNew = leaderId !== partition.leaderId || leaderEpoch !== partition.leaderEpoch;
@@ -160,21 +160,21 @@ export class Sender implements PartitionTimes {
       this.#carryOut(partition, partition.leaderChanged(this.#now()));
       if (leaderId < 0) return;
       if (!isFirst) {
-        const { observer, tellings } = this.#ports;
+        const { observer, deferred } = this.#ports;
         const { topic, index } = partition;
-        tellings.add(() =>
+        deferred.add(() =>
           observer.event({ type: 'leader-changed', topic: topic.name, partition: index, brokerId, leaderEpoch }),
         );
       }
-      // The pause was for the old leader.
+      // The backoff applied to the old leader.
       partition.retryAtMs = 0;
       this.#makeRoom(partition);
     });
   }
 
   /**
-   * Gives up the numbers of partitions of which nothing is under way, and their places in the lanes. False when that can't be yet, since
-   * the epochs are used up (C10).
+   * Drops idle partitions and retires their epoch. False if that must wait for a new producer ID because the epochs are exhausted
+   * (C10).
    */
   forget(partitions: readonly Partition[]): boolean {
     const { identity, lifetime, outages } = this.#ports;
@@ -191,18 +191,18 @@ export class Sender implements PartitionTimes {
     return true;
   }
 
-  /** A topic of the same name has taken the place of the one that was written to, with leader epochs of its own. */
+  /** The topic was recreated, so its leader epochs restart. */
   topicRecreated(partitions: Iterable<Partition>): void {
     for (const partition of partitions) {
       partition.leaderEpoch = -1;
-      partition.unknownTopicAnswers = 0;
+      partition.unknownTopicResponses = 0;
       partition.topicRecreated();
     }
   }
 
   // ---- close, compress
 
-  /** Closes the open batch: it takes no more records, and leaves as soon as it may. */
+  /** Closes the open batch: it accepts no more records and is sent as soon as possible. */
   close(partition: Partition): void {
     this.#ports.deadlines.remove(partition.linger);
     this.#prepare(partition, partition.close());
@@ -244,35 +244,35 @@ export class Sender implements PartitionTimes {
   // ---- drain, stamp, send
 
   /**
-   * Does `work`, which decides; then tells callers and hooks, lets in who waits for memory, and sends what all that made possible. Nested
-   * calls are part of the outer pass.
+   * Runs `work`, then runs deferred callbacks, admits records that wait for memory, and sends whatever became ready. Nested calls
+   * join the outer pass.
    */
   pass(work: () => void): void {
     if (this.#isPassing) {
       work();
       return;
     }
-    const { fatal, memory, tellings } = this.#ports;
+    const { fatal, memory, deferred } = this.#ports;
     this.#isPassing = true;
     try {
       work();
       for (;;) {
-        tellings.tellAll();
+        deferred.runAll();
         memory.letIn();
         const lane = this.#lanes.takeTouched();
         if (lane === null) break;
         this.#drain(lane);
       }
     } catch (error) {
-      // A broken invariant: nothing may be sent on such ground, and nobody may wait for ever (C13).
+      // A broken invariant: stop sending, and fail everything so that no caller waits forever (C13).
       fatal(internalError(error));
     } finally {
       this.#isPassing = false;
     }
-    tellings.tellAll();
+    deferred.runAll();
   }
 
-  /** Fills requests from the partitions in turn, one batch of each, while the broker may have another request. */
+  /** Builds requests round-robin, one batch per partition, until `maxInFlight` is reached. */
   #drain(lane: BrokerLane): void {
     const { maxInFlight, maxRequestSize } = this.#ports.options;
     while (lane.inFlight < maxInFlight && lane.ready.length > 0 && !this.#stopped) {
@@ -303,7 +303,7 @@ export class Sender implements PartitionTimes {
     }
   }
 
-  /** The batch that may leave now; not numbered yet when it leaves for the first time. */
+  /** The batch that may be sent now. On its first attempt it has no sequence number yet. */
   #nextBatch(partition: Partition, lane: BrokerLane, nowMs: number): ProducerBatch | null {
     if (nowMs < partition.retryAtMs) return null;
     const batch = partition.next(lane.brokerId, nowMs);
@@ -315,7 +315,7 @@ export class Sender implements PartitionTimes {
   }
 
   #start(partition: Partition, batch: ProducerBatch, lane: BrokerLane, nowMs: number): Attempt {
-    const { observer, stats, tellings, transaction } = this.#ports;
+    const { observer, stats, deferred, transaction } = this.#ports;
     const attempt = partition.startAttempt(batch, lane.brokerId, nowMs);
     const isFirst = !batch.isStamped;
     if (isFirst) {
@@ -326,7 +326,7 @@ export class Sender implements PartitionTimes {
     stats.attempts++;
     if (attempt.number > 1) stats.retries++;
     if (observer.watchesDeparture) {
-      tellings.add(() => {
+      deferred.add(() => {
         if (isFirst) observer.batchDrained(batch);
         observer.attemptStarted(attempt);
       });
@@ -335,11 +335,11 @@ export class Sender implements PartitionTimes {
   }
 
   #dispatch(lane: BrokerLane, request: readonly Sent[]): void {
-    const { options, stats, tellings, transaction } = this.#ports;
+    const { options, stats, deferred, transaction } = this.#ports;
     const { transport, acks, requestTimeoutMs } = options;
     lane.inFlight++;
     stats.requests++;
-    tellings.tellAll();
+    deferred.runAll();
     let reply: Promise<PartitionResult[]>;
     try {
       reply = transport.produce(lane.brokerId, {
@@ -362,28 +362,28 @@ export class Sender implements PartitionTimes {
     );
   }
 
-  // ---- answers
+  // ---- responses
 
   #onReply(lane: BrokerLane, request: readonly Sent[], results: readonly PartitionResult[]): void {
     lane.inFlight--;
     const nowMs = this.#now();
-    lane.answerTimes.answered(nowMs - request[0]!.attempt.startedAtMs);
-    this.#ports.outages.heardAtMs = nowMs;
+    lane.responseTimes.record(nowMs - request[0]!.attempt.startedAtMs);
+    this.#ports.outages.respondedAtMs = nowMs;
     this.pass(() => {
       this.#requestEnded(lane);
       for (let index = 0; index < request.length; index++) {
         const { partition, attempt } = request[index]!;
-        partition.answeredAtMs = nowMs;
+        partition.respondedAtMs = nowMs;
         const result = results[index];
-        const isAnswer = result?.partition === partition.index && result.topic === partition.topic.name;
+        const isMatch = result?.partition === partition.index && result.topic === partition.topic.name;
         this.#attemptEnded(
           partition,
-          isAnswer
+          isMatch
             ? this.#outcomes.answered(partition, attempt, result)
             : this.#outcomes.lost(
                 partition,
                 attempt,
-                new TransportError('The transport’s answer does not match the request.', { sent: 'maybe' }),
+                new TransportError('The transport’s response does not match the request.', { sent: 'maybe' }),
               ),
         );
       }
@@ -407,23 +407,23 @@ export class Sender implements PartitionTimes {
   #noteSilence(nowMs: number): void {
     this.pass(() => {
       for (const { partition, brokerId, sinceMs } of this.#deadlines.look(this.#partitions, nowMs)) {
-        this.#ports.outages.silent(partition, `Broker ${brokerId} does not answer.`, nowMs, sinceMs);
+        this.#ports.outages.silent(partition, `Broker ${brokerId} is not responding.`, nowMs, sinceMs);
       }
     });
   }
 
-  /** C18: with nothing else on its way to the broker, what waited for it leaves. */
+  /** C18: once nothing is in flight to the broker, lingering batches are sent. */
   #requestEnded(lane: BrokerLane): void {
     this.#lanes.touch(lane);
     if (lane.inFlight > 0) return;
     this.#endLingering(lane);
     this.#lanes.forgetIfUnused(lane);
     if (this.#quietWaiters.length > 0 && this.requestsInFlight === 0) {
-      for (const resolve of this.#quietWaiters.splice(0)) this.#ports.tellings.add(resolve);
+      for (const resolve of this.#quietWaiters.splice(0)) this.#ports.deferred.add(resolve);
     }
   }
 
-  /** Resolves when no request is without an answer. */
+  /** Resolves when no request is in flight. */
   quiet(): Promise<void> {
     if (this.requestsInFlight === 0) return Promise.resolve();
     return new Promise((resolve) => this.#quietWaiters.push(resolve));
@@ -434,7 +434,7 @@ export class Sender implements PartitionTimes {
     this.#makeRoom(partition);
   }
 
-  /** C18: what the partition has may leave, unless its broker is busy. */
+  /** C18: the partition's batches may be sent, unless its broker is busy. */
   #makeRoom(partition: Partition): void {
     this.#leaveOrLinger(partition);
     this.wake(partition);
@@ -459,7 +459,7 @@ export class Sender implements PartitionTimes {
           reportBump(partition, this.#ports, step.report);
           this.wake(partition);
           break;
-        case 'report-cut-log':
+        case 'report-truncation':
           reportDataLoss(partition, this.#ports, 'offset-went-back');
           break;
         case 'renew-identity':
@@ -471,8 +471,8 @@ export class Sender implements PartitionTimes {
         case 'prepare':
           this.#prepare(partition, step.batch);
           break;
-        case 'spoil-transaction':
-          this.#ports.transaction!.spoil(missingBatchError(partition, step.trigger, step.cause));
+        case 'abort-transaction':
+          this.#ports.transaction!.markAbortOnly(missingBatchError(partition, step.trigger, step.cause));
       }
     }
   }
@@ -491,7 +491,7 @@ export class Sender implements PartitionTimes {
     );
   }
 
-  // ---- times that have come
+  // ---- timers
 
   onDeliveryTimeout(partition: Partition, batch: ProducerBatch): void {
     const { deliveryTimeoutMs } = this.#ports.options;
@@ -503,7 +503,7 @@ export class Sender implements PartitionTimes {
   onLinger(partition: Partition): void {
     this.pass(() => {
       this.#openIsDue(partition);
-      // One request more is one request more, whether it carries one partition or all that wait.
+      // A request is sent anyway, so it takes all lingering partitions along.
       if (partition.isLingering) this.#endLingering(this.#lanes.of(partition)!);
     });
   }
@@ -525,16 +525,16 @@ export class Sender implements PartitionTimes {
     this.#makeRoom(partition);
   }
 
-  /** Fails every batch of a topic that can't be used; numbered ones are resolved as after any refusal. */
+  /** Fails every batch of an unusable topic. Those with sequence numbers are resolved as after any rejection. */
   failTopic(partitions: Iterable<Partition>, errorOf: (batch: ProducerBatch) => DeliveryError): void {
     this.pass(() => {
       for (const partition of partitions) {
-        const failed = [...partition.numbered, ...partition.unsent].filter(
+        const failed = [...partition.sequenced, ...partition.unsent].filter(
           ({ state, attempt }) => state !== 'settled' && attempt === null,
         );
-        // All first: what ends one of them may give the others new numbers.
+        // Fail all of them first: ending one may assign new sequence numbers to the others.
         for (const batch of failed) this.#settlement.end(batch, errorOf);
-        // From the newest back: so those that never left give back their numbers.
+        // Newest first, so that batches that were never sent release their sequence numbers.
         for (const batch of failed.reverse()) {
           this.#carryOut(partition, partition.ended(batch, 'refused', this.#now()));
         }
@@ -542,13 +542,13 @@ export class Sender implements PartitionTimes {
     });
   }
 
-  /** Fails everything that is left, each record with its fate; nothing leaves any more. */
+  /** Fails all remaining batches, each with its delivery status, and stops sending. */
   stop(partitions: Iterable<Partition>, errorOf: (batch: ProducerBatch) => DeliveryError = closedError): void {
     this.#stopped = true;
     this.drop(partitions, errorOf);
   }
 
-  /** Fails everything that the partitions have, each record with its fate. What is out ends unheard. */
+  /** Fails the partitions' batches, each with its delivery status. Responses to requests in flight are ignored. */
   drop(partitions: Iterable<Partition>, errorOf: (batch: ProducerBatch) => DeliveryError): void {
     const { deadlines } = this.#ports;
     for (const partition of partitions) {
@@ -558,7 +558,7 @@ export class Sender implements PartitionTimes {
     }
   }
 
-  /** Opens every partition's batch for leaving (flush). */
+  /** Makes every open batch ready to send (flush). */
   flushOpen(partitions: Iterable<Partition>): void {
     this.pass(() => {
       for (const partition of partitions) this.#openIsDue(partition);
@@ -572,7 +572,7 @@ export class Sender implements PartitionTimes {
 
 const nothing = (): void => {};
 
-/** Rule C8: one whose time is over fails before this turn ends, and must not have left meanwhile. */
+/** Rule C8: an expired batch fails before this turn ends, and must not be sent meanwhile. */
 function mayLeave(batch: ProducerBatch, nowMs: number): boolean {
   return batch.prepared && !(batch.isSet && batch.atMs <= nowMs);
 }

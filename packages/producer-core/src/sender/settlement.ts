@@ -1,7 +1,7 @@
 import type { DeliveryError, Fate } from '../errors.ts';
 import type { BatchOutcome } from '../hooks/hooks.ts';
+import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
-import type { Tellings } from '../observe/tellings.ts';
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { BufferPool } from '../partition/buffer-pool.ts';
 import type { FlushTracker } from '../partition/flush-tracker.ts';
@@ -14,13 +14,13 @@ export interface SettlementPorts {
   readonly flushes: FlushTracker;
   readonly observer: Observer;
   readonly stats: SenderStats;
-  readonly tellings: Tellings;
+  readonly deferred: DeferredCallbacks;
   readonly options: { readonly runtime: Runtime };
-  /** `null` in a producer without transactions. What fails spoils one (X1). */
-  readonly transaction: { spoil(error: Error): void } | null;
+  /** `null` in a producer without transactions. A failure makes one abort-only (X1). */
+  readonly transaction: { markAbortOnly(error: Error): void } | null;
 }
 
-/** The end of a batch for its callers: counted at once, and told, once (C13), when the sender comes to it. */
+/** Completes batches: updates counters immediately, and notifies callers exactly once (C13) through the deferred callbacks. */
 export class Settlement {
   readonly #ports: SettlementPorts;
   readonly #deadlines: BatchDeadlines;
@@ -39,39 +39,39 @@ export class Settlement {
     else this.failed(batch, error);
   }
 
-  /** The batch is settled, and stored. -1n: no answer said where it is. */
+  /** Completes a written batch. `baseOffset` is -1n if no response gave it. */
   stored(batch: ProducerBatch, baseOffset: bigint): void {
-    const { observer, stats, tellings } = this.#ports;
+    const { observer, stats, deferred } = this.#ports;
     stats.recordsAcknowledged += batch.recordCount;
     const outcome = this.#outcomeOf(batch, 'stored', baseOffset, null);
-    tellings.add(() => {
+    deferred.add(() => {
       if (outcome !== null) observer.batchSettled(batch, outcome);
       const { partition, logAppendTimeMs } = batch;
-      batch.callers.tellStored(
+      batch.callers.notifyStored(
         { topic: partition.topic.name, partition: partition.index, baseOffset, logAppendTimeMs },
         observer.callbackFailed,
       );
-      this.#told(batch);
+      this.#notified(batch);
     });
   }
 
-  /** The batch is settled, and failed with what is known of its fate. */
+  /** Completes a failed batch. */
   failed(batch: ProducerBatch, error: DeliveryError): void {
-    const { observer, stats, tellings, transaction } = this.#ports;
+    const { observer, stats, deferred, transaction } = this.#ports;
     if (error.fate === 'unknown') stats.recordsUnknown += batch.recordCount;
     else stats.recordsNotStored += batch.recordCount;
     const outcome = this.#outcomeOf(batch, error.fate, -1n, error);
-    tellings.add(() => {
+    deferred.add(() => {
       if (outcome !== null) observer.batchSettled(batch, outcome);
-      const unheard = batch.recordCount - batch.callers.tellFailed(error, observer.callbackFailed);
+      const unheard = batch.recordCount - batch.callers.notifyFailed(error, observer.callbackFailed);
       const { topic, index } = batch.partition;
       if (unheard > 0) observer.unheard(topic.name, index, unheard, error);
-      this.#told(batch);
+      this.#notified(batch);
     });
-    transaction?.spoil(error);
+    transaction?.markAbortOnly(error);
   }
 
-  #told(batch: ProducerBatch): void {
+  #notified(batch: ProducerBatch): void {
     this.#ports.flushes.pendingRecords -= batch.recordCount;
     this.#ports.flushes.leave(batch.flushGroup);
   }

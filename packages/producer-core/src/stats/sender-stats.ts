@@ -13,7 +13,7 @@ export class SenderStats {
   resolutions = 0;
   epochBumps = 0;
   dataLossSuspected = 0;
-  /** Answers by what they made the sender do (rule C11). */
+  /** Responses by the action taken (rule C11). */
   readonly answers: Record<ReplyRow['action'], number> = {
     stored: 0,
     duplicate: 0,

@@ -2,53 +2,56 @@ import type { ReplyRow } from '../protocol/reply-table.ts';
 import { SenderStats } from './sender-stats.ts';
 
 /**
- * - `initializing`: connecting, asking for a producer id.
- * - `ready`: takes records.
- * - `closing`: takes none, settles those it has.
- * - `closed`.
+ * - `initializing`: connecting and requesting a producer ID.
+ * - `ready`: accepts records.
+ * - `closing`: rejects new records and flushes pending ones.
+ * - `closed`: has shut down.
  * - `fenced`: stopped by a fatal error (C11).
  */
 export type ProducerState = 'initializing' | 'ready' | 'closing' | 'closed' | 'fenced';
 
-/** One producer's counters since its start, and gauges. Plain JSON: log it, or answer with it, as it is. */
+/** A producer's cumulative counters and current gauges. Plain JSON, so it can be logged or served as is. */
 export interface ProducerStats {
   readonly state: ProducerState;
-  /** The id that new partitions get, in digits, since JSON has no BigInt; `null` without idempotence. */
+  /** The producer ID used for new partitions, as a decimal string since JSON has no BigInt; `null` without idempotence. */
   readonly producerId: string | null;
 
   readonly recordsAcknowledged: number;
-  /** Failed before they got into a batch: wrong, too large, no room, no such topic, closed. Certainly not stored. */
+  /**
+   * Records rejected before they were added to a batch (invalid, too large, buffer full, unknown topic, producer closed). Never
+   * written.
+   */
   readonly recordsRefused: number;
-  /** Failed in a batch, and certainly not stored. */
+  /** Records that failed in a batch and were definitely not written. */
   readonly recordsNotStored: number;
-  /** Failed, and perhaps stored. */
+  /** Records that failed but may have been written. */
   readonly recordsUnknown: number;
   readonly requests: number;
-  /** Batches sent, again and again included. */
+  /** Batches sent, including retries. */
   readonly attempts: number;
-  /** Attempts above a batch's first. */
+  /** Attempts after a batch's first. */
   readonly retries: number;
-  /** Attempts whose request ended without an answer. */
+  /** Attempts that got no response. */
   readonly attemptsLost: number;
   readonly splits: number;
-  /** How often a partition had to find out what is stored (rule C9). */
+  /** How often a partition had to determine which batches were written (rule C9). */
   readonly resolutions: number;
   readonly epochBumps: number;
   readonly dataLossSuspected: number;
-  /** Answers by what the sender made of them (rule C11). */
+  /** Produce responses ("answers"), per batch, by the action that the producer took (rule C11). */
   readonly answers: Readonly<Record<ReplyRow['action'], number>>;
   readonly hookFailures: number;
-  /** Records that failed and nobody listened. */
+  /** Unhandled ("unheard") failures: records that failed without a callback or promise to report to. */
   readonly unheardFailures: number;
 
-  /** Records taken and not settled. */
+  /** Records accepted but not yet acknowledged or failed. */
   readonly pendingRecords: number;
-  /** Those of them that wait for memory or metadata. A `send` that waits holds its record beside `bufferMemory`. */
+  /** Pending records that wait for buffer memory or metadata. A waiting `send` holds its record outside `bufferMemory`. */
   readonly waitingRecords: number;
   readonly bufferUsedBytes: number;
   readonly bufferLimitBytes: number;
   readonly requestsInFlight: number;
-  /** Entries in the one queue of deadlines. */
+  /** Entries in the producer's timer queue. */
   readonly deadlines: number;
 }
 

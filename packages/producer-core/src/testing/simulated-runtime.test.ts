@@ -179,7 +179,7 @@ describe('simulated runtime', () => {
   test('two runs at a time are refused', async () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
     const first = runtime.run();
-    await expect(runtime.run()).rejects.toThrow(/running already/);
+    await expect(runtime.run()).rejects.toThrow(/already running/);
     await first;
   });
 

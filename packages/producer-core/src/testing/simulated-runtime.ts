@@ -7,16 +7,20 @@ import { isBefore, SimulatedTask } from './simulated-task.ts';
 export interface SimulatedRuntimeOptions {
   /** A whole number from 0 to 2^53 - 1. The same seed gives the same run, to the last step. */
   readonly seed: number;
-  /** What the wall clock shows at the start, in milliseconds since 1970. Default: 2026-01-01T00:00:00Z. */
+  /**
+   * The initial wall-clock time, in milliseconds since the Unix epoch.
+   * @defaultValue 2026-01-01T00:00:00Z
+   */
   readonly wallClockStartMs?: number | undefined;
   /**
-   * In which order tasks run that are due at the same virtual time: `random` (drawn from the seed; the default), or `fifo`,
-   * the order in which they were scheduled.
+   * The order of tasks due at the same virtual time: `random` (derived from the seed) or `fifo` (scheduling order).
+   * @defaultValue `'random'`
    */
   readonly ties?: 'random' | 'fifo' | undefined;
   /**
-   * After how many tasks the real event loop gets a turn, so that signals, messages and unhandled rejections come through.
-   * Default 1024; 1 makes Node report a rejection that is handled a task too late.
+   * Yields to the real event loop after this many tasks, so that signals, messages and unhandled rejections are processed. With
+   * 1, Node reports a rejection that is handled one task late.
+   * @defaultValue `1024`
    */
   readonly realTurnEverySteps?: number | undefined;
 }
@@ -26,11 +30,14 @@ export interface RunOptions {
   readonly untilMs?: number | undefined;
   /** Stop as soon as this holds. Asked after each task. Running out of tasks before it holds is an error. */
   readonly until?: (() => boolean) | undefined;
-  /** More tasks than this is an error that lists what is still scheduled. Default 1,000,000. */
+  /**
+   * Running more tasks than this is an error, which lists the tasks still scheduled.
+   * @defaultValue `1000000`
+   */
   readonly maxSteps?: number | undefined;
 }
 
-/** The run did not come to where it should: too many steps, or nothing left to do. */
+/** The simulation did not reach its goal: it took too many steps, or ran out of tasks. */
 export class SimulationError extends Error {
   override readonly name = 'SimulationError';
 }
@@ -42,7 +49,7 @@ const tasksShownInErrors = 10;
  * A {@link Runtime} on virtual time (rules C17, M7). Nothing happens until it is driven: {@link run}, {@link advance} and
  * {@link settle} run one task after the other, and let every microtask drain before the next.
  *
- * What runs on it must take time, timers and chance from it alone. Promises are fine; real I/O and worker threads are not.
+ * What runs on it must take time, timers and randomness from it alone. Promises are fine; real I/O and worker threads are not.
  */
 export class SimulatedRuntime implements Runtime {
   readonly seed: number;
@@ -140,7 +147,8 @@ export class SimulatedRuntime implements Runtime {
    * Rejects with what a task threw, and with {@link SimulationError} when the end was not reached.
    */
   async run({ untilMs = Number.POSITIVE_INFINITY, until, maxSteps = defaultMaxSteps }: RunOptions = {}): Promise<void> {
-    if (this.#running) throw new SimulationError('The simulated runtime is running already: await the run before.');
+    if (this.#running)
+      throw new SimulationError('The simulated runtime is already running. Await the previous run first.');
     this.#running = true;
     try {
       await new Promise<void>((resolve, reject) => this.#loop({ untilMs, until, maxSteps }, resolve, reject));

@@ -1,8 +1,9 @@
 import type { Runtime } from '../runtime.ts';
 
 /**
- * Calls `callback` after `delayMs`, to give something up: what has arrived by then is read first. When the event loop was blocked, the
- * platform runs timers before it reads its sockets, and an answer that lay there would have come too late. Returns what cancels it.
+ * Schedules a timeout that fires only after pending I/O has been read. After the event loop was blocked, timers run before
+ * sockets are polled, so a plain timer would expire a request whose response has already arrived. Returns a function that cancels
+ * it.
  */
 export function scheduleLastCall(runtime: Runtime, delayMs: number, callback: () => void): () => void {
   let isCancelled = false;

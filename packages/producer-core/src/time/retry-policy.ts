@@ -5,12 +5,14 @@ export interface RetryPolicyOptions {
 
 const jitter = 0.2;
 
-/** The pause where the markers of the last transaction are still to come: they are written within milliseconds, and whoever waits for them holds everything up. */
+/**
+ * The backoff while the previous transaction's markers are being written. That takes milliseconds, and blocks everything
+ * meanwhile.
+ */
 export const markersPauseMs = 20;
 
 /**
- * How long to wait before attempt `failures + 1`: doubling from `retryBackoffMs` to `retryBackoffMaxMs`, ±20 % by chance so
- * that many producers do not come back in step.
+ * The delay before attempt `failures + 1`: exponential backoff from `retryBackoffMs` to `retryBackoffMaxMs`, with ±20% jitter.
  */
 export function backoffMs(
   { retryBackoffMs, retryBackoffMaxMs }: RetryPolicyOptions,

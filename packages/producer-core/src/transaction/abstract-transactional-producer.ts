@@ -5,72 +5,76 @@ import type { ProducerRecord, RecordMetadata } from '../record.ts';
 import type { ProducerState, ProducerStats } from '../stats/stats.ts';
 import type { ConsumedRecord, ConsumerGroupMetadata } from './consumed-offsets.ts';
 
-/** What the work of one transaction writes with. */
+/** The handle through which a transaction's callback produces records and commits offsets. */
 export interface Transaction {
-  /** Aborted, with the reason, as soon as the transaction can't be committed any more: long work may stop then. */
+  /** Aborts, with the reason, as soon as the transaction can no longer commit, so that long-running work can stop. */
   readonly signal: AbortSignal;
 
   /**
-   * As a producer's `send`. The record is stored when this resolves, and seen by who reads committed records when the transaction has committed.
+   * Like `Producer.send`. The record is written when this resolves, and visible to `read_committed` consumers once the
+   * transaction commits.
    *
-   * One that fails makes the whole transaction abort, whether anybody looks at the promise or not. So it need not be awaited.
+   * A failed send aborts the whole transaction even if its promise is ignored, so it need not be awaited.
    */
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordMetadata>;
 
-  /** As a producer's `sendBatch`, with the same difference. */
+  /** Like `Producer.sendBatch`, with the same differences as {@link send}. */
   sendBatch(records: readonly ProducerRecord[], options?: SendOptions): Promise<RecordMetadata[]>;
 
   /**
-   * These records of other topics were consumed by the work. When the transaction commits, their group goes on behind them; else it reads them
-   * again. Takes the offsets of the records themselves, in any order.
+   * Adds the offsets of consumed records to the transaction, like Java's `sendOffsetsToTransaction`. If it commits, the group
+   * resumes after them; otherwise it reads them again. Pass the records' own offsets (not offset + 1), in any order.
    *
-   * `group` as the consumer knew it when it read them: a member that has lost its partitions since is refused, and the transaction aborted.
-   * @throws {ConfigError} when something is missing; the transaction then can't be committed.
+   * `group` must be the metadata from when the records were read: if the member has lost its partitions in a rebalance since, the
+   * offset commit is rejected and the transaction aborts.
+   * @throws {ConfigError} if an argument is invalid; the transaction then cannot commit.
    */
   consumed(group: ConsumerGroupMetadata, records: readonly ConsumedRecord[]): void;
 }
 
 /**
- * A transaction that was begun apart, and has to be ended. `await using` aborts one that was not committed.
+ * A transaction from `begin()`, which the caller must end. `await using` aborts it unless it was committed.
  *
- * The first call ends it. Another `commit` or `abort` waits for that, and rejects with an error whose `outcome` says what became of it.
+ * The first `commit` or `abort` ends it. Later calls wait for that, then reject with an error that has its `outcome`.
  */
 export interface BegunTransaction extends Transaction, AsyncDisposable {
-  /** Waits until every send has settled, and commits. Rejects as {@link TransactionalProducer.transaction} does. */
+  /** Waits for all sends to complete, then commits. Rejects as {@link TransactionalProducer.transaction} does. */
   commit(): Promise<void>;
-  /** Resolves when nothing of the transaction can be seen any more. Never rejects, but for one that is over. */
+  /** Aborts the transaction, and resolves once none of it can become visible. Rejects only if it had already ended. */
   abort(): Promise<void>;
 }
 
 /**
- * Writes to several partitions so that all of it is seen or nothing, and commits consumed offsets with it. Nothing outside Kafka takes part.
+ * Writes to several partitions and commits consumed offsets atomically. Systems outside Kafka do not take part.
  *
- * Its transactional id outlives the process: who starts with the same id takes over, aborts what was left open, and fences who had it before.
+ * The transactional ID outlives the process: a new producer with the same ID fences the previous one and aborts its open
+ * transaction.
  */
 export abstract class TransactionalProducer implements AsyncDisposable {
   abstract get state(): ProducerState;
-  /** The settings in force and what they promise. */
+  /** The effective settings and the delivery guarantees that follow from them. */
   abstract get guarantees(): Guarantees;
 
   /**
-   * Runs `work` in a transaction: commits when it resolves, and aborts when it throws. Resolves with what `work` returned, once it is committed.
+   * Runs `work` in a transaction, which commits if it resolves and aborts if it throws. Resolves with its result after the
+   * commit.
    *
-   * Rejects with what `work` threw, unchanged, or with a {@link TransactionError} whose `outcome` says what became of the transaction:
-   * - `aborted`: a send failed (`cause` says why, whether `work` waited for it or not), its time (`transactionTimeoutMs`) was over, the group's
-   *   member has lost its partitions, the producer was closed or fenced. Nothing of it will be seen.
-   * - `unknown`: no answer to the commit came within `deliveryTimeoutMs`.
+   * Rejects with the error that `work` threw, unchanged, or with a {@link TransactionError} whose `outcome` is:
+   * - `aborted`: a send failed (see `cause`), whether or not it was awaited; `transactionTimeoutMs` passed; the group member lost
+   *   its partitions; or the producer was closed or fenced. None of the transaction becomes visible.
+   * - `unknown`: the commit got no response within `deliveryTimeoutMs`.
    *
-   * One at a time: a second one meanwhile is refused, from within `work` too. `createTransactionPool` runs several.
+   * Only one transaction can be open at a time; a concurrent or nested call rejects. Use `createTransactionPool` to run several.
    */
   abstract transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T>;
 
   /**
-   * Begins a transaction that the caller ends. {@link transaction} is safer: it can't be forgotten. One that is still open after
-   * `transactionTimeoutMs` is aborted, and `commit` then says so.
+   * Begins a transaction that the caller must commit or abort. {@link transaction} is safer, since it always ends it. A
+   * transaction still open after `transactionTimeoutMs` is aborted, and `commit` then rejects.
    */
   abstract begin(): Promise<BegunTransaction>;
 
-  /** Only says what to write instead: records go through a transaction. Rejects with a {@link TransactionError}. */
+  /** Always rejects with a {@link TransactionError}: send records through a transaction instead. */
   abstract send(record: never): Promise<never>;
 
   /** As {@link send}. */
@@ -78,15 +82,15 @@ export abstract class TransactionalProducer implements AsyncDisposable {
     return this.send(records);
   }
 
-  /** Counters since the start, and gauges of now. */
+  /** Returns cumulative counters and current gauges. */
   abstract stats(): ProducerStats;
 
-  /** Whether it can send, since when not, and why: plain JSON, for probes and dashboards. */
+  /** Reports whether the producer can send and, if not, since when and why. Plain JSON, for health probes and dashboards. */
   abstract health(): ProducerHealth;
 
   /**
-   * Aborts a transaction that is being worked on, lets a commit come to its end, and closes the transport. `timeoutMs` bounds it.
-   * May be called again: the same promise.
+   * Aborts an open transaction, waits for a commit in progress, and closes the transport, all within `timeoutMs`. Repeated calls
+   * return the same promise.
    */
   abstract close(options?: CloseOptions): Promise<void>;
 

@@ -1,27 +1,36 @@
 import { ConfigError } from '../errors.ts';
 import { describe } from '../option-reader.ts';
 
-/** Who consumed, as its group's coordinator knows it: a member that has lost its partitions can't commit for them (KIP-447). */
+/**
+ * Identifies a consumer to its group coordinator, so that a member that has lost its partitions cannot commit offsets for them
+ * (KIP-447).
+ */
 export interface ConsumerGroupMetadata {
   readonly groupId: string;
-  /** What the coordinator calls the member. `''` for a consumer that chose its partitions itself, without a group's members. */
+  /** The member ID, or `''` for a consumer with manually assigned partitions. */
   readonly memberId: string;
-  /** The group's generation when the records were read, or the member's epoch (KIP-848). -1 without a member. */
+  /** The group's generation when the records were read, or the member epoch (KIP-848). -1 without a member ID. */
   readonly generationId: number;
   readonly groupInstanceId?: string | null | undefined;
-  /** Commit metadata for the offsets of the records that are passed with it. Default `''`. */
+  /**
+   * Commit metadata for the offsets of the records that are passed with it.
+   * @defaultValue `''`
+   */
   readonly offsetMetadata?: string | undefined;
 }
 
-/** A record that was consumed: what a consumer hands out fits, and so does `{ topic, partition, offset }`. */
+/** A consumed record: a message from the consumer, or any `{ topic, partition, offset }`. */
 export interface ConsumedRecord {
   readonly topic: string;
   readonly partition: number;
-  /** Of the record itself: the group goes on behind it. */
+  /** The record's own offset. The group resumes after it. */
   readonly offset: bigint | string;
   /** Committed instead of `offset + 1`: for a position that follows no record, such as offset 0. */
   readonly nextOffset?: bigint | undefined;
-  /** The record's leader epoch, with which the group's next consumer detects log truncation (KIP-320). Default -1: unknown. */
+  /**
+   * The record's leader epoch, with which the group's next consumer detects log truncation (KIP-320).
+   * @defaultValue `-1` (unknown)
+   */
   readonly leaderEpoch?: number | null | undefined;
 }
 
@@ -39,9 +48,12 @@ interface Position {
   readonly metadata: string;
 }
 
-/** Gathers what was consumed in one transaction: for each partition the position behind the last of its records. */
+/** Collects the offsets to commit in one transaction: for each partition, the one after its last consumed record. */
 export class ConsumedPositions {
-  /** A member that joined again meanwhile is another one: what it read before is committed as such, and refused if that is due. */
+  /**
+   * Keyed by member and generation: records read before a rejoin are committed under the old identity, and rejected if that is
+   * stale.
+   */
   readonly #groups = new Map<string, { group: ConsumerGroupMetadata; positions: Map<string, Position> }>();
 
   /** @throws {ConfigError} when the arguments are wrong; nothing of them is kept then. */
@@ -92,7 +104,7 @@ function readGroup(given: ConsumerGroupMetadata): ConsumerGroupMetadata {
   if (isWhole && (isMember || isAlone)) return { groupId, memberId, generationId, groupInstanceId };
   throw new ConfigError(
     `tx.consumed needs the group's groupId, memberId and generationId, not ${describe(groupId)}, ${describe(memberId)} and ${describe(generationId)}. ` +
-      'Take all three from the consumer, after it has joined: without them, records would be handled twice when partitions move.',
+      'Take all three from the consumer, after it has joined. Without them, records could be processed twice after a rebalance.',
     ['groupId', 'memberId', 'generationId'],
   );
 }
@@ -107,7 +119,7 @@ function readPosition(given: ConsumedRecord, index: number, metadata: string): P
     return { topic, partition, nextOffset: isGiven ? nextOffset : BigInt(offset) + 1n, leaderEpoch, metadata };
   }
   throw new ConfigError(
-    `records[${index}] must have the topic, partition and offset of a record that was consumed, the offset as a bigint or in digits.`,
+    `records[${index}] must have the topic, partition and offset of a consumed record, with the offset as a bigint or a decimal string.`,
     [`records[${index}]`],
   );
 }

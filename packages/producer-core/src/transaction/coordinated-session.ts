@@ -4,23 +4,23 @@ import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { ProducerIdentity, ProduceTransaction } from '../transport/transport.ts';
-import type { Answer, Coordinators } from './coordinators.ts';
+import type { CoordinatorResult, Coordinators } from './coordinators.ts';
 import {
-  endQuestion,
-  featuresQuestion,
-  identityQuestion,
-  type Question,
-  stateQuestion,
+  apiVersionsRequest,
+  type CoordinatorRequest,
+  describeTransactionsRequest,
+  endTxnRequest,
+  initProducerIdRequest,
   transactionVersionIn,
-} from './questions.ts';
+} from './requests.ts';
 import { fencedError, isFence, isNothingOpen, noIdentityError } from './transaction-failures.ts';
 import { TransactionalIdentity } from './transactional-identity.ts';
 
 /**
- * - `done`: it ended as it was asked to.
- * - `abort`: it can't be committed, and is still open.
- * - `gone`: the coordinator has ended it before, or never knew it. `isUnsure`: perhaps by carrying out a request that it did not answer.
- * - `late`: no final answer came in time.
+ * - `done`: it ended as requested.
+ * - `abort`: it cannot commit, and is still open.
+ * - `gone`: the coordinator had already ended it, or never knew it. `isUnsure`: possibly through a request that got no response.
+ * - `late`: no final response arrived before the deadline.
  */
 export type End =
   | { readonly do: 'done' }
@@ -35,12 +35,12 @@ export interface Gone {
 }
 
 /**
- * A coordinator forgets an id that was not used for `transactional.id.expiration.ms`: seven days, where nobody lowered it. It looks for such ids
- * once an hour, so one that was used since is still known.
+ * A coordinator expires a transactional ID after `transactional.id.expiration.ms` (seven days by default). It checks once an
+ * hour, so an ID used within the last hour is still known.
  */
 const surelyKnownForMs = 3_600_000;
 
-/** What the producer has with the coordinator of its transactional id: numbers, and the version in which they talk (X4). */
+/** The producer's session with its transaction coordinator: producer ID, epoch and transaction protocol version (X4). */
 export class CoordinatedSession {
   readonly identity = new TransactionalIdentity();
   readonly transactionalId: string;
@@ -49,8 +49,8 @@ export class CoordinatedSession {
   readonly #coordinators: Coordinators;
   readonly #observer: Observer;
   readonly #lifetime: AbortSignal;
-  #versionAskedAtMs = Number.NEGATIVE_INFINITY;
-  /** When the coordinator last had something to write down about the id. */
+  #versionCheckedAtMs = Number.NEGATIVE_INFINITY;
+  /** When the coordinator last updated the transactional ID's state. */
   #usedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -69,15 +69,15 @@ export class CoordinatedSession {
   }
 
   ask<Q extends Fields, R extends Fields>(
-    question: Question<Q, R>,
+    request: CoordinatorRequest<Q, R>,
     untilMs: number,
     signal = this.#lifetime,
-  ): Promise<Answer<R>> {
-    return this.#coordinators.ask(question, untilMs, signal);
+  ): Promise<CoordinatorResult<R>> {
+    return this.#coordinators.ask(request, untilMs, signal);
   }
 
   /**
-   * The first epoch: who had the id before is fenced, and what it left open is aborted.
+   * Obtains the first epoch, which fences the previous producer and aborts its open transaction.
    * @throws {ConfigError | TransactionError | SendonceError}
    */
   async first(maxBlockMs: number, signal: AbortSignal): Promise<void> {
@@ -88,65 +88,65 @@ export class CoordinatedSession {
 
   /** What a transaction needs before it begins. Sends nothing, mostly. */
   async prepare(untilMs: number): Promise<void> {
-    if (this.#now() - this.#versionAskedAtMs >= this.#options.metadataMaxAgeMs) await this.#learnVersion(untilMs);
-    if (this.identity.isWornOut || this.#now() - this.#usedAtMs >= surelyKnownForMs) await this.renew(untilMs);
+    if (this.#now() - this.#versionCheckedAtMs >= this.#options.metadataMaxAgeMs) await this.#learnVersion(untilMs);
+    if (this.identity.epochBumpRequired || this.#now() - this.#usedAtMs >= surelyKnownForMs) await this.renew(untilMs);
   }
 
-  /** The next epoch, for who has the present one: a newer producer with the same id shows here, and only here (X5). */
+  /** Bumps the epoch. This is the only place that detects a newer producer with the same transactional ID (X5). */
   async renew(untilMs: number): Promise<void> {
     await this.#takeEpoch('new-epoch', this.identity.current, untilMs);
   }
 
   /**
-   * Whether the coordinator has taken the epoch away, and given the next one to nobody since. Where it can't say so (before Kafka 3.0), it is
-   * taken for that. Never rejects.
+   * Whether the coordinator bumped the epoch without granting it to another producer. Assumed true if it cannot say (before Kafka
+   * 3.0). Never rejects.
    */
   async isVacant(untilMs: number): Promise<boolean> {
     const { producerId, epoch } = this.identity.current;
-    const answer = await this.ask(stateQuestion(this.transactionalId), untilMs).catch(() => null);
-    if (answer?.verdict !== 'done') return true;
-    return answer.body.transactionStates.every(
+    const response = await this.ask(describeTransactionsRequest(this.transactionalId), untilMs).catch(() => null);
+    if (response?.action !== 'done') return true;
+    return response.body.transactionStates.every(
       (state) => state.producerId === producerId && state.producerEpoch === epoch + 1,
     );
   }
 
-  /** Ends the transaction, or asks again whether it has ended (X2). */
+  /** Sends EndTxn, or retries an unconfirmed one (X2). */
   async end(how: 'commit' | 'abort', untilMs: number): Promise<End> {
     const { identity, requestFields } = this;
     const { undecided } = this.#coordinators;
-    const answer = await this.ask(endQuestion(requestFields, identity.current, how), untilMs);
-    if (answer.verdict === 'done') {
+    const response = await this.ask(endTxnRequest(requestFields, identity.current, how), untilMs);
+    if (response.action === 'done') {
       this.#usedAtMs = this.#now();
-      if (requestFields.version === 2) this.#take(answer.body);
-      // Under the same epoch, what was not answered could still do something to the next transaction: end it, say.
-      else if (undecided.size > 0) identity.isWornOut = true;
+      if (requestFields.version === 2) this.#take(response.body);
+      // Under the same epoch, a request that got no response could still affect the next transaction, or even end it.
+      else if (undecided.size > 0) identity.epochBumpRequired = true;
       return { do: 'done' };
     }
-    const { error, verdict } = answer;
-    // A commit that was not answered may still be carried out, until the epoch ends.
+    const { error, action } = response;
+    // A commit that got no response may still take effect until the epoch ends.
     const isUnsure = undecided.has(how) && !isNothingOpen(error);
-    if (verdict === 'late') return { do: 'late', error };
-    if (verdict === 'abort' && !isUnsure) return { do: 'abort', error };
-    identity.isWornOut = true;
+    if (action === 'late') return { do: 'late', error };
+    if (action === 'abort' && !isUnsure) return { do: 'abort', error };
+    identity.epochBumpRequired = true;
     return { do: 'gone', error, isUnsure };
   }
 
-  #take(answer: { readonly producerId: bigint; readonly producerEpoch: number }): void {
-    this.identity.take({ producerId: answer.producerId, epoch: answer.producerEpoch });
+  #take(response: { readonly producerId: bigint; readonly producerEpoch: number }): void {
+    this.identity.take({ producerId: response.producerId, epoch: response.producerEpoch });
     this.#coordinators.undecided.clear();
   }
 
   async #learnVersion(untilMs: number, signal = this.#lifetime): Promise<void> {
-    const answer = await this.ask(featuresQuestion, untilMs, signal);
-    // An old broker can't say, and that says it.
-    const isOld = answer.verdict !== 'done' && answer.error instanceof ProtocolError;
-    if (answer.verdict !== 'done' && !isOld) throw noIdentityError(this.transactionalId, this.#options, answer);
-    const version = answer.verdict === 'done' ? transactionVersionIn(answer.body) : 1;
-    this.#versionAskedAtMs = this.#now();
+    const response = await this.ask(apiVersionsRequest, untilMs, signal);
+    // A broker too old to report features uses version 1.
+    const isOld = response.action !== 'done' && response.error instanceof ProtocolError;
+    if (response.action !== 'done' && !isOld) throw noIdentityError(this.transactionalId, this.#options, response);
+    const version = response.action === 'done' ? transactionVersionIn(response.body) : 1;
+    this.#versionCheckedAtMs = this.#now();
     if (version === this.requestFields.version) return;
     this.requestFields = { transactionalId: this.transactionalId, version };
-    // An epoch in which both ways were used would tell the leaders of neither.
-    this.identity.isWornOut = true;
+    // One epoch must not mix the two protocol versions.
+    this.identity.epochBumpRequired = true;
   }
 
   async #takeEpoch(
@@ -158,20 +158,24 @@ export class CoordinatedSession {
     const { transactionalId } = this;
     const { runtime, transactionTimeoutMs } = this.#options;
     const request = this.#observer.producerIdRequested(reason, runtime.monotonicMs());
-    const answer = await this.ask(identityQuestion(transactionalId, transactionTimeoutMs, present), untilMs, signal);
-    const isDone = answer.verdict === 'done';
+    const response = await this.ask(
+      initProducerIdRequest(transactionalId, transactionTimeoutMs, present),
+      untilMs,
+      signal,
+    );
+    const isDone = response.action === 'done';
     if (isDone) {
       this.#usedAtMs = this.#now();
-      this.#take(answer.body);
+      this.#take(response.body);
     }
     this.#observer.producerIdAnswered(request, {
       endedAtMs: runtime.monotonicMs(),
       identity: isDone ? this.identity.current : null,
-      error: isDone ? null : answer.error,
+      error: isDone ? null : response.error,
     });
     if (isDone) return;
-    if (present !== null && isFence(answer.error)) throw fencedError(transactionalId, present, answer.error);
-    throw noIdentityError(transactionalId, this.#options, answer);
+    if (present !== null && isFence(response.error)) throw fencedError(transactionalId, present, response.error);
+    throw noIdentityError(transactionalId, this.#options, response);
   }
 
   #now(): number {

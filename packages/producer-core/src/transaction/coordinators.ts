@@ -2,35 +2,35 @@ import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-
 import { findCoordinator, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { outsideCallers } from '#platform';
 import { ProtocolError, type SendonceError, TransportError } from '../errors.ts';
-import { describeAnswer } from '../protocol/reply-table.ts';
+import { describeErrorCode } from '../protocol/reply-table.ts';
 import type { Runtime } from '../runtime.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { pause } from '../time/pause.ts';
 import { backoffMs, markersPauseMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
 import { type CoordinatorKey, lookUpCoordinator } from '../transport/coordinator-lookup.ts';
 import type { ProtocolTransport } from '../transport/transport.ts';
-import type { Question } from './questions.ts';
-import { decidingCode, type Errand, type Verdict, verdictOn } from './verdicts.ts';
+import { actionFor, decidingCode, type ErrorAction, type Operation } from './error-actions.ts';
+import type { CoordinatorRequest } from './requests.ts';
 
 /** A producer's requests reach a coordinator in their order. */
 const connection = 'transactions';
 
-type Failure<V> = { readonly verdict: V; readonly error: SendonceError };
-type Done<R extends Fields> = { readonly verdict: 'done'; readonly body: ValueOf<R> };
-type Attempt<R extends Fields> = Done<R> | Failure<Exclude<Verdict, 'done'>>;
+type Failure<V> = { readonly action: V; readonly error: SendonceError };
+type Done<R extends Fields> = { readonly action: 'done'; readonly body: ValueOf<R> };
+type Attempt<R extends Fields> = Done<R> | Failure<Exclude<ErrorAction, 'done'>>;
 
-/** `late`: nothing final was answered in time. */
-export type Answer<R extends Fields> = Done<R> | Failure<'abort' | 'renew' | 'refused' | 'late'>;
+/** `late`: no final response arrived before the deadline. */
+export type CoordinatorResult<R extends Fields> = Done<R> | Failure<'abort' | 'renew' | 'refused' | 'late'>;
 
 export interface CoordinatorOptions extends RetryPolicyOptions {
   readonly requestTimeoutMs: number;
   readonly runtime: Runtime;
 }
 
-/** Asks the brokers that coordinate transactions and groups, and asks again until an answer is final. */
+/** Sends requests to transaction and group coordinators, retrying until the response is final. */
 export class Coordinators {
-  /** What was asked for in a request that left, and no answer decided: it may be carried out, however late. */
-  readonly undecided = new Set<Errand>();
+  /** Operations that were sent without a conclusive response, and may still take effect at any time. */
+  readonly undecided = new Set<Operation>();
   readonly #transport: ProtocolTransport;
   readonly #options: CoordinatorOptions;
   readonly #deadlines: DeadlineQueue;
@@ -44,56 +44,57 @@ export class Coordinators {
 
   /** Rejects with the signal's reason, and for nothing else. */
   async ask<Q extends Fields, R extends Fields>(
-    question: Question<Q, R>,
+    request: CoordinatorRequest<Q, R>,
     untilMs: number,
     signal: AbortSignal,
-  ): Promise<Answer<R>> {
+  ): Promise<CoordinatorResult<R>> {
     const { runtime } = this.#options;
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
-      const attempt = await this.#attempt(question, untilMs);
-      switch (attempt.verdict) {
+      const attempt = await this.#attempt(request, untilMs);
+      switch (attempt.action) {
         case 'done':
         case 'abort':
         case 'renew':
         case 'refused':
-          return attempt as Answer<R>;
+          return attempt as CoordinatorResult<R>;
         case 'elsewhere':
-          if (question.to !== null) this.#brokerIds.delete(nameOf(question.to));
+          if (request.to !== null) this.#brokerIds.delete(nameOf(request.to));
       }
-      const pauseMs =
-        attempt.verdict === 'soon' ? markersPauseMs : backoffMs(this.#options, failures, runtime.random());
-      if (runtime.monotonicMs() + pauseMs >= untilMs) return { verdict: 'late', error: attempt.error };
+      const pauseMs = attempt.action === 'soon' ? markersPauseMs : backoffMs(this.#options, failures, runtime.random());
+      if (runtime.monotonicMs() + pauseMs >= untilMs) return { action: 'late', error: attempt.error };
       await pause(pauseMs, signal, runtime, this.#deadlines);
     }
   }
 
   async #attempt<Q extends Fields, R extends Fields>(
-    { api, body, errand, errorCodes, to, versions }: Question<Q, R>,
+    { api, body, operation, errorCodes, to, versions }: CoordinatorRequest<Q, R>,
     untilMs: number,
   ): Promise<Attempt<R>> {
     const { requestTimeoutMs, runtime } = this.#options;
     const timeoutMs = Math.min(requestTimeoutMs, Math.max(1, untilMs - runtime.monotonicMs()));
-    let isAsked = false;
+    let isSent = false;
     try {
       const found = to === null ? anyBroker : await this.#find(to, timeoutMs);
-      if (found.errorCode !== protocolErrorCodes.NONE) return judged(errand, found.errorCode, findCoordinator.name);
-      isAsked = true;
-      const answer = await this.#request(found.nodeId, api, body, { timeoutMs, versions });
-      const errorCode = decidingCode(errand, errorCodes(answer));
-      if (errorCode === protocolErrorCodes.NONE) return { verdict: 'done', body: answer };
-      const answered = judged(errand, errorCode, api.name);
-      // Who loses the coordinators' log while the commit is written there answers so, too, and a successor that has it carries it out.
-      if (errand === 'commit' && ['again', 'elsewhere'].includes(answered.verdict)) this.undecided.add(errand);
-      return answered;
+      if (found.errorCode !== protocolErrorCodes.NONE)
+        return classify(operation, found.errorCode, findCoordinator.name);
+      isSent = true;
+      const response = await this.#request(found.nodeId, api, body, { timeoutMs, versions });
+      const errorCode = decidingCode(operation, errorCodes(response));
+      if (errorCode === protocolErrorCodes.NONE) return { action: 'done', body: response };
+      const classified = classify(operation, errorCode, api.name);
+      // A coordinator that loses its partition while writing the commit also returns these codes, and its successor may complete
+      // the commit.
+      if (operation === 'commit' && ['again', 'elsewhere'].includes(classified.action)) this.undecided.add(operation);
+      return classified;
     } catch (error) {
-      if (error instanceof ProtocolError) return judged(errand, error.errorCode, api.name);
+      if (error instanceof ProtocolError) return classify(operation, error.errorCode, api.name);
       const lost =
         error instanceof TransportError
           ? error
           : new TransportError('The transport failed.', { sent: 'maybe', cause: error });
-      if (isAsked && lost.sent !== 'no') this.undecided.add(errand);
-      return { verdict: 'elsewhere', error: lost };
+      if (isSent && lost.sent !== 'no') this.undecided.add(operation);
+      return { action: 'elsewhere', error: lost };
     }
   }
 
@@ -116,8 +117,8 @@ export class Coordinators {
     body: Given<ValueOf<Q>>,
     options: { readonly timeoutMs: number; readonly versions: VersionRange },
   ): Promise<ValueOf<R>> {
-    const answer = outsideCallers(() => this.#transport.request(brokerId, api, body, { ...options, connection }));
-    return (await answer).body;
+    const response = outsideCallers(() => this.#transport.request(brokerId, api, body, { ...options, connection }));
+    return (await response).body;
   }
 }
 
@@ -125,8 +126,8 @@ const anyBroker = { errorCode: protocolErrorCodes.NONE, nodeId: null };
 
 const nameOf = ({ key, keyType }: CoordinatorKey): string => `${keyType} ${key}`;
 
-function judged(errand: Errand, errorCode: number, request: string): Failure<Exclude<Verdict, 'done'>> {
-  const verdict = verdictOn(errand, errorCode) as Exclude<Verdict, 'done'>;
-  const error = new ProtocolError(`${request} was answered ${describeAnswer(errorCode, undefined)}.`, errorCode);
-  return { verdict, error };
+function classify(operation: Operation, errorCode: number, request: string): Failure<Exclude<ErrorAction, 'done'>> {
+  const action = actionFor(operation, errorCode) as Exclude<ErrorAction, 'done'>;
+  const error = new ProtocolError(`${request} failed with ${describeErrorCode(errorCode, undefined)}.`, errorCode);
+  return { action, error };
 }

@@ -17,13 +17,13 @@ test('a partition that is added just when its transaction is spoiled does not jo
     index: 0,
     joinTransaction: () => joined.push('joined'),
   } as unknown as Partition;
-  const events = { joined: () => joined.push('told'), spoil: () => {} };
+  const events = { joined: () => joined.push('told'), markAbortOnly: () => {} };
   const transaction = new OpenTransaction(session, events, {} as never, 1_000);
 
   expect(transaction.admits(partition)).toBe(false);
   await new Promise(setImmediate);
   // Whoever waits for the same answer hears of it after the transaction has looked at it, and before it goes on.
-  void added.promise.then(() => transaction.spoil(new Error('a send failed')));
+  void added.promise.then(() => transaction.markAbortOnly(new Error('a send failed')));
   added.resolve({ verdict: 'done' });
   await new Promise(setImmediate);
   expect(joined).toEqual([]);

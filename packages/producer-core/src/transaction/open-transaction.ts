@@ -4,14 +4,19 @@ import type { TransactionInfo } from '../hooks/hooks.ts';
 import type { Partition } from '../partition/partition.ts';
 import { ConsumedPositions } from './consumed-offsets.ts';
 import type { CoordinatedSession } from './coordinated-session.ts';
-import { groupQuestion, offsetsQuestion, partitionsQuestion, type Question } from './questions.ts';
+import {
+  addOffsetsRequest,
+  addPartitionsRequest,
+  type CoordinatorRequest,
+  txnOffsetCommitRequest,
+} from './requests.ts';
 
-/** What a transaction has to say to whoever drives it. */
+/** Callbacks from a transaction to its manager. */
 export interface TransactionEvents {
-  /** Their batches may leave now. */
+  /** The partitions were added to the transaction, so their batches may be sent. */
   joined(partitions: readonly Partition[]): void;
   /** It can't be committed any more. */
-  spoil(error: Error): void;
+  markAbortOnly(error: Error): void;
 }
 
 /** One transaction: which partitions and groups belong to it. */
@@ -29,15 +34,15 @@ export class OpenTransaction {
   abortion: Promise<void> | null = null;
   /** When its time is over. */
   readonly untilMs: number;
-  /** Resolves when no group's coordinator owes an answer to it. */
-  consumedAnswered: Promise<void> = Promise.resolve();
+  /** Resolves when no offset commit of this transaction is in flight. */
+  offsetCommitsDone: Promise<void> = Promise.resolve();
   readonly #session: CoordinatedSession;
   readonly #events: TransactionEvents;
   readonly #members = new Set<Partition>();
-  /** Those that the coordinator has to add first. */
-  readonly #applicants = new Set<Partition>();
+  /** Partitions that wait for AddPartitionsToTxn. */
+  readonly #pendingPartitions = new Set<Partition>();
   #isAdding = false;
-  readonly #spoiling = new AbortController();
+  readonly #abortOnly = new AbortController();
   readonly #cut = Promise.withResolvers<never>();
 
   constructor(session: CoordinatedSession, events: TransactionEvents, view: TransactionInfo, untilMs: number) {
@@ -50,7 +55,7 @@ export class OpenTransaction {
 
   /** Ends when it can't be committed any more. */
   get signal(): AbortSignal {
-    return this.#spoiling.signal;
+    return this.#abortOnly.signal;
   }
 
   /** Rejects when nobody waits for the work any more. */
@@ -58,8 +63,8 @@ export class OpenTransaction {
     return this.#cut.promise;
   }
 
-  spoil(error: Error): void {
-    this.#spoiling.abort(error);
+  markAbortOnly(error: Error): void {
+    this.#abortOnly.abort(error);
   }
 
   cutOff(error: Error): void {
@@ -67,7 +72,10 @@ export class OpenTransaction {
     this.#cut.reject(error);
   }
 
-  /** Whether the partition's batches may leave. In version 2 its leader tells the coordinator; before, we do (X4). */
+  /**
+   * Whether the partition's batches may be sent. In version 2 its leader adds it to the transaction; in version 1 the client does
+   * (X4).
+   */
   admits(partition: Partition): boolean {
     if (this.#members.has(partition)) return true;
     this.isKnown = true;
@@ -75,8 +83,8 @@ export class OpenTransaction {
       this.#join(partition);
       return true;
     }
-    this.#applicants.add(partition);
-    if (!this.#isAdding) this.#addApplicants();
+    this.#pendingPartitions.add(partition);
+    if (!this.#isAdding) this.#addPendingPartitions();
     return false;
   }
 
@@ -85,18 +93,18 @@ export class OpenTransaction {
     partition.joinTransaction(this.#session.identity.current);
   }
 
-  /** One request at a time, with all that have applied by then. */
-  async #addApplicants(): Promise<void> {
+  /** Sends one AddPartitionsToTxn at a time, for all partitions pending by then. */
+  async #addPendingPartitions(): Promise<void> {
     const { identity, transactionalId } = this.#session;
     this.#isAdding = true;
-    // More may apply in the same pass.
+    // More partitions may be added in the same pass.
     await null;
-    while (this.#applicants.size > 0) {
-      const partitions = [...this.#applicants];
-      this.#applicants.clear();
+    while (this.#pendingPartitions.size > 0) {
+      const partitions = [...this.#pendingPartitions];
+      this.#pendingPartitions.clear();
       const places = partitions.map(({ topic, index }) => ({ topic: topic.name, partition: index }));
-      if (!(await this.#ask(partitionsQuestion(transactionalId, identity.current, places)))) return;
-      // It may have been spoiled since the answer was looked at, and its partitions stopped: nothing of it leaves any more.
+      if (!(await this.#ask(addPartitionsRequest(transactionalId, identity.current, places)))) return;
+      // It may have become abort-only since the response was checked; then nothing more is sent.
       if (this.signal.aborted) return;
       for (const partition of partitions) this.#join(partition);
       this.#events.joined(partitions);
@@ -106,8 +114,8 @@ export class OpenTransaction {
 
   /** What was consumed is committed with the rest, or not at all (X7). */
   addConsumed(): Promise<void> {
-    this.consumedAnswered = this.#addConsumed();
-    return this.consumedAnswered;
+    this.offsetCommitsDone = this.#addConsumed();
+    return this.offsetCommitsDone;
   }
 
   async #addConsumed(): Promise<void> {
@@ -116,20 +124,20 @@ export class OpenTransaction {
       this.isKnown = true;
       const { groupId } = consumed.group;
       const isAdded =
-        requestFields.version === 2 || (await this.#ask(groupQuestion(transactionalId, identity.current, groupId)));
-      if (!isAdded || !(await this.#ask(offsetsQuestion(requestFields, identity.current, consumed)))) return;
+        requestFields.version === 2 || (await this.#ask(addOffsetsRequest(transactionalId, identity.current, groupId)));
+      if (!isAdded || !(await this.#ask(txnOffsetCommitRequest(requestFields, identity.current, consumed)))) return;
     }
   }
 
-  /** False when the answer was no, or the transaction was spoiled meanwhile. Never rejects. */
-  async #ask<Q extends Fields, R extends Fields>(question: Question<Q, R>): Promise<boolean> {
+  /** False if the request failed or the transaction became abort-only meanwhile. Never rejects. */
+  async #ask<Q extends Fields, R extends Fields>(request: CoordinatorRequest<Q, R>): Promise<boolean> {
     try {
-      const answer = await this.#session.ask(question, this.untilMs, this.signal);
+      const response = await this.#session.ask(request, this.untilMs, this.signal);
       if (this.signal.aborted) return false;
-      if (answer.verdict === 'done') return true;
-      this.#events.spoil(answer.error);
+      if (response.action === 'done') return true;
+      this.#events.markAbortOnly(response.error);
     } catch {
-      // The signal's reason: it is spoiled already.
+      // The signal's reason: it is already abort-only.
     }
     return false;
   }

@@ -9,7 +9,7 @@ import {
 } from '../errors.ts';
 import type { ProducerIdentity } from '../transport/transport.ts';
 
-/** The errors of transactions: what happened, what became of it, what to do. */
+/** Transaction errors. Each gives the cause, the outcome and what to do. */
 
 interface Limits {
   readonly maxBlockMs: number;
@@ -21,22 +21,22 @@ const isRetriable = (cause: unknown): boolean => cause instanceof SendonceError 
 const hasCode = (error: Error, ...codes: readonly number[]): boolean =>
   error instanceof ProtocolError && codes.includes(error.errorCode);
 
-/** A newer epoch is there. Whose, only the answer to a question for the next one tells. */
+/** A newer epoch exists. Only the next InitProducerId response shows whether another producer holds it. */
 export const isFence = (error: Error): boolean => hasCode(error, code.PRODUCER_FENCED, code.INVALID_PRODUCER_EPOCH);
 
-/** What was to be committed is not open, and was not committed before either: that would have been told. */
+/** No transaction is open, and it was not already committed either: that would have returned success. */
 export const isNothingOpen = (error: Error): boolean => hasCode(error, code.INVALID_TXN_STATE);
 
-/** The coordinator does not know the producer id. To a record that was refused for it, the answer is the cause. */
+/** The coordinator does not know the producer ID. For a rejected record, the broker's error is the cause. */
 const isForgotten = (error: Error): boolean =>
   hasCode(error, code.INVALID_PRODUCER_ID_MAPPING) ||
   (error.cause instanceof ProtocolError && isForgotten(error.cause));
 
-/** Why there is no producer id or epoch, so that no transaction can begin. */
+/** Why no producer ID or epoch could be obtained, so that no transaction can begin. */
 export function noIdentityError(
   transactionalId: string,
   { maxBlockMs, transactionTimeoutMs }: Limits,
-  { verdict, error: cause }: { readonly verdict: string; readonly error: Error },
+  { action, error: cause }: { readonly action: string; readonly error: Error },
 ): SendonceError {
   if (hasCode(cause, code.INVALID_TRANSACTION_TIMEOUT)) {
     return new ConfigError(
@@ -46,7 +46,7 @@ export function noIdentityError(
     );
   }
   const refusal = (problem: string, name: string, retriable = false): TransactionError =>
-    new TransactionError(`No transaction of ${transactionalId} can begin: ${problem}`, {
+    new TransactionError(`Cannot begin a transaction for ${transactionalId}: ${problem}`, {
       code: name,
       outcome: 'aborted',
       retriable,
@@ -55,16 +55,16 @@ export function noIdentityError(
     });
   if (hasCode(cause, code.TRANSACTIONAL_ID_AUTHORIZATION_FAILED, code.CLUSTER_AUTHORIZATION_FAILED)) {
     return refusal(
-      'this client may not use the id. Grant it WRITE and DESCRIBE on the transactional id.',
+      'this client is not authorized to use the transactional ID. Grant it WRITE and DESCRIBE on that ID.',
       'AUTHORIZATION',
     );
   }
   if (hasCode(cause, code.UNSUPPORTED_VERSION)) {
-    return refusal('the brokers know no transactions as they are since Kafka 2.5.', 'TRANSACTIONS_UNSUPPORTED');
+    return refusal('transactions need Kafka 2.5 or later. Upgrade the brokers.', 'TRANSACTIONS_UNSUPPORTED');
   }
-  const isLate = verdict === 'late';
+  const isLate = action === 'late';
   return refusal(
-    `no producer id${isLate ? ` within maxBlockMs (${maxBlockMs} ms)` : ''}. ${cause.message}`,
+    `could not obtain a producer ID${isLate ? ` within maxBlockMs (${maxBlockMs} ms)` : ''}. ${cause.message}`,
     'NO_PRODUCER_ID',
     isLate,
   );
@@ -72,34 +72,34 @@ export function noIdentityError(
 
 export function fencedError(transactionalId: string, present: ProducerIdentity, cause: Error): TransactionError {
   return new TransactionError(
-    `Another producer has taken over the transactional id ${transactionalId}: epoch ${present.epoch} of producer id ${present.producerId} is not the newest any more. ` +
-      'This producer has stopped. Give each process that runs at the same time a transactional id of its own.',
+    `Another producer has fenced transactional ID ${transactionalId}: epoch ${present.epoch} of producer ID ${present.producerId} is no longer the latest. ` +
+      'This producer has stopped. Give each concurrently running process its own transactional ID.',
     { code: 'PRODUCER_FENCED', outcome: 'aborted', transactionalId, cause },
   );
 }
 
-/** The work is aborted because of `cause`, which no caller needs to have looked at (X1). */
-export function spoiledError(transactionalId: string, cause: Error): TransactionError {
+/** The transaction is aborted because of `cause`, whether or not a caller observed it (X1). */
+export function abortOnlyError(transactionalId: string, cause: Error): TransactionError {
   if (cause instanceof TransactionError) return cause;
   if (isForgotten(cause)) return forgottenError(transactionalId, cause);
   return new TransactionError(
-    `The transaction of ${transactionalId} was aborted, since a part of it failed: ${cause.message}`,
+    `The transaction of ${transactionalId} was aborted because part of it failed: ${cause.message}`,
     { code: 'TRANSACTION_ABORTED', outcome: 'aborted', retriable: isRetriable(cause), transactionalId, cause },
   );
 }
 
 function forgottenError(transactionalId: string, cause: Error): TransactionError {
   return new TransactionError(
-    `The transaction of ${transactionalId} was aborted, since its coordinator had forgotten the id: it does so when an id was not used for ` +
-      'transactional.id.expiration.ms. Run the transaction again: it gets a new producer id.',
+    `The transaction of ${transactionalId} was aborted because the coordinator expired the transactional ID, which happens when it is unused for ` +
+      'transactional.id.expiration.ms. Retry the transaction; it will get a new producer ID.',
     { code: 'TRANSACTION_ABORTED', outcome: 'aborted', retriable: true, transactionalId, cause },
   );
 }
 
 export function overdueError(transactionalId: string, transactionTimeoutMs: number, cause?: Error): TransactionError {
   return new TransactionError(
-    `The transaction of ${transactionalId} was aborted, since it was open for transactionTimeoutMs (${transactionTimeoutMs} ms). ` +
-      'Do less in one transaction, or raise the limit: while it is open, nobody who reads committed records gets past it.',
+    `The transaction of ${transactionalId} was aborted because it was open for transactionTimeoutMs (${transactionTimeoutMs} ms). ` +
+      'Do less in one transaction, or raise the limit. An open transaction blocks read_committed consumers.',
     { code: 'TRANSACTION_TIMEOUT', outcome: 'aborted', retriable: true, transactionalId, ...(cause && { cause }) },
   );
 }
@@ -110,23 +110,23 @@ export function finishedByAgeError(
   cause: Error,
 ): TransactionError {
   return new TransactionError(
-    `The transaction of ${transactionalId} was open for longer than transactionTimeoutMs (${transactionTimeoutMs} ms). So the coordinator aborted it, ` +
-      'and brokers before 4.0 then refuse its producer for good. This producer has stopped: create a new one, and do less in one transaction or raise the limit.',
+    `The transaction of ${transactionalId} was open for longer than transactionTimeoutMs (${transactionTimeoutMs} ms). The coordinator aborted it, ` +
+      'and brokers before 4.0 then fence the producer permanently. This producer has stopped: create a new one, and do less in one transaction or raise the limit.',
     { code: 'TRANSACTION_TIMEOUT', outcome: 'aborted', transactionalId, cause },
   );
 }
 
 export function unknownOutcomeError(transactionalId: string, cause: Error): TransactionError {
   return new TransactionError(
-    `The transaction of ${transactionalId} is committed as a whole or not at all, and no answer says which. ` +
-      `Before you do the same again, look for what it was to write. Last problem: ${cause.message}`,
+    `The outcome of the transaction of ${transactionalId} is unknown: no response confirmed the commit, so it was either fully committed or fully aborted. ` +
+      `Check whether its records were committed before you retry it. Last error: ${cause.message}`,
     { code: 'COMMIT_UNKNOWN', outcome: 'unknown', retriable: true, transactionalId, cause },
   );
 }
 
-/** Why a transaction that its owner aborts takes no more. */
+/** The abort reason when the application calls `abort()`. */
 export function abandonedError(transactionalId: string): TransactionError {
-  return new TransactionError(`The transaction of ${transactionalId} was aborted by whoever began it.`, {
+  return new TransactionError(`The transaction of ${transactionalId} was aborted by the application.`, {
     code: 'TRANSACTION_ABORTED',
     outcome: 'aborted',
     transactionalId,
@@ -135,7 +135,7 @@ export function abandonedError(transactionalId: string): TransactionError {
 
 export function closedError(transactionalId: string): TransactionError {
   const cause = new ProducerClosedError('The producer was closed.');
-  return new TransactionError(`The transaction of ${transactionalId} was aborted, since its producer was closed.`, {
+  return new TransactionError(`The transaction of ${transactionalId} was aborted because its producer was closed.`, {
     code: 'PRODUCER_CLOSED',
     outcome: 'aborted',
     transactionalId,
@@ -145,7 +145,7 @@ export function closedError(transactionalId: string): TransactionError {
 
 export function stoppedError(transactionalId: string, cause: Error): TransactionError {
   if (cause instanceof TransactionError) return cause;
-  return new TransactionError(`No transaction of ${transactionalId} can begin or go on: ${cause.message}`, {
+  return new TransactionError(`Cannot begin or continue a transaction for ${transactionalId}: ${cause.message}`, {
     code: cause instanceof SendonceError ? cause.code : 'PRODUCER_CLOSED',
     outcome: 'aborted',
     transactionalId,
@@ -155,8 +155,8 @@ export function stoppedError(transactionalId: string, cause: Error): Transaction
 
 export function alreadyOpenError(transactionalId: string): TransactionError {
   return new TransactionError(
-    `A transaction of ${transactionalId} is open already, and goes on; the second was not begun. Send through the first one’s tx, ` +
-      'or use createTransactionPool for several at a time.',
+    `A transaction of ${transactionalId} is already open, so a second one was not started. The first is unaffected. Send through the first one’s tx, ` +
+      'or use createTransactionPool for concurrent transactions.',
     { code: 'TRANSACTION_OPEN', outcome: 'aborted', transactionalId },
   );
 }
@@ -164,23 +164,23 @@ export function alreadyOpenError(transactionalId: string): TransactionError {
 /** What the coordinator did with the last transaction has to be known before the next one. */
 export function unfinishedError(transactionalId: string, cause: Error): TransactionError {
   return new TransactionError(
-    `No transaction of ${transactionalId} can begin before the coordinator says how the last one has ended. Try again later. ${cause.message}`,
+    `Cannot begin a transaction for ${transactionalId} until the coordinator confirms the outcome of the previous one. Try again later. ${cause.message}`,
     { code: 'COORDINATOR_UNREACHABLE', outcome: 'aborted', retriable: true, transactionalId, cause },
   );
 }
 
 export function endedError(transactionalId: string, outcome: TransactionOutcome | null): TransactionError {
   const what =
-    outcome === null ? 'is being ended' : outcome === 'unknown' ? 'has ended, nobody knows how' : `is ${outcome}`;
+    outcome === null ? 'is ending' : outcome === 'unknown' ? 'has ended with an unknown outcome' : `is ${outcome}`;
   return new TransactionError(
-    `This transaction of ${transactionalId} ${what}, and takes nothing any more. Await every tx.send before the work ends, and begin another one for what comes later.`,
+    `This transaction of ${transactionalId} ${what} and accepts no more calls. Await every tx.send before the callback returns, and use a new transaction for later records.`,
     { code: 'TRANSACTION_ENDED', outcome: outcome ?? 'unknown', transactionalId },
   );
 }
 
 export function outsideError(transactionalId: string): TransactionError {
   return new TransactionError(
-    `The producer of ${transactionalId} sends in transactions only, and the record was not kept. Write producer.transaction((tx) => tx.send(record)), or create a producer without transactionalId.`,
+    `The producer of ${transactionalId} can only send inside a transaction, so the record was not sent. Write producer.transaction((tx) => tx.send(record)), or create a producer without transactionalId.`,
     { code: 'NO_TRANSACTION', outcome: 'aborted', transactionalId },
   );
 }

@@ -226,6 +226,6 @@ test('a send without the right on the transactional id says which right is missi
   transports.get('billing-0')!.onProduce = (request) => request.refuse('TRANSACTIONAL_ID_AUTHORIZATION_FAILED');
   await expect(runtime.runUntilSettled(pool.transaction((tx) => tx.send(payment)))).rejects.toMatchObject({
     outcome: 'aborted',
-    message: expect.stringContaining('on the transactional id'),
+    message: expect.stringContaining('on the transactional ID'),
   });
 });

@@ -22,43 +22,56 @@ import { isNewerProducer, stoppedError } from './transaction-failures.ts';
 
 export interface TransactionPoolOptions {
   /**
-   * What the transactional ids begin with; `-0`, `-1` and so on follow. Each process that runs at the same time needs a prefix of its own, and a
-   * restarted one the same again.
+   * The prefix of the transactional IDs; `-0`, `-1` and so on are appended. It must be unique among concurrently running
+   * processes and stable across restarts.
    */
   readonly transactionalIdPrefix: string;
-  /** How many transactions may be open at a time. Default 5. A smaller number at the next start leaves ids behind that nobody takes over. */
+  /**
+   * The number of producers, and so of concurrent transactions. If it is lowered, the IDs no longer used are not fenced at the
+   * next start.
+   * @defaultValue `5`
+   */
   readonly size?: number | undefined;
-  /** Makes one producer with that id: `(transactionalId) => createProducer({ transport: …, transactionalId })`, each with its own transport. */
+  /**
+   * Creates the producer for one ID, each with its own transport: `(transactionalId) => createProducer({ transport: …,
+   * transactionalId })`.
+   */
   readonly create: (transactionalId: string) => Promise<TransactionalProducer>;
-  /** The longest `transaction` waits for a producer that has nothing to do, in milliseconds. Default 60,000. */
+  /**
+   * How long `transaction` waits for an idle producer, in milliseconds.
+   * @defaultValue `60000`
+   */
   readonly maxBlockMs?: number | undefined;
-  /** Clock and timers; the platform's by default (rule C17). */
+  /**
+   * The clock and timers (rule C17).
+   * @defaultValue `platformRuntime`
+   */
   readonly runtime?: Runtime | undefined;
 }
 
-/** Several transactions at a time (rule X6). */
+/** A pool of transactional producers, for concurrent transactions (rule X6). */
 export interface TransactionPool extends AsyncDisposable {
   /**
-   * As {@link TransactionalProducer.transaction}, on a producer of its own. Those that come up when all are busy wait in the order of the calls.
-   * What two transactions write that are open at the same time is in no order. A call from inside the work of another rejects with
-   * `TRANSACTION_OPEN`: it would be committed whatever becomes of the outer one, or wait for that one's producer.
+   * Like {@link TransactionalProducer.transaction}, on an idle producer. If all are busy, calls wait in order. Records of
+   * concurrent transactions are not ordered relative to each other. A nested call rejects with `TRANSACTION_OPEN`, since it would
+   * commit independently of the outer transaction or wait for its producer.
    */
   transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T>;
-  /** How each of its producers is, by transactional id. Plain JSON. */
+  /** The health of each producer, by transactional ID. Plain JSON. */
   health(): Readonly<Record<string, ProducerHealth>>;
-  /** Closes all of its producers. What waits for one rejects. */
+  /** Closes all producers. Calls that are waiting for one reject. */
   close(options?: CloseOptions): Promise<void>;
 }
 
 /**
- * Makes a {@link TransactionPool}, and all of its producers: so whatever a former process left open under any of the ids is aborted.
- * Rejects as `create` does when one of them can't be made, or with a {@link ConfigError}.
+ * Creates a {@link TransactionPool} and all of its producers, which aborts any transaction that a previous process left open
+ * under their IDs. Rejects with the error from `create` if one fails, or with a {@link ConfigError}.
  */
 export async function createTransactionPool(options: TransactionPoolOptions): Promise<TransactionPool> {
   const read = readOptions<Resolved<TransactionPoolOptions>>('createTransactionPool', options, {
     transactionalIdPrefix: text,
     size: wholeNumber(5, { min: 1, max: 1_000 }),
-    create: callback('that makes a producer: (transactionalId) => createProducer({ …, transactionalId })'),
+    create: callback('that creates a producer: (transactionalId) => createProducer({ …, transactionalId })'),
     maxBlockMs: duration(60_000),
     runtime: readRuntime,
   });
@@ -66,7 +79,7 @@ export async function createTransactionPool(options: TransactionPoolOptions): Pr
   const made = await Promise.allSettled(ids.map((id) => outsideCallers(() => makeProducer(read.create, id))));
   const producers = made.flatMap((each) => (each.status === 'fulfilled' ? [each.value] : []));
   const failed = made.find((each) => each.status === 'rejected');
-  if (failed === undefined) return new ProducersInTurn(ids, producers, read);
+  if (failed === undefined) return new PooledProducers(ids, producers, read);
   await Promise.all(producers.map((producer) => producer.close({ timeoutMs: 0 })));
   throw failed.reason;
 }
@@ -86,7 +99,7 @@ async function makeProducer(
   );
 }
 
-interface Place {
+interface Slot {
   readonly transactionalId: string;
   producer: TransactionalProducer;
   /** The last replacement of its producer. */
@@ -95,19 +108,19 @@ interface Place {
 
 interface Waiting {
   readonly deadline: CallbackDeadline;
-  readonly take: (place: Place) => void;
+  readonly take: (slot: Slot) => void;
   readonly fail: (error: Error) => void;
 }
 
-class ProducersInTurn implements TransactionPool {
-  readonly #places: readonly Place[];
+class PooledProducers implements TransactionPool {
+  readonly #slots: readonly Slot[];
   readonly #create: TransactionPoolOptions['create'];
   readonly #prefix: string;
   readonly #maxBlockMs: number;
   readonly #runtime: Runtime;
   readonly #deadlines: DeadlineQueue;
   /** Those that have nothing to do, the longest idle first. */
-  readonly #idle: Place[];
+  readonly #idle: Slot[];
   /** In the order of the calls. */
   readonly #waiting = new Set<Waiting>();
   readonly #closing = new Closing();
@@ -119,12 +132,12 @@ class ProducersInTurn implements TransactionPool {
     producers: readonly TransactionalProducer[],
     { create, maxBlockMs, runtime, transactionalIdPrefix }: Resolved<TransactionPoolOptions>,
   ) {
-    this.#places = ids.map((transactionalId, index) => ({
+    this.#slots = ids.map((transactionalId, index) => ({
       transactionalId,
       producer: producers[index]!,
       replaced: Promise.resolve(),
     }));
-    this.#idle = [...this.#places];
+    this.#idle = [...this.#slots];
     this.#create = create;
     this.#prefix = transactionalIdPrefix;
     this.#maxBlockMs = maxBlockMs;
@@ -134,23 +147,21 @@ class ProducersInTurn implements TransactionPool {
 
   async transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T> {
     if (this.#outerWork.getStore()?.isRunning) throw this.#nestedError();
-    const place = await this.#free();
+    const slot = await this.#free();
     try {
-      if (place.producer.state === 'fenced') {
-        place.replaced = this.#replace(place);
-        await place.replaced;
+      if (slot.producer.state === 'fenced') {
+        slot.replaced = this.#replace(slot);
+        await slot.replaced;
       }
       // The producer says what is wrong with work that is no function.
-      return await place.producer.transaction(typeof work === 'function' ? (tx) => this.#run(work, tx) : work);
+      return await slot.producer.transaction(typeof work === 'function' ? (tx) => this.#run(work, tx) : work);
     } finally {
-      this.#release(place);
+      this.#release(slot);
     }
   }
 
   health(): Readonly<Record<string, ProducerHealth>> {
-    return Object.fromEntries(
-      this.#places.map(({ transactionalId, producer }) => [transactionalId, producer.health()]),
-    );
+    return Object.fromEntries(this.#slots.map(({ transactionalId, producer }) => [transactionalId, producer.health()]));
   }
 
   close(options?: CloseOptions): Promise<void> {
@@ -173,9 +184,9 @@ class ProducersInTurn implements TransactionPool {
   async #close(timeoutMs: number | undefined): Promise<void> {
     for (const { fail } of this.#waiting) fail(this.#closedError());
     this.#waiting.clear();
-    const replaced = Promise.allSettled(this.#places.map((place) => place.replaced));
+    const replaced = Promise.allSettled(this.#slots.map((slot) => slot.replaced));
     await Promise.all([
-      ...this.#places.map(({ producer }) => producer.close({ timeoutMs })),
+      ...this.#slots.map(({ producer }) => producer.close({ timeoutMs })),
       within(timeoutMs ?? this.#maxBlockMs, replaced, this.#runtime, this.#deadlines),
     ]);
     this.#deadlines.close();
@@ -183,20 +194,20 @@ class ProducersInTurn implements TransactionPool {
   }
 
   /**
-   * One that stopped for the age of its transaction, say. One that a newer process has fenced must not take the id back: it says so instead.
-   * While no new one can be made the old one stays in its place, and the next call tries again.
+   * Replaces a stopped producer, e.g. after a transaction timeout. One fenced by a newer process must not take the ID back, so
+   * that throws. If creation fails, the old producer stays and the next call retries.
    */
-  async #replace(place: Place): Promise<void> {
-    const reason: unknown = await place.producer.begin().then(
+  async #replace(slot: Slot): Promise<void> {
+    const reason: unknown = await slot.producer.begin().then(
       (tx) => tx.abort(),
       (error: unknown) => error,
     );
     if (isNewerProducer(reason)) throw reason;
     this.#checkOpen();
-    const stopped = place.producer;
-    place.producer = await outsideCallers(() => makeProducer(this.#create, place.transactionalId));
+    const stopped = slot.producer;
+    slot.producer = await outsideCallers(() => makeProducer(this.#create, slot.transactionalId));
     // Since the pool was closed, the old one is, too.
-    await (this.#closing.hasBegun ? place.producer : stopped).close({ timeoutMs: 0 });
+    await (this.#closing.hasBegun ? slot.producer : stopped).close({ timeoutMs: 0 });
     this.#checkOpen();
   }
 
@@ -204,10 +215,10 @@ class ProducersInTurn implements TransactionPool {
     if (this.#closing.hasBegun) throw this.#closedError();
   }
 
-  async #free(): Promise<Place> {
+  async #free(): Promise<Slot> {
     this.#checkOpen();
-    const place = this.#idle.shift();
-    if (place !== undefined) return place;
+    const slot = this.#idle.shift();
+    if (slot !== undefined) return slot;
     return await new Promise((resolve, reject) => {
       const waiting: Waiting = {
         take: resolve,
@@ -222,15 +233,15 @@ class ProducersInTurn implements TransactionPool {
     });
   }
 
-  #release(place: Place): void {
+  #release(slot: Slot): void {
     const [next] = this.#waiting;
     if (next === undefined) {
-      this.#idle.push(place);
+      this.#idle.push(slot);
       return;
     }
     this.#waiting.delete(next);
     this.#deadlines.remove(next.deadline);
-    next.take(place);
+    next.take(slot);
   }
 
   #closedError(): TransactionError {
@@ -239,14 +250,14 @@ class ProducersInTurn implements TransactionPool {
 
   #nestedError(): TransactionError {
     return new TransactionError(
-      `A transaction of ${this.#prefix} was asked for inside another, which goes on; the inner one was not begun. Send through the outer one’s tx, or ask when that has ended.`,
+      `A transaction of ${this.#prefix} cannot be nested in another, so the inner one was not started. The outer one is unaffected. Send through the outer one’s tx, or wait until it has ended.`,
       { code: 'TRANSACTION_OPEN', outcome: 'aborted', transactionalId: this.#prefix },
     );
   }
 
   #busyError(): TransactionError {
     return new TransactionError(
-      `No producer of ${this.#prefix} was free within maxBlockMs (${this.#maxBlockMs} ms), and nothing was begun. Do less in one transaction, or raise size.`,
+      `No producer of ${this.#prefix} was free within maxBlockMs (${this.#maxBlockMs} ms), so the transaction was not started. Do less in one transaction, or raise size.`,
       { code: 'POOL_BUSY', outcome: 'aborted', retriable: true, transactionalId: this.#prefix },
     );
   }

@@ -1,19 +1,19 @@
 /**
  * - `idle`: no transaction; the next one may begin.
- * - `beginning`: what the last one left is settled first.
- * - `open`: takes records.
- * - `settling`: a commit was asked for, and waits until every send has settled.
- * - `spoiled`: something of it is missing, or its time is over. It can only be aborted (X1).
- * - `ending`: the coordinator is asked to end it.
- * - `unclear`: the coordinator did not say in time whether it has ended it (X2).
- * - `stopped`: a newer producer has the transactional id, or this one was closed.
+ * - `beginning`: completing what the previous one left unconfirmed.
+ * - `open`: accepts records.
+ * - `settling`: a commit was requested and waits for all sends.
+ * - `abortOnly`: a send failed or it timed out, so it can only be aborted (X1).
+ * - `ending`: EndTxn is in flight.
+ * - `unclear`: EndTxn was not confirmed in time (X2).
+ * - `stopped`: the producer was fenced or closed.
  */
 export type TransactionState =
   | 'idle'
   | 'beginning'
   | 'open'
   | 'settling'
-  | 'spoiled'
+  | 'abortOnly'
   | 'ending'
   | 'unclear'
   | 'stopped';
@@ -21,11 +21,11 @@ export type TransactionState =
 const transitions: Readonly<Record<TransactionState, readonly TransactionState[]>> = {
   idle: ['beginning', 'stopped'],
   beginning: ['open', 'idle', 'unclear', 'stopped'],
-  open: ['settling', 'spoiled', 'stopped'],
-  settling: ['ending', 'spoiled', 'idle', 'stopped'],
-  spoiled: ['ending', 'idle', 'stopped'],
-  // Back to `spoiled`: the coordinator said that it can't be committed.
-  ending: ['idle', 'spoiled', 'unclear', 'stopped'],
+  open: ['settling', 'abortOnly', 'stopped'],
+  settling: ['ending', 'abortOnly', 'idle', 'stopped'],
+  abortOnly: ['ending', 'idle', 'stopped'],
+  // Back to `abortOnly`: the coordinator said that it can't be committed.
+  ending: ['idle', 'abortOnly', 'unclear', 'stopped'],
   unclear: ['beginning', 'stopped'],
   stopped: [],
 };

@@ -4,9 +4,9 @@ import { TransactionalIdentity } from './transactional-identity.ts';
 test('20: no transaction begins in the last epoch, which some coordinators hand out and can’t end', () => {
   const identity = new TransactionalIdentity();
   identity.take({ producerId: 7n, epoch: 32_766 });
-  expect(identity.isWornOut).toBe(false);
+  expect(identity.epochBumpRequired).toBe(false);
   identity.take({ producerId: 7n, epoch: 32_767 });
-  expect(identity.isWornOut).toBe(true);
+  expect(identity.epochBumpRequired).toBe(true);
   identity.take({ producerId: 8n, epoch: 0 });
-  expect(identity.isWornOut).toBe(false);
+  expect(identity.epochBumpRequired).toBe(false);
 });

@@ -6,18 +6,18 @@ import type { ProducerIdentity } from '../transport/transport.ts';
 export class TransactionalIdentity implements IdentitySource {
   current: ProducerIdentity = { producerId: -1n, epoch: -1 };
   /** The next transaction needs another epoch. */
-  isWornOut = false;
+  epochBumpRequired = false;
 
   take(next: ProducerIdentity): void {
     this.current = next;
-    // Coordinators need the last epoch to fence the one before. Kafka 4.0 and 4.1 may hand it out all the same, and then can't end its transaction
-    // (KAFKA-20090): the next question gets another producer id.
-    this.isWornOut = next.epoch === lastEpoch;
+    // Coordinators reserve the last epoch for fencing. Kafka 4.0 and 4.1 may still hand it out, and then cannot end its
+    // transaction (KAFKA-20090); the next InitProducerId gets a new producer ID.
+    this.epochBumpRequired = next.epoch === lastEpoch;
   }
 
-  /** Partitions don't use up epochs here: whoever asks gets a new one with the next transaction. */
+  /** Partitions do not bump epochs here; the next transaction gets a new one. */
   async after(): Promise<ProducerIdentity> {
-    this.isWornOut = true;
+    this.epochBumpRequired = true;
     return this.current;
   }
 

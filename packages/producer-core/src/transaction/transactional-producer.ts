@@ -11,19 +11,19 @@ import type { ProducerState, ProducerStats } from '../stats/stats.ts';
 import { type BegunTransaction, type Transaction, TransactionalProducer } from './abstract-transactional-producer.ts';
 import type { ConsumedRecord, ConsumerGroupMetadata } from './consumed-offsets.ts';
 import type { OpenTransaction } from './open-transaction.ts';
-import { abandonedError, endedError, outsideError, spoiledError } from './transaction-failures.ts';
-import type { Transactions } from './transactions.ts';
+import { abandonedError, abortOnlyError, endedError, outsideError } from './transaction-failures.ts';
+import type { TransactionManager } from './transaction-manager.ts';
 
 const nothing = (): void => {};
 
 /** What `work` is given. */
 class TransactionHandle implements Transaction {
   protected readonly open: OpenTransaction;
-  protected readonly transactions: Transactions;
+  protected readonly transactions: TransactionManager;
   readonly #records: Producer;
   readonly #failures = new Set<unknown>();
 
-  constructor(open: OpenTransaction, transactions: Transactions, records: Producer) {
+  constructor(open: OpenTransaction, transactions: TransactionManager, records: Producer) {
     this.open = open;
     this.transactions = transactions;
     this.#records = records;
@@ -34,11 +34,11 @@ class TransactionHandle implements Transaction {
   }
 
   send(record: ProducerRecord, options?: SendOptions): Promise<RecordMetadata> {
-    return this.#spoilUnless(() => this.#records.send(record, options));
+    return this.#sendOrAbort(() => this.#records.send(record, options));
   }
 
   sendBatch(records: readonly ProducerRecord[], options?: SendOptions): Promise<RecordMetadata[]> {
-    return this.#spoilUnless(() => this.#records.sendBatch(records, options));
+    return this.#sendOrAbort(() => this.#records.sendBatch(records, options));
   }
 
   consumed(group: ConsumerGroupMetadata, records: readonly ConsumedRecord[]): void {
@@ -46,29 +46,29 @@ class TransactionHandle implements Transaction {
     try {
       this.open.consumed.add(group, records);
     } catch (error) {
-      this.transactions.spoil(error as Error, this.open);
+      this.transactions.markAbortOnly(error as Error, this.open);
       throw error;
     }
   }
 
-  /** X1: a send that fails spoils the transaction, whoever looks at it. That handles the rejection, too. */
-  #spoilUnless<T>(send: () => Promise<T>): Promise<T> {
+  /** X1: a failed send makes the transaction abort-only, whether or not it is awaited. That also handles the rejection. */
+  #sendOrAbort<T>(send: () => Promise<T>): Promise<T> {
     if (this.transactions.takes(this.open)) {
       const sent = send();
-      sent.catch(this.#spoil);
+      sent.catch(this.#markAbortOnly);
       // A partitioner, a hook or a codec runs within the send, and may have ended the transaction.
       if (!this.transactions.takes(this.open)) this.transactions.dropLateRecords(this.#refusal());
       return sent;
     }
     const refused = Promise.reject<T>(this.#refusal());
-    // Whoever waits for the transaction hears of it, or has heard that it was cut off. After another end nobody would.
+    // The transaction's caller gets, or already got, this error. After any other ending the rejection must stay unhandled.
     if ((this.isAwaited || this.open.isCutOff) && this.signal.aborted) refused.catch(nothing);
     return refused;
   }
 
   /** What a send rejects with need not be an error: a caller's signal has the reason that the caller gave it. */
-  readonly #spoil = (reason: unknown): void => {
-    this.transactions.spoil(asError(reason), this.open);
+  readonly #markAbortOnly = (reason: unknown): void => {
+    this.transactions.markAbortOnly(asError(reason), this.open);
     this.#failures.add(reason);
   };
 
@@ -77,7 +77,7 @@ class TransactionHandle implements Transaction {
     return this.#failures.has(error);
   }
 
-  /** Whether somebody is still to hear how it ended. */
+  /** Whether the caller has yet to learn the outcome. */
   protected get isAwaited(): boolean {
     return this.open.outcome === null;
   }
@@ -88,7 +88,7 @@ class TransactionHandle implements Transaction {
 
   #refusal(): Error {
     const { transactionalId } = this.transactions.requestFields;
-    if (this.isAwaited && this.signal.aborted) return spoiledError(transactionalId, this.signal.reason);
+    if (this.isAwaited && this.signal.aborted) return abortOnlyError(transactionalId, this.signal.reason);
     return endedError(transactionalId, this.open.outcome);
   }
 }
@@ -115,7 +115,7 @@ class BegunHandle extends TransactionHandle implements BegunTransaction {
     if (this.#ending === null) await this.abort();
   }
 
-  /** One that was spoiled is ended like any other: the error says why. Only the first call ends it; another waits, and hears what became of it. */
+  /** Only the first call ends the transaction, even an abort-only one. Later calls wait, then reject with its outcome. */
   async #end(end: () => Promise<void>): Promise<void> {
     if (this.#ending !== null) {
       await this.#ending;
@@ -130,11 +130,11 @@ class BegunHandle extends TransactionHandle implements BegunTransaction {
 /** The producer of records, with transactions around it. */
 export class SessionTransactionalProducer extends TransactionalProducer {
   readonly #records: Producer;
-  readonly #transactions: Transactions;
+  readonly #transactions: TransactionManager;
   readonly #deliveryTimeoutMs: number;
   readonly #closing = new Closing();
 
-  constructor(records: Producer, transactions: Transactions, deliveryTimeoutMs: number) {
+  constructor(records: Producer, transactions: TransactionManager, deliveryTimeoutMs: number) {
     super();
     this.#records = records;
     this.#transactions = transactions;

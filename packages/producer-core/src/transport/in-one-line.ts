@@ -1,7 +1,7 @@
 /** Line breaks, terminal escapes, and characters that are not seen or turn the direction of what follows. */
 const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
-/** A text that others may have written, for a log: it can't begin a line of its own, move a terminal's cursor, or fill the disk. */
+/** Sanitizes untrusted text for a log, so that it cannot start a new line, move a terminal's cursor or fill the disk. */
 export function inOneLine(text: string, maxCharacters: number): string {
   const shown = text
     .slice(0, maxCharacters)

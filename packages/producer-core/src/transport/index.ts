@@ -1,4 +1,4 @@
-/** The transport contract: for people who write transports. */
+/** The transport contract, for implementers of transports. */
 
 export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 export { ConfigError, ProtocolError, SendonceError, TransportError, type TransportErrorKind } from '../errors.ts';

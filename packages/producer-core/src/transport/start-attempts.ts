@@ -3,22 +3,22 @@ import type { Runtime } from '../runtime.ts';
 import { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
 
 export interface StartAttemptsOptions {
-  /** Who waits, as the log calls it: "The producer payments". */
+  /** The subject of the log message, e.g. "The producer payments". */
   readonly who: string;
   readonly waitForBrokersMs: number;
   readonly backoff: RetryPolicyOptions;
 }
 
-/** What follows a failed attempt to reach the brokers. */
+/** What to do after a failed attempt to connect. */
 export interface NextStartAttempt {
   readonly pauseMs: number;
-  /** For the log, after the first failure. */
+  /** A message to log; set only after the first failure. */
   readonly warning: string | null;
 }
 
 /**
- * Brokers may start later than the service: they are waited for where the caller says so, by producers and consumers alike. Refused
- * credentials are not.
+ * The start-up retry policy of producers and consumers: unreachable brokers are retried for `waitForBrokersMs`, since they may
+ * start after the service. Authentication failures are not retried.
  */
 export class StartAttempts {
   readonly #options: StartAttemptsOptions;
@@ -33,7 +33,8 @@ export class StartAttempts {
   }
 
   /**
-   * @throws {TransportError} when another attempt would come too late, with advice; and `error` itself when another attempt can't help.
+   * Decides on the next attempt. Rethrows `error` if it is not retriable.
+   * @throws {TransportError} with advice, if `waitForBrokersMs` would be exceeded.
    */
   after(error: unknown): NextStartAttempt {
     if (!(error instanceof TransportError) || !error.retriable) throw error;
@@ -44,9 +45,7 @@ export class StartAttempts {
     const isFirst = this.#failures === 1;
     return {
       pauseMs,
-      warning: isFirst
-        ? `${who} waits for its brokers, for ${waitForBrokersMs} ms at the longest: ${error.message}`
-        : null,
+      warning: isFirst ? `${who} is waiting up to ${waitForBrokersMs} ms for its brokers: ${error.message}` : null,
     };
   }
 }
@@ -54,8 +53,8 @@ export class StartAttempts {
 function noBrokers(error: TransportError, waitedMs: number): TransportError {
   const advice =
     waitedMs > 0
-      ? `They were waited for as long as waitForBrokersMs allows (${waitedMs} ms).`
-      : 'Where they may start later than this process, set waitForBrokersMs.';
+      ? `Gave up after waitForBrokersMs (${waitedMs} ms).`
+      : 'If the brokers may start after this process, set waitForBrokersMs.';
   const { sent, kind, code } = error;
   return new TransportError(`${error.message} ${advice}`, { sent, kind, code, cause: error });
 }

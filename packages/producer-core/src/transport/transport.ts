@@ -1,30 +1,30 @@
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
 
-/** How many replicas must have a batch before the broker answers. Kafka: all = -1, leader = 1, none = 0. */
+/** How many replicas must have a batch before the broker responds. Kafka: all = -1, leader = 1, none = 0. */
 export type Acks = 'all' | 'leader' | 'none';
 
 /** One batch for one partition, inside a produce request. */
 export interface ProducePartition {
   readonly topic: string;
   /**
-   * The id of the topic that the batch is for, as {@link Transport.metadata} told it. Where the protocol has ids, the request must say
-   * this one, even if metadata that is newer has another: the batch's numbers count in the topic that it is for.
+   * The topic ID from {@link Transport.metadata}. If the protocol version has topic IDs, the request must use this one even if
+   * newer metadata has another, because the batch's sequence numbers belong to that topic.
    */
   readonly topicId?: string | undefined;
   readonly partition: number;
   /**
-   * A whole record batch (magic 2), numbered and checksummed: opaque to the transport (T1). The producer reuses its memory once
-   * the request's promise is settled: a transport must not read it after that, nor change it ever.
+   * A complete record batch (magic 2) with sequence numbers and CRC, opaque to the transport (T1). The transport must never
+   * modify it, and must not read it after the request's promise settles, because the producer then reuses the memory.
    */
   readonly batch: Uint8Array;
 }
 
-/** What a produce request says of the transaction that its batches belong to. */
+/** The transaction that a produce request's batches belong to. */
 export interface ProduceTransaction {
   readonly transactionalId: string;
   /**
-   * 1: the partitions were added to the transaction before, and the request's version is 11 at most. 2: their leaders add them, from version 12
-   * on (KIP-890).
+   * The transaction protocol version. 1: the client has added the partitions to the transaction, and Produce must be v11 or
+   * lower. 2: the partition leaders add them, which needs Produce v12 or higher (KIP-890).
    */
   readonly version: 1 | 2;
 }
@@ -33,8 +33,8 @@ export interface ProduceTransaction {
 export interface ProduceRequest {
   readonly acks: Acks;
   /**
-   * Time from the call until the transport gives up on an answer, in milliseconds; also sent to the broker as the time it
-   * may wait for replicas. A request that timed out costs its connection (T4).
+   * Milliseconds from the call until the request times out; also sent as the time that the broker may wait for replicas. A
+   * timeout closes the connection (T4).
    */
   readonly timeoutMs: number;
   readonly partitions: readonly ProducePartition[];
@@ -42,13 +42,13 @@ export interface ProduceRequest {
   readonly transaction?: ProduceTransaction | undefined;
 }
 
-/** The broker's answer for one partition of a produce request. */
+/** The response for one partition of a produce request. */
 export interface PartitionResult {
   readonly topic: string;
   readonly partition: number;
   /** Kafka's error code; 0 is success. */
   readonly errorCode: number;
-  /** The broker's own words, where it sent some. */
+  /** The broker's error message, if any. */
   readonly errorMessage?: string | undefined;
   /** Offset of the batch's first record; -1n when unknown. */
   readonly baseOffset: bigint;
@@ -56,7 +56,7 @@ export interface PartitionResult {
   readonly logAppendTimeMs: number;
   /** First offset that the partition still holds; -1n when the broker did not say. */
   readonly logStartOffset: bigint;
-  /** Who leads the partition now, where a refusing broker said so (KIP-951). */
+  /** The current leader, if the error response names it (KIP-951). */
   readonly currentLeader?: { readonly brokerId: number; readonly leaderEpoch: number } | undefined;
 }
 
@@ -76,8 +76,8 @@ export interface PartitionMetadata {
 }
 
 /**
- * Partitions that a topic may have: more than the largest ones do. A producer keeps some two kilobytes for each, and makes them all in
- * one turn of the event loop.
+ * The most partitions that a topic may have, well above real topics. The producer allocates about 2 KB for each, all in one turn
+ * of the event loop.
  */
 export const maxPartitions = 20_000;
 
@@ -85,11 +85,11 @@ export interface TopicMetadata {
   readonly topic: string;
   /** 0, or why the topic can't be used, e.g. 3 for UNKNOWN_TOPIC_OR_PARTITION. */
   readonly errorCode: number;
-  /** Kafka's topic id (UUID in text form), where the broker gives one: a topic deleted and made again has another. */
+  /** The topic ID (a UUID as text), if the broker provides one. A recreated topic has a new ID. */
   readonly topicId?: string | undefined;
   /**
-   * All of them, in order: 0, 1, 2 and so on, at most {@link maxPartitions}. Empty when `errorCode` is not 0. An answer that is otherwise is
-   * not taken by the producer, which asks again.
+   * All partitions in order from 0, at most {@link maxPartitions}; empty if `errorCode` is not 0. The producer discards any other
+   * list and requests metadata again.
    */
   readonly partitions: readonly PartitionMetadata[];
 }
@@ -99,7 +99,7 @@ export interface ClusterMetadata {
   readonly topics: readonly TopicMetadata[];
 }
 
-/** A producer id and the first epoch to use with it. */
+/** A producer ID and its initial epoch. */
 export interface ProducerIdentity {
   readonly producerId: bigint;
   readonly epoch: number;
@@ -107,72 +107,83 @@ export interface ProducerIdentity {
 
 export interface MetadataOptions {
   /**
-   * False: the question must not create a missing topic, whatever the transport is set to. The producer says so where nobody waits to
-   * write to one of the topics, since a topic that was deleted would come back. Default true.
+   * If false, the request must not auto-create missing topics, whatever the transport's own setting. The producer passes false
+   * for topics without pending records, so that a deleted topic is not recreated.
+   * @defaultValue `true`
    */
   readonly allowAutoTopicCreation?: boolean | undefined;
 }
 
 /**
- * Carries requests to a cluster and answers back. It decides nothing:
+ * Sends requests to a cluster and returns the responses. It makes no delivery decisions:
  *
- * - T1: never retries, never renumbers, never decodes a batch.
- * - T2: rejects with `TransportError`; says `sent: 'no'` only when no byte left.
- * - T3: requests to one broker reach it in the order of the calls.
- * - T4: a request that timed out costs its connection; the next one uses a new connection. Every other request that was
- *   waiting on the lost connection rejects too.
+ * - T1: it never retries, changes sequence numbers or decodes a batch.
+ * - T2: it rejects with `TransportError`, with `sent: 'no'` only if no byte was sent.
+ * - T3: requests reach a broker in call order.
+ * - T4: a timeout closes the connection, and every other request in flight on it rejects too. The next request uses a new
+ *   connection.
  *
- * An error that the broker answered for the whole request (`initProducerId`, `metadata`) rejects with `ProtocolError`.
- * Errors of one topic or partition come back as codes, not as rejections. `conformanceCases` of
- * `@sendonce/producer-core/testing` checks all of it (T5).
+ * A top-level error code in a response (`initProducerId`, `metadata`) rejects with `ProtocolError`. Topic and partition errors
+ * are returned as codes. `conformanceCases` in `@sendonce/producer-core/testing` checks all of this (T5).
  */
 export interface Transport {
   /**
-   * What its settings leave unprotected, one sentence each, for a person. The producer's `guarantees.limits` and its report at the
-   * start repeat them. Default: nothing.
+   * Security caveats of the transport's settings, one sentence each. The producer includes them in `guarantees.limits` and in its
+   * start-up log line.
+   * @defaultValue none
    */
   readonly limits?: readonly string[] | undefined;
-  /** Opens what is needed to answer {@link metadata}. Rejects with `TransportError` when no broker can be reached. */
+  /** Opens the connections needed for {@link metadata}. Rejects with `TransportError` if no broker is reachable. */
   connect(signal?: AbortSignal): Promise<void>;
   /** Closes every connection; pending requests reject. Never rejects, may be called twice. */
   close(): Promise<void>;
   /** The cluster's brokers, and the given topics with their leaders. A topic that is missing comes back with its error code. */
   metadata(topics: readonly string[], options?: MetadataOptions): Promise<ClusterMetadata>;
-  /** Asks for a producer id that nobody has had (KIP-98). */
+  /** Requests a new producer ID (KIP-98). */
   initProducerId(): Promise<ProducerIdentity>;
-  /** Sends one produce request. Resolves with one result for each partition, in the request's order; `[]`-like immediate results with offset -1n for acks `none`. */
+  /**
+   * Sends one produce request and resolves with one result per partition, in request order. With acks `none` it resolves without
+   * a response, with offset -1n.
+   */
   produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]>;
 }
 
 export interface ProtocolRequestOptions {
-  /** Time until the request costs its connection (T4), in milliseconds. One that waits at the broker needs that time on top. */
+  /**
+   * The request timeout in milliseconds, after which the connection is closed (T4). For a long poll, add the time that the broker
+   * may hold the request.
+   */
   readonly timeoutMs: number;
   /**
-   * Which of the connections to that broker it takes: requests under one name are worked on one at a time, in the order of the calls. So one
-   * that waits at the broker, for records or for other members of a group, has a name of its own.
+   * Names the connection to use. A broker processes the requests on one connection one at a time and in order, so a request that
+   * it may hold (Fetch, JoinGroup) needs its own.
    */
   readonly connection: string;
-  /** What the caller makes sense of. The highest version is taken that the broker knows, too. Default: all that the table has. */
+  /**
+   * The API versions that the caller supports. The highest one that the broker also supports is used.
+   * @defaultValue all versions of the API's schema
+   */
   readonly versions?: VersionRange | undefined;
 }
 
+/** A decoded response ("answer"). */
 export interface ProtocolAnswer<R extends Fields> {
-  /** The version that was spoken: fields that it doesn't have carry their defaults. */
+  /** The negotiated API version. Fields that it lacks have their default values. */
   readonly version: number;
   readonly body: ValueOf<R>;
 }
 
 /**
- * A transport that carries every kind of request that `@sendonce/kafka-protocol` has a table for: what groups, transactions and consumers
- * are made of. T1 to T4 hold for these requests, too.
+ * A transport that can send any request defined in `@sendonce/kafka-protocol`, as consumers, groups and transactions need. T1 to
+ * T4 apply to these requests too.
  */
 export interface ProtocolTransport extends Transport {
   /**
-   * Sends one request and resolves with its answer, error codes and all. Rejects with `TransportError`, or with `ProtocolError` when the
-   * broker knows no version of it that the caller does.
+   * Sends one request and resolves with its response, including any error codes. Rejects with `TransportError`, or with
+   * `ProtocolError` if the broker and the caller share no API version.
    *
-   * @param brokerId As metadata or a coordinator's address told; null for any broker that can be reached: it may be asked on the connection for
-   *   metadata then, whatever its name, so that one more need not be opened.
+   * @param brokerId A broker ID from Metadata or FindCoordinator, or `null` for any reachable broker. With `null`, the metadata
+   * connection may be used instead of the named one.
    */
   request<Q extends Fields, R extends Fields>(
     brokerId: number | null,

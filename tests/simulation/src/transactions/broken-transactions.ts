@@ -1,11 +1,11 @@
 import type { BrokenProducer } from '../broken-producers.ts';
 import type { Patch } from '../patched-sources.ts';
 
-const transactions = 'producer-core/src/transaction/transactions.ts';
+const transactions = 'producer-core/src/transaction/transaction-manager.ts';
 const session = 'producer-core/src/transaction/coordinated-session.ts';
 const coordinators = 'producer-core/src/transaction/coordinators.ts';
 const open = 'producer-core/src/transaction/open-transaction.ts';
-const questions = 'producer-core/src/transaction/questions.ts';
+const requests = 'producer-core/src/transaction/requests.ts';
 const consumed = 'producer-core/src/transaction/consumed-offsets.ts';
 const producer = 'producer-core/src/transaction/transactional-producer.ts';
 const settlement = 'producer-core/src/sender/settlement.ts';
@@ -29,15 +29,15 @@ const movingCoordinators: readonly Patch[] = [
 /** Ways in which transactions go wrong in real clients, or would without one of our rules. */
 export const brokenTransactions: readonly BrokenProducer[] = [
   {
-    name: 'a commit that was not answered is followed by an abort',
+    name: 'a commit without a response is followed by an abort',
     rule: 'X2',
     seedsMax: 100,
     patches: [
-      { file: session, find: "if (verdict === 'abort' && !isUnsure)", replace: "if (verdict === 'abort')" },
+      { file: session, find: "if (action === 'abort' && !isUnsure)", replace: "if (action === 'abort')" },
       {
         file: coordinators,
-        find: "return { verdict: 'elsewhere', error: lost };",
-        replace: "return { verdict: errand === 'commit' ? 'abort' : 'elsewhere', error: lost };",
+        find: "return { action: 'elsewhere', error: lost };",
+        replace: "return { action: operation === 'commit' ? 'abort' : 'elsewhere', error: lost };",
       },
     ],
   },
@@ -47,8 +47,8 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     from: 81,
     seedsMax: 100,
     patches: [
-      { file: settlement, find: 'transaction?.spoil(error);', replace: '' },
-      { file: producer, find: 'sent.catch(this.#spoil);', replace: 'sent.catch(nothing);' },
+      { file: settlement, find: 'transaction?.markAbortOnly(error);', replace: '' },
+      { file: producer, find: 'sent.catch(this.#markAbortOnly);', replace: 'sent.catch(nothing);' },
     ],
   },
   {
@@ -70,13 +70,13 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [
       {
         file: transactions,
-        find: 'if (this.requestFields.version === 1) this.#session.identity.isWornOut = true;',
+        find: 'if (this.requestFields.version === 1) this.#session.identity.epochBumpRequired = true;',
         replace: '',
       },
     ],
   },
   {
-    name: 'after a request without an answer the old epoch goes on, and the request ends the next transaction',
+    name: 'after a request without a response the old epoch goes on, and the request ends the next transaction',
     rule: 'X3',
     from: 84,
     seedsMax: 300,
@@ -84,7 +84,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [
       {
         file: session,
-        find: 'else if (undecided.size > 0) identity.isWornOut = true;',
+        find: 'else if (undecided.size > 0) identity.epochBumpRequired = true;',
         replace: '',
       },
     ],
@@ -97,8 +97,8 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [
       {
         file: session,
-        find: 'if (requestFields.version === 2) this.#take(answer.body);',
-        replace: 'if (requestFields.version === 2) void answer;',
+        find: 'if (requestFields.version === 2) this.#take(response.body);',
+        replace: 'if (requestFields.version === 2) void response;',
       },
     ],
   },
@@ -119,7 +119,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     rule: 'X7',
     seedsMax: 1_000,
     given: [{ file: plan, find: 'faultGapsMs: gaps,', replace: 'faultGapsMs: { refuse: 50 },' }],
-    patches: [{ file: open, find: 'this.#events.spoil(answer.error);', replace: '' }],
+    patches: [{ file: open, find: 'this.#events.markAbortOnly(response.error);', replace: '' }],
   },
   {
     name: 'offsets are committed without the group’s generation',
@@ -129,27 +129,27 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     given: [{ file: plan, find: 'hasMembers: dice.chance(0.4)', replace: 'hasMembers: dice.chance(1)' }],
     patches: [
       {
-        file: questions,
+        file: requests,
         find: '      generationId: group.generationId,\n      memberId: group.memberId,\n',
         replace: "      generationId: -1,\n      memberId: '',\n",
       },
     ],
   },
   {
-    name: 'an answer of the old epoch is taken for one of the new',
+    name: 'a response of the old epoch is taken for one of the new',
     rule: 'X3',
     from: 299,
     seedsMax: 300,
     patches: [
       {
         file: transactions,
-        find: "if (this.#is('spoiled')) await Promise.all([this.#records.quiet(), open.consumedAnswered]);",
+        find: "if (this.#is('abortOnly')) await Promise.all([this.#records.quiet(), open.offsetCommitsDone]);",
         replace: '',
       },
       {
         file: partition,
-        find: '    const { batch } = attempt;\n    const { all, numberedCount } = this.#line;\n',
-        replace: '    const { all, numberedCount } = this.#line;\n    const batch = all[0] ?? attempt.batch;\n',
+        find: '    const { batch } = attempt;\n    const { all, sequencedCount } = this.#line;\n',
+        replace: '    const { all, sequencedCount } = this.#line;\n    const batch = all[0] ?? attempt.batch;\n',
       },
       { file: partition, find: '    this.#isStopped = true;\n', replace: '    this.outstanding = 0;\n' },
     ],
@@ -169,7 +169,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [{ file: session, find: 'const isUnsure = undecided.has(how) &&', replace: 'const isUnsure = false &&' }],
   },
   {
-    name: 'a commit that was answered without a decision counts as refused',
+    name: 'a commit with an inconclusive response counts as refused',
     rule: 'X2',
     from: 500_010,
     seedsMax: 300,
@@ -177,7 +177,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [
       {
         file: coordinators,
-        find: "if (errand === 'commit' && ['again', 'elsewhere'].includes(answered.verdict)) this.undecided.add(errand);",
+        find: "if (operation === 'commit' && ['again', 'elsewhere'].includes(classified.action)) this.undecided.add(operation);",
         replace: '',
       },
     ],

@@ -4,7 +4,7 @@ import type * as node from './node-codecs.ts';
 
 const absent = (name: CodecName) => async () => {
   throw new ConfigError(
-    `Compression '${name}' comes with Node, not with a browser. Pass a codec of your own, or none.`,
+    `Compression '${name}' is only available in Node, not in a browser. Pass a custom codec, or 'none'.`,
     ['compression'],
   );
 };

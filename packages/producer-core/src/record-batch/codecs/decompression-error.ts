@@ -12,7 +12,7 @@ export function decompressedTooLarge(codec: string, maxBytes: number, cause?: un
     'DECOMPRESSED_TOO_LARGE',
     'records',
     batchHeaderBytes,
-    `${codec}: more than the limit of ${maxBytes} bytes when decompressed`,
+    `${codec}: exceeds the limit of ${maxBytes} bytes when decompressed`,
     { cause },
   );
 }

@@ -3,17 +3,17 @@ import { ConfigError } from '../../errors.ts';
 import type { CodecName, CompressionCodec } from './codec.ts';
 
 /**
- * Gzip and zstd come with Node; snappy needs the package `snappy`, lz4 the package `lz4-napi`. Nothing is loaded before it is
- * asked for.
- * @param importPackage For a caller whose own dependency the codec's package is, `() => import('snappy')`: a strict package manager shows
- * it to nobody else.
- * @throws {ConfigError} when the package is missing, saying how to install it; when Node is too old for zstd.
+ * Loads a codec on demand. Gzip and zstd are built into Node; snappy needs the package `snappy`, and lz4 needs `lz4-napi`.
+ *
+ * @param importPackage Imports the codec's package, e.g. `() => import('snappy')`. Needed under strict package managers when it
+ * is the caller's dependency.
+ * @throws {ConfigError} if the package is missing (with the install command), or Node is too old for zstd.
  */
 export async function loadCodec(name: CodecName, importPackage?: () => Promise<unknown>): Promise<CompressionCodec> {
   return await codecLoaders[name](importPackage);
 }
 
-/** Every codec that can be loaded here: what a reader needs that must expect any. */
+/** Loads every available codec, for a reader that must handle any of them. */
 export async function loadAvailableCodecs(): Promise<CompressionCodec[]> {
   const codecs: CompressionCodec[] = [];
   for (const load of Object.values(codecLoaders)) {

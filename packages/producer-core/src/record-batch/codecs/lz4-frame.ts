@@ -67,16 +67,15 @@ interface Frame {
 }
 
 function readFrameHeader(frame: Buffer): Frame {
-  if (frame.length < 7 || frame.readUInt32LE(0) !== frameMagic) throw malformed('no frame starts here');
+  if (frame.length < 7 || frame.readUInt32LE(0) !== frameMagic) throw malformed('missing frame magic number');
   const flags = frame[4]!;
   if ((flags & versionMask) !== version1 || (flags & 0b11) !== 0) throw malformed(`unsupported frame flags ${flags}`);
-  if ((flags & blockIndependenceBit) === 0)
-    throw malformed('blocks that depend on one another, which Kafka does not use');
+  if ((flags & blockIndependenceBit) === 0) throw malformed('linked blocks, which Kafka does not use');
   const sizeCode = frame[5]! >>> 4;
   if (sizeCode < 4 || sizeCode > 7 || (frame[5]! & 15) !== 0) throw malformed(`unsupported block size ${frame[5]}`);
   const hasContentSize = (flags & contentSizeBit) !== 0;
   const blocksAt = 7 + (hasContentSize ? contentSizeBytes : 0);
-  if (frame.length < blocksAt) throw malformed('the frame header is cut off');
+  if (frame.length < blocksAt) throw malformed('the frame header is truncated');
   return {
     blockBytesMax: 1 << (2 * sizeCode + 8),
     hasBlockChecksums: (flags & blockChecksumBit) !== 0,
@@ -98,7 +97,7 @@ function walkBlocks(
     at += 4;
     if (size === 0) return at + (hasContentChecksum ? checksumBytes : 0);
     const isStored = size >= notCompressedBit;
-    // Past the end, for a block that is cut off: then there is no end mark.
+    // Past the end, for a block that is truncated: then there is no end mark.
     const end = at + (isStored ? size - notCompressedBit : size);
     onBlock(at, end, isStored);
     at = end + (hasBlockChecksums ? checksumBytes : 0);

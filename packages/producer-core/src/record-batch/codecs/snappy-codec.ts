@@ -40,7 +40,7 @@ function walkBlocks(buffer: Buffer, onBlock: (start: number, end: number) => voi
     onBlock(0, buffer.length);
     return;
   }
-  if (buffer.length < frameHeader.length) throw decompressionFailed('snappy', 'the frame header is cut off');
+  if (buffer.length < frameHeader.length) throw decompressionFailed('snappy', 'the frame header is truncated');
   for (let at = frameHeader.length; at < buffer.length; ) {
     const left = buffer.length - at - blockLengthBytes;
     const length = left >= 0 ? buffer.readInt32BE(at) : -1;

@@ -2,17 +2,17 @@ import type { Runtime } from '../../runtime.ts';
 import type { Transport } from '../../transport/transport.ts';
 
 /**
- * What an environment can do to the cluster and to the way there. A case that needs more than the environment has is not
+ * The faults that an environment can inject into the cluster and the network. A case that needs more than the environment has is not
  * applicable to it: see `selectConformanceCases`.
  *
  * - `lose-requests`, `lose-replies`, `hold-replies`, `reset-connections`, `answer-errors`: the faults of the same names.
- * - `stall-connections`: the way to the cluster can stand still and move again, and its bytes are a real system's.
- * - `count-traffic`: `faults.requestsSeen` and `faults.connectionsOpened` tell the truth.
+ * - `stall-connections`: traffic to the cluster can be paused and resumed, over real sockets.
+ * - `count-traffic`: `faults.requestsSeen` and `faults.connectionsOpened` are accurate.
  * - `kill-brokers`: brokers can be killed and restarted.
  * - `several-brokers`: at least three brokers, topics with a replication factor of three.
  * - `move-leaders`: a partition's leadership can be moved to another replica.
  * - `forget-producers`: a partition's producer state can be dropped, as when it expired.
- * - `abort-old-transactions`: the coordinator aborts one that is too old at once, or time costs nothing. By itself Kafka looks every ten seconds.
+ * - `abort-old-transactions`: the coordinator aborts timed-out transactions promptly, or time is virtual. Kafka checks every ten seconds by default.
  * - `error-kinds`: the transport sets `TransportError.kind`.
  */
 export type ConformanceCapability =
@@ -47,63 +47,74 @@ export interface RequestMatch {
   readonly times: number;
 }
 
-/** An answer put in place of the broker's own, for each partition of a produce request or for the request as a whole. */
+/**
+ * An injected response ("answer") that replaces the broker's, for each partition of a produce request or for the whole request.
+ */
 export interface ForgedAnswer {
   readonly errorCode: number;
-  /** Whether the broker carries the request out before its answer is replaced. */
+  /** Whether the broker processes the request before its response is replaced. */
   readonly carriedOut: boolean;
-  /** What the answer says the partition begins at. Default: -1n. */
+  /**
+   * The log start offset in the response.
+   * @defaultValue `-1n`
+   */
   readonly logStartOffset?: bigint;
 }
 
-/** Replies that wait on the way. */
+/** Responses that are being held back. */
 export interface HeldReplies {
   /** How many wait now. */
   readonly count: number;
-  /** Lets them go on, in order. Where the client closed the connection meanwhile they are lost. */
+  /** Delivers them in order. Those whose connection the client has closed are lost. */
   release(): void;
 }
 
-/** Connections on which nothing moves towards the cluster. */
+/** Connections whose traffic to the cluster is paused. */
 export interface StalledConnections {
   /** How many of them have not ended yet, on the cluster's side either. */
   readonly count: number;
-  /** What was written to them arrives, as far as the system still has it. */
+  /** Delivers what was written to them, as far as the operating system still has it. */
   release(): void;
 }
 
-/** Trouble on the way between transport and cluster. Each fault takes effect on requests that arrive after the call. */
+/** Fault injection between transport and cluster. Each fault affects requests that arrive after the call. */
 export interface ConformanceFaults {
-  /** The requests do not arrive; no answer comes, the connection stays open. Needs `lose-requests`. */
+  /** Drops the requests and keeps the connection open. Needs `lose-requests`. */
   loseRequests(match: RequestMatch): void;
-  /** The requests are carried out, the answers swallowed, the connection stays open. Needs `lose-replies`. */
+  /** Processes the requests, drops the responses and keeps the connection open. Needs `lose-replies`. */
   loseReplies(match: RequestMatch): void;
-  /** The requests are carried out, the answers wait for `release()`. Needs `hold-replies`. */
+  /** Processes the requests and holds the responses until `release()`. Needs `hold-replies`. */
   holdReplies(match: RequestMatch): HeldReplies;
-  /** The connection is reset when the request arrives, which is not carried out. Needs `reset-connections`. */
+  /** Resets the connection without processing the request. Needs `reset-connections`. */
   resetOnRequest(match: RequestMatch): void;
-  /** The request is carried out, and the connection is reset in place of its answer. Needs `reset-connections`. */
+  /** Processes the request, then resets the connection instead of responding. Needs `reset-connections`. */
   resetOnReply(match: RequestMatch): void;
   /**
-   * From now on nothing arrives that is written to a connection which is open now; later connections are not touched. Large
-   * requests wait with the sender. Needs `stall-connections`.
+   * Pauses traffic to the cluster on all open connections, but not on later ones. Large requests back up at the sender. Needs
+   * `stall-connections`.
    */
   stallConnections?(): StalledConnections;
-  /** The requests are answered as told. Needs `answer-errors`. */
+  /** Replaces the responses to these requests. Needs `answer-errors`. */
   answer(match: RequestMatch, answer: ForgedAnswer): void;
   /** Requests of this kind that reached the cluster or were lost on the way since the environment was made. Needs `count-traffic`. */
   requestsSeen(api: ConformanceApi): number;
   /** Connections opened since the environment was made. Needs `count-traffic`. */
   connectionsOpened(): number;
-  /** Takes back every fault and releases what is held. */
+  /** Removes all faults and releases held responses. */
   clear(): void;
 }
 
 export interface ConformanceTopicOptions {
   readonly partitions: number;
-  /** 1, or 3 where the environment has `several-brokers`. Default 1. */
+  /**
+   * 1, or 3 if the environment has `several-brokers`.
+   * @defaultValue `1`
+   */
   readonly replicationFactor?: 1 | 3;
-  /** The largest batch the topic takes (`max.message.bytes`). Default: the broker's, at least 1 MiB. */
+  /**
+   * The topic's `max.message.bytes`.
+   * @defaultValue the broker's, at least 1 MiB
+   */
   readonly maxMessageBytes?: number;
 }
 
@@ -113,12 +124,12 @@ export interface StoredRecord {
   readonly value: Uint8Array | null;
 }
 
-/** What the suite needs from whoever runs it: a cluster, transports to it, and ways to get in between. */
+/** What the suite needs to run: a cluster, transports to it, and fault injection. */
 export interface ConformanceEnvironment {
   readonly capabilities: ReadonlySet<ConformanceCapability>;
   /** The clock and the timers that transports and producers of this environment live on. */
   readonly runtime: Runtime;
-  /** How much later than due things may happen: next to nothing on virtual time, seconds on a busy machine. */
+  /** Tolerance for timing: nearly zero on virtual time, seconds on a busy machine. */
   readonly slackMs: number;
   /** A new transport, not connected. It goes through {@link faults}. Without `request`, the cases for consumers and transactions check nothing. */
   createTransport(): Transport;
@@ -126,10 +137,10 @@ export interface ConformanceEnvironment {
   createUnreachableTransport(): Transport;
   /** Makes a topic with a name that was never used, waits until every partition has a leader, and returns the name. */
   createTopic(options: ConformanceTopicOptions): Promise<string>;
-  /** Everything stored in a partition, from its first offset, past any fault. */
+  /** Reads a whole partition, bypassing injected faults. */
   readPartition(topic: string, partition: number): Promise<readonly StoredRecord[]>;
   readonly faults: ConformanceFaults;
-  /** Ends a broker without ceremony. Needs `kill-brokers`. */
+  /** Kills a broker without a controlled shutdown. Needs `kill-brokers`. */
   killBroker(brokerId: number): Promise<void>;
   /** Starts a killed broker again and waits until it serves. Needs `kill-brokers`. */
   restartBroker(brokerId: number): Promise<void>;

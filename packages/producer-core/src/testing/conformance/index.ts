@@ -1,4 +1,3 @@
-import { answerCases } from './answer-cases.ts';
 import { unlessProducerOnly } from './case-support.ts';
 import { connectionCases } from './connection-cases.ts';
 import type { ConformanceCapability, ConformanceCase } from './environment.ts';
@@ -6,12 +5,13 @@ import { faultCases } from './fault-cases.ts';
 import { producerCases } from './producer-cases.ts';
 import { replyCases } from './reply-cases.ts';
 import { requestCases } from './request-cases.ts';
+import { responseCases } from './response-cases.ts';
 import { transactionCases } from './transaction-cases.ts';
 
 /** Every case of the transport conformance suite (rule T5). Framework-free: each one asserts with `node:assert`. */
 export const conformanceCases: readonly ConformanceCase[] = [
   ...connectionCases,
-  ...answerCases,
+  ...responseCases,
   ...faultCases,
   ...producerCases,
   ...replyCases,
@@ -20,11 +20,13 @@ export const conformanceCases: readonly ConformanceCase[] = [
 
 export interface SelectedConformanceCases {
   readonly applicable: readonly ConformanceCase[];
-  /** Cases that the environment can't run, with what it lacks. Assert on this list, so that none disappears unseen. */
+  /**
+   * Cases that the environment cannot run, with the missing capabilities. Assert on this list, so that none is skipped unnoticed.
+   */
   readonly notApplicable: readonly { readonly name: string; readonly lacks: readonly ConformanceCapability[] }[];
 }
 
-/** Parts the suite into what an environment can run and what it can't. */
+/** Splits the suite into the cases that an environment can run and those it cannot. */
 export function selectConformanceCases(capabilities: Iterable<ConformanceCapability>): SelectedConformanceCases {
   const available = new Set(capabilities);
   const applicable: ConformanceCase[] = [];

@@ -15,30 +15,34 @@ import {
 import type { CoordinatorKey } from '../transport/coordinator-lookup.ts';
 import type { ProducerIdentity, ProduceTransaction } from '../transport/transport.ts';
 import type { ConsumedOffsets } from './consumed-offsets.ts';
-import type { Errand } from './verdicts.ts';
+import type { Operation } from './error-actions.ts';
 
-/** One of the requests that transactions are made of: what is sent, to whom, and where its answer has error codes. */
-export interface Question<Q extends Fields, R extends Fields> {
-  readonly errand: Errand;
+/** A request of the transaction protocol: its body, its destination, and where its response has error codes. */
+export interface CoordinatorRequest<Q extends Fields, R extends Fields> {
+  readonly operation: Operation;
   readonly api: Api<Q, R>;
   readonly versions: VersionRange;
   /** `null`: any broker. */
   readonly to: CoordinatorKey | null;
   readonly body: Given<ValueOf<Q>>;
-  errorCodes(answer: ValueOf<R>): readonly number[];
+  errorCodes(response: ValueOf<R>): readonly number[];
 }
 
-const question = <Q extends Fields, R extends Fields>(asked: Question<Q, R>): Question<Q, R> => asked;
+const request = <Q extends Fields, R extends Fields>(request: CoordinatorRequest<Q, R>): CoordinatorRequest<Q, R> =>
+  request;
 const onlyCode = ({ errorCode }: { readonly errorCode: number }): readonly number[] => [errorCode];
 
-/** Version 3 on takes the present numbers, and refuses who has lost them to a newer producer (KIP-360). `null`: the first question. */
-export const identityQuestion = (
+/**
+ * From v3, the request carries the current producer ID and epoch, and a fenced producer is rejected (KIP-360). `null`: the first
+ * request.
+ */
+export const initProducerIdRequest = (
   transactionalId: string,
   transactionTimeoutMs: number,
   present: ProducerIdentity | null,
 ) =>
-  question({
-    errand: 'identity',
+  request({
+    operation: 'identity',
     api: initProducerId,
     versions: { min: 3, max: 5 },
     to: { key: transactionalId, keyType: 1 },
@@ -50,13 +54,13 @@ export const identityQuestion = (
     errorCodes: onlyCode,
   });
 
-export const partitionsQuestion = (
+export const addPartitionsRequest = (
   transactionalId: string,
   { producerId, epoch }: ProducerIdentity,
   partitions: readonly { readonly topic: string; readonly partition: number }[],
 ) =>
-  question({
-    errand: 'partitions',
+  request({
+    operation: 'partitions',
     api: addPartitionsToTxn,
     versions: { min: 0, max: 3 },
     to: { key: transactionalId, keyType: 1 },
@@ -75,9 +79,9 @@ export const partitionsQuestion = (
       ),
   });
 
-export const groupQuestion = (transactionalId: string, { producerId, epoch }: ProducerIdentity, groupId: string) =>
-  question({
-    errand: 'group',
+export const addOffsetsRequest = (transactionalId: string, { producerId, epoch }: ProducerIdentity, groupId: string) =>
+  request({
+    operation: 'group',
     api: addOffsetsToTxn,
     versions: { min: 0, max: 4 },
     to: { key: transactionalId, keyType: 1 },
@@ -85,14 +89,17 @@ export const groupQuestion = (transactionalId: string, { producerId, epoch }: Pr
     errorCodes: onlyCode,
   });
 
-/** Version 3 on says who commits, so that a member which has lost its partitions is refused (KIP-447); 5 on adds the group by itself. */
-export const offsetsQuestion = (
+/**
+ * From v3, the request identifies the member, so one that lost its partitions is rejected (KIP-447). From v5, it also adds the
+ * group.
+ */
+export const txnOffsetCommitRequest = (
   { transactionalId, version }: ProduceTransaction,
   { producerId, epoch }: ProducerIdentity,
   { group, offsets }: ConsumedOffsets,
 ) =>
-  question({
-    errand: 'offsets',
+  request({
+    operation: 'offsets',
     api: txnOffsetCommit,
     versions: version === 1 ? { min: 3, max: 4 } : { min: 5, max: 5 },
     to: { key: group.groupId, keyType: 0 },
@@ -117,14 +124,14 @@ export const offsetsQuestion = (
     errorCodes: ({ topics }) => topics.flatMap(({ partitions }) => partitions.map(({ errorCode }) => errorCode)),
   });
 
-/** Version 5 on ends the epoch, too, and answers with the next one (KIP-890). */
-export const endQuestion = (
+/** From v5, EndTxn also bumps the epoch and returns the new one (KIP-890). */
+export const endTxnRequest = (
   { transactionalId, version }: ProduceTransaction,
   { producerId, epoch }: ProducerIdentity,
   end: 'commit' | 'abort',
 ) =>
-  question({
-    errand: end,
+  request({
+    operation: end,
     api: endTxn,
     versions: version === 1 ? { min: 0, max: 4 } : { min: 5, max: 5 },
     to: { key: transactionalId, keyType: 1 },
@@ -132,10 +139,10 @@ export const endQuestion = (
     errorCodes: onlyCode,
   });
 
-/** Who has the id now, and how its last transaction stands (KIP-664). */
-export const stateQuestion = (transactionalId: string) =>
-  question({
-    errand: 'identity',
+/** The current producer ID, epoch and transaction state of the transactional ID (KIP-664). */
+export const describeTransactionsRequest = (transactionalId: string) =>
+  request({
+    operation: 'identity',
     api: describeTransactions,
     versions: { min: 0, max: 0 },
     to: { key: transactionalId, keyType: 1 },
@@ -145,9 +152,9 @@ export const stateQuestion = (transactionalId: string) =>
 
 const software = { clientSoftwareName: 'sendonce', clientSoftwareVersion: '1' };
 
-/** The finalized feature decides, not the versions that a broker speaks: it speaks them before the feature is on. */
-export const featuresQuestion = question({
-  errand: 'identity',
+/** The finalized feature decides, not the API versions: a broker supports those before the feature is enabled. */
+export const apiVersionsRequest = request({
+  operation: 'identity',
   api: apiVersions,
   versions: { min: 3, max: 4 },
   to: null,

@@ -11,7 +11,7 @@ describe('C8: numbers that were not used', () => {
     expect(second!.baseSequence).toBe(4);
     exchange.notSent(c!);
     expect([left!, second!, third!].map(({ baseSequence }) => baseSequence)).toEqual([2, -1, -1]);
-    expect([second!.isNumbered, third!.isNumbered]).toEqual([false, false]);
+    expect([second!.hasSequence, third!.hasSequence]).toEqual([false, false]);
     expect(exchange.partition.unsent).toEqual([second, third]);
     expect(exchange.partition.nextSequence).toBe(4);
   });
@@ -21,7 +21,7 @@ describe('C8: numbers that were not used', () => {
     const batches = exchange.add(3);
     for (const attempt of exchange.drain()) exchange.notSent(attempt);
     expect(exchange.partition.unsent).toEqual(batches);
-    expect(exchange.partition).toMatchObject({ nextSequence: 2, numbered: [] });
+    expect(exchange.partition).toMatchObject({ nextSequence: 2, sequenced: [] });
   });
 
   test('stay with a batch whose first attempt is out', () => {
@@ -29,7 +29,7 @@ describe('C8: numbers that were not used', () => {
     exchange.add(2);
     const [out, notSent] = exchange.drain();
     exchange.notSent(notSent!);
-    expect(exchange.partition.numbered).toEqual([out!.batch]);
+    expect(exchange.partition.sequenced).toEqual([out!.batch]);
     expect(exchange.partition.nextSequence).toBe(4);
   });
 
@@ -37,7 +37,7 @@ describe('C8: numbers that were not used', () => {
     const exchange = new Exchange().open();
     const [batch] = exchange.add(1);
     exchange.notSentForGood(exchange.only());
-    expect(exchange.partition).toMatchObject({ state: 'flowing', nextSequence: 2, numbered: [] });
+    expect(exchange.partition).toMatchObject({ state: 'flowing', nextSequence: 2, sequenced: [] });
     expect(exchange.forgotten.at(-1)).toBe(batch);
     expect(exchange.resolutions).toEqual([]);
     exchange.add(2);
@@ -51,7 +51,7 @@ describe('C8: numbers that were not used', () => {
     exchange.notSent(late!);
     exchange.expire(late!.batch);
     exchange.notSent(notSent!);
-    expect(exchange.partition.numbered).toEqual([late!.batch]);
+    expect(exchange.partition.sequenced).toEqual([late!.batch]);
     expect(exchange.partition.unsent).toEqual([notSent!.batch]);
   });
 
@@ -61,7 +61,7 @@ describe('C8: numbers that were not used', () => {
     const [refused, later] = exchange.drain();
     exchange.notSentForGood(refused!);
     expect(exchange.resolutions).toEqual(['refused']);
-    expect(exchange.partition.numbered).toEqual([refused!.batch, later!.batch]);
+    expect(exchange.partition.sequenced).toEqual([refused!.batch, later!.batch]);
   });
 
   test('do not go back while the partition is resolved, and do when the same epoch goes on', () => {
@@ -84,7 +84,7 @@ describe('C8: numbers that were not used', () => {
     const [late, second] = exchange.drain();
     exchange.expire(late!.batch);
     exchange.notSentForGood(second!);
-    expect(exchange.partition.numbered).toEqual([late!.batch, second!.batch]);
+    expect(exchange.partition.sequenced).toEqual([late!.batch, second!.batch]);
     expect(exchange.resolutions).toEqual(['delivery-timeout']);
   });
 });
@@ -193,7 +193,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
       else exchange.expire(first!.batch);
       expect(exchange.acknowledged.at(-1)).toEqual([2, -1n]);
       expect(exchange.resolutions).toEqual([]);
-      expect(exchange.partition.numbered).toEqual([]);
+      expect(exchange.partition.sequenced).toEqual([]);
       expect(exchange.forgotten).toContain(first!.batch);
     }
   });
@@ -336,7 +336,7 @@ test('without idempotence a failed batch is forgotten at once, and its late answ
   exchange.add(1);
   const attempt = exchange.only();
   exchange.expire(attempt.batch);
-  expect(exchange.partition.numbered).toEqual([]);
+  expect(exchange.partition.sequenced).toEqual([]);
   expect(exchange.forgotten).toEqual([attempt.batch]);
   exchange.outOfOrder(attempt);
   expect(exchange.partition.state).toBe('flowing');

@@ -10,6 +10,7 @@ import type { ProduceTransaction } from '../transport/transport.ts';
 import type { CoordinatedSession, End, Gone } from './coordinated-session.ts';
 import { OpenTransaction } from './open-transaction.ts';
 import {
+  abortOnlyError,
   alreadyOpenError,
   closedError,
   finishedByAgeError,
@@ -17,29 +18,28 @@ import {
   isNewerProducer,
   isNothingOpen,
   overdueError,
-  spoiledError,
   stoppedError,
   unfinishedError,
   unknownOutcomeError,
 } from './transaction-failures.ts';
 import { type TransactionState, transactionMoves } from './transaction-state.ts';
 
-/** The way of the records, which is the same with transactions and without. */
+/** The produce path, which is the same with and without transactions. */
 export interface TransactionRecords {
   /** Resolves when every record that was taken is settled. */
   flush(): Promise<void>;
-  /** Resolves when no produce request is without an answer. */
+  /** Resolves when no produce request is in flight. */
   quiet(): Promise<void>;
   /** Fails what is not settled. */
   drop(error: Error): void;
-  /** Lets the partitions' batches leave. */
+  /** Lets the partitions' batches be sent. */
   wake(partitions: readonly Partition[]): void;
   /** The producer stops for good. */
   fatal(error: Error): void;
 }
 
-/** A producer's transactions, one after the other (X1 to X3). */
-export class Transactions implements TransactionRules {
+/** The transaction state machine: runs a producer's transactions one after another (X1 to X3). */
+export class TransactionManager implements TransactionRules {
   readonly #session: CoordinatedSession;
   readonly #records: TransactionRecords;
   readonly #options: ResolvedOptions;
@@ -52,10 +52,10 @@ export class Transactions implements TransactionRules {
   #open: OpenTransaction | null = null;
   /** The commit or abort that is under way, or was the last. */
   #ending: Promise<void> = Promise.resolve();
-  /** How the last one was to end, while no answer says that it has (X2). */
+  /** The EndTxn of the previous transaction, while it is unconfirmed (X2). */
   #unfinished: 'commit' | 'abort' | null = null;
   #stoppedBy: Error | null = null;
-  /** When the coordinator aborts the last transaction for its age; `null` where there is none that it may have open. */
+  /** When the coordinator times out the previous transaction; `null` if none can be open. */
   #overdueAtMs: number | null = null;
 
   constructor(
@@ -72,7 +72,7 @@ export class Transactions implements TransactionRules {
     this.#observer = observer;
   }
 
-  // ---- what the sender asks
+  // ---- called by the sender
 
   get requestFields(): ProduceTransaction {
     return this.#session.requestFields;
@@ -82,20 +82,20 @@ export class Transactions implements TransactionRules {
     return this.#is('open', 'settling') && this.#open!.admits(partition);
   }
 
-  /** `spoiled`: whose trouble it is. That of one which has ended changes nothing for the next. */
-  spoil(error: Error, spoiled = this.#open): void {
-    if (spoiled !== this.#open || !this.#is('open', 'settling')) return;
-    this.#moveTo('spoiled');
-    // What was dropped leaves gaps, and what was out may arrive after the end. Version 2 ends the epoch with each transaction.
-    if (this.requestFields.version === 1) this.#session.identity.isWornOut = true;
-    this.#open!.spoil(error);
+  /** Marks `target` abort-only. An error from a transaction that has ended does not affect the next one. */
+  markAbortOnly(error: Error, target = this.#open): void {
+    if (target !== this.#open || !this.#is('open', 'settling')) return;
+    this.#moveTo('abortOnly');
+    // Dropped batches leave sequence gaps, and requests in flight may arrive after EndTxn. Version 2 bumps the epoch anyway.
+    if (this.requestFields.version === 1) this.#session.identity.epochBumpRequired = true;
+    this.#open!.markAbortOnly(error);
     this.#records.drop(error);
   }
 
-  /** Records were taken after it had ceased to take any. Left where they are, they would be committed with the next one. */
+  /** Drops records accepted after the transaction stopped accepting any, which would otherwise commit with the next one. */
   dropLateRecords(error: Error): void {
-    if (this.#is('spoiled')) this.#records.drop(this.#open!.signal.reason);
-    else this.spoil(error);
+    if (this.#is('abortOnly')) this.#records.drop(this.#open!.signal.reason);
+    else this.markAbortOnly(error);
   }
 
   /** Whether the transaction takes records. */
@@ -139,10 +139,10 @@ export class Transactions implements TransactionRules {
     return this.#open;
   }
 
-  /** Asks for the same end again (X2): only then is it sure that no request for it ends the next transaction. */
+  /** Retries the unconfirmed EndTxn (X2), so that no stray copy of it can end the next transaction. */
   async #finishLast(untilMs: number): Promise<void> {
     if (this.#unfinished === null) return;
-    const end = await this.#askForEnd(this.#unfinished, untilMs);
+    const end = await this.#requestEnd(this.#unfinished, untilMs);
     if (end.do === 'late') throw unfinishedError(this.#id, end.error);
     // It is open and can't be committed.
     if (end.do === 'abort') this.#unfinished = 'abort';
@@ -159,14 +159,14 @@ export class Transactions implements TransactionRules {
     return ending;
   }
 
-  /** Resolves when nobody waits for it any more: it is aborted, or will be when its time is over. */
+  /** Resolves once the transaction is aborted, or is left for the transaction timeout to abort. */
   abort(open: OpenTransaction, reason: Error): Promise<void> {
     if (open.abortion === null) {
-      // Before the signal tells of it: who listens there may abort or close, too.
+      // Set before the signal fires, since its listeners may also abort or close.
       const { promise, resolve, reject } = Promise.withResolvers<void>();
       open.abortion = promise;
       this.#ending = promise;
-      this.spoil(reason, open);
+      this.markAbortOnly(reason, open);
       this.#abort(open, reason).then(resolve, reject);
     }
     return open.abortion;
@@ -184,7 +184,7 @@ export class Transactions implements TransactionRules {
     const end = await this.#end(open, 'commit', this.#options.deliveryTimeoutMs);
     if (end.do === 'done') return this.#over(open, null);
     if (end.do === 'abort') {
-      if (this.#is('ending')) this.#moveTo('spoiled');
+      if (this.#is('ending')) this.#moveTo('abortOnly');
       throw await this.notCommitted(open, end.error);
     }
     const error = end.do === 'late' ? unknownOutcomeError(this.#id, end.error) : await this.#whyGone(end);
@@ -195,7 +195,7 @@ export class Transactions implements TransactionRules {
   /** Aborts, and says why. */
   async notCommitted(open: OpenTransaction, cause: Error): Promise<TransactionError> {
     await this.abort(open, cause);
-    return this.#is('stopped') ? stoppedError(this.#id, this.#stoppedBy!) : spoiledError(this.#id, cause);
+    return this.#is('stopped') ? stoppedError(this.#id, this.#stoppedBy!) : abortOnlyError(this.#id, cause);
   }
 
   async #whyGone({ error, isUnsure }: Gone): Promise<TransactionError> {
@@ -205,13 +205,13 @@ export class Transactions implements TransactionRules {
     const wasTooOld = isFence(error) || isNothingOpen(error);
     return wasTooOld
       ? overdueError(this.#id, this.#options.transactionTimeoutMs, error)
-      : spoiledError(this.#id, error);
+      : abortOnlyError(this.#id, error);
   }
 
   async #abort(open: OpenTransaction, reason: Error): Promise<void> {
-    // Under the same epoch, what is still out could be stored behind the end.
-    if (this.#is('spoiled')) await Promise.all([this.#records.quiet(), open.consumedAnswered]);
-    if (this.#is('spoiled') && open.isKnown) {
+    // Under the same epoch, a request still in flight could be written after the abort marker.
+    if (this.#is('abortOnly')) await Promise.all([this.#records.quiet(), open.offsetCommitsDone]);
+    if (this.#is('abortOnly') && open.isKnown) {
       this.#moveTo('ending');
       const end = await this.#end(open, 'abort', this.#options.requestTimeoutMs);
       if (end.do === 'gone') await this.#learnWhy();
@@ -224,21 +224,21 @@ export class Transactions implements TransactionRules {
     this.#unfinished = how;
     this.#overdueAtMs = open.untilMs;
     try {
-      return await this.#askForEnd(how, this.#options.runtime.monotonicMs() + forMs);
+      return await this.#requestEnd(how, this.#options.runtime.monotonicMs() + forMs);
     } catch (error) {
       // The producer was closed meanwhile.
       return { do: 'late', error: error as Error };
     }
   }
 
-  async #askForEnd(how: 'commit' | 'abort', untilMs: number): Promise<End> {
+  async #requestEnd(how: 'commit' | 'abort', untilMs: number): Promise<End> {
     const end = await this.#session.end(how, untilMs);
     if (end.do !== 'late') this.#unfinished = null;
     if (end.do === 'done') this.#overdueAtMs = null;
     return end;
   }
 
-  /** The coordinator has ended the transaction by itself, for its age or for a newer producer: which, shows who gets the next epoch (X5). */
+  /** The coordinator ended the transaction, on timeout or for a newer producer. Requesting the next epoch shows which (X5). */
   async #learnWhy(): Promise<TransactionError | null> {
     const { maxBlockMs, runtime } = this.#options;
     try {
@@ -250,7 +250,7 @@ export class Transactions implements TransactionRules {
     return null;
   }
 
-  /** Before Kafka 4.0, whose transaction was aborted for its age gets no other epoch: that looks like a newer producer. */
+  /** Before Kafka 4.0, a producer whose transaction timed out gets no new epoch, which looks like being fenced. */
   async #fenced(error: TransactionError): Promise<TransactionError> {
     const { requestTimeoutMs, runtime, transactionTimeoutMs } = this.#options;
     const nowMs = runtime.monotonicMs();
@@ -272,9 +272,9 @@ export class Transactions implements TransactionRules {
     if (!this.#is('stopped')) this.#moveTo(this.#unfinished === null ? 'idle' : 'unclear');
   }
 
-  // ---- trouble
+  // ---- failures and shutdown
 
-  /** Nobody waits any longer for whoever works on it. */
+  /** Aborts the open transaction without waiting for its callback. */
   #cutOff(error: Error): void {
     const open = this.#open;
     if (open === null) return;
@@ -282,10 +282,10 @@ export class Transactions implements TransactionRules {
     this.abort(open, error);
   }
 
-  /** Lets a commit that was asked for come to its end, and aborts a transaction that is still worked on. */
+  /** Waits for a commit in progress, and aborts an open transaction. */
   async close(timeoutMs: number): Promise<void> {
     this.#stoppedBy ??= new ProducerClosedError('The producer was closed.');
-    if (this.#is('open', 'spoiled')) this.#cutOff(closedError(this.#id));
+    if (this.#is('open', 'abortOnly')) this.#cutOff(closedError(this.#id));
     await within(timeoutMs, this.#ending, this.#options.runtime, this.#deadlines);
     this.stop(this.#stoppedBy);
   }
@@ -295,7 +295,7 @@ export class Transactions implements TransactionRules {
     if (this.#is('stopped')) return;
     this.#moveTo('stopped');
     this.#stoppedBy ??= error;
-    this.#open?.spoil(error);
+    this.#open?.markAbortOnly(error);
     this.#open?.cutOff(stoppedError(this.#id, error));
   }
 

@@ -259,7 +259,7 @@ describe('ids that can’t be used', () => {
     bench.transport.next('InitProducerId', 'PRODUCER_FENCED');
     const error = await failureOf(bench, (tx) => tx.send(payment('a')));
     expect(error).toMatchObject({ name: 'TransactionError', code: 'PRODUCER_FENCED', outcome: 'aborted' });
-    expect((error as Error).message).toMatch(/billing-1: epoch 1 of producer id 7/);
+    expect((error as Error).message).toMatch(/billing-1: epoch 1 of producer ID 7/);
     expect(bench.producer.health()).toMatchObject({ state: 'fenced', canSend: false });
     await expect(bench.producer.begin()).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
   });

@@ -2,10 +2,10 @@ import type { BatchInfo, ProducerInfo } from '@sendonce/producer-core';
 import { BatchFacts } from './batch-facts.ts';
 
 /**
- * What is known of each batch that something may still be heard of: as many as producers hold, and one entry each until it is settled and its last
- * attempt has ended. Not a weak map: with one, the young collector would keep every batch.
+ * The facts about each live batch, kept until it is complete and its last attempt has ended. Not a WeakMap, with which minor
+ * garbage collections would retain every batch.
  */
-export class BatchBook {
+export class BatchRegistry {
   readonly #facts = new Map<BatchInfo, BatchFacts>();
 
   get size(): number {
@@ -34,7 +34,7 @@ export class BatchBook {
     if (facts.isOver) this.#facts.delete(facts.batch);
   }
 
-  /** The producer is closed. A transport may owe answers that nobody will hear. */
+  /** The producer is closed. Responses still outstanding will not be reported. */
   forget(producer: ProducerInfo): void {
     for (const batch of this.#facts.keys()) if (batch.producer === producer) this.#facts.delete(batch);
   }

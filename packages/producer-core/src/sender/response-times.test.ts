@@ -1,9 +1,9 @@
 import { describe, expect, test } from 'vitest';
-import { AnswerTimes } from './answer-times.ts';
+import { ResponseTimes } from './response-times.ts';
 
 const backlogMsAfter = (...answersMs: number[]): number => {
-  const times = new AnswerTimes();
-  for (const tookMs of answersMs) times.answered(tookMs);
+  const times = new ResponseTimes();
+  for (const tookMs of answersMs) times.record(tookMs);
   return times.backlogMs;
 };
 

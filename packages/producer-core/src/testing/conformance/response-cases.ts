@@ -18,7 +18,7 @@ function repeat(prefix: string, count: number): string[] {
 }
 
 /** What the broker answers, and that the transport hands it on as it came. */
-export const answerCases: readonly ConformanceCase[] = [
+export const responseCases: readonly ConformanceCase[] = [
   defineTransportCase(
     ['T3'],
     'two hundred requests sent at once reach the broker in the order of the calls',
