@@ -111,6 +111,7 @@ export class Consumer implements AsyncDisposable {
       groupId,
       this.#member,
       commits ? options.commitIntervalMs : null,
+      options.transactions,
       runtime,
       this.#troubles,
       partitions,

@@ -8,7 +8,7 @@ import type { MovedRecord } from '../model/moved-record.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
 import type { ResolvedOptions } from '../options.ts';
-import { changedContext, withEither } from '../work/context.ts';
+import { changedContext, partitionOf, withEither } from '../work/context.ts';
 
 /**
  * Runs handlers in transactions, which also commit how far the group got (rule X7). Partitions are worked on at the same time, and a single
@@ -20,6 +20,8 @@ export function withTransactions(options: ResolvedOptions): ResolvedOptions {
   const around = new InTransactions(transactions, options);
   return {
     ...options,
+    // The consumer's own commits take their turn with the handlers' transactions.
+    transactions: { transaction: (work) => around.run(work) },
     handle: handle && ((message, context) => around.work([message], context, (given) => handle(message, given))),
     handleBatch:
       handleBatch && ((messages, context) => around.work(messages, context, (given) => handleBatch(messages, given))),
@@ -56,7 +58,7 @@ class InTransactions {
     const attempt = this.waits.triesOf(first!, context.attempt);
     let run: Promise<Run> | null = null;
     try {
-      await this.#run(async (tx) => {
+      await this.run(async (tx) => {
         // It may have waited for others, and its partition been given up meanwhile.
         context.signal.throwIfAborted();
         run = runIn(tx, (signal) => handle(changedContext(context, { attempt, signal, tx })), context.signal);
@@ -64,6 +66,7 @@ class InTransactions {
         if (failure !== null) throw failure.error;
         tx.consumed(context.group, messages);
       });
+      noteCommitted(context, messages.at(-1)!);
     } catch (error) {
       // A handler may outlive its transaction. The next try must not run beside it.
       const ended: Run | null = await run;
@@ -81,14 +84,15 @@ class InTransactions {
     const fault = cluster.faultOf(topic);
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
     const context = this.#contexts.get(message)!;
-    await this.#run(async (tx) => {
+    await this.run(async (tx) => {
       context.signal.throwIfAborted();
       await tx.send(record);
       tx.consumed(context.group, [message]);
     });
+    noteCommitted(context, message);
   }
 
-  #run(work: (tx: OffsetTransaction) => Promise<void>): Promise<unknown> {
+  run(work: (tx: OffsetTransaction) => Promise<void>): Promise<unknown> {
     const transactions = this.#transactions;
     const transact = async (): Promise<void> => {
       let isCommitting = false;
@@ -107,6 +111,12 @@ class InTransactions {
     this.#last = run.catch(() => {});
     return run;
   }
+}
+
+/** The consumer need not commit that offset again. */
+function noteCommitted(context: MessageContext, last: ConsumerMessage): void {
+  const partition = partitionOf(context);
+  if (partition !== undefined) partition.committedTo = Number(last.offset) + 1;
 }
 
 /** How a handler ended. */

@@ -2,12 +2,17 @@ import type { GroupMetadata } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
 
+/** A message whose offset is committed. One that only stands for a position, as after a seek, has `nextOffset` and may have `offset` -1. */
+type ConsumedMessage = Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'leaderEpoch'> & {
+  readonly nextOffset?: bigint | undefined;
+};
+
 /** What is needed of a transaction; handlers get all of it. */
 export interface OffsetTransaction {
   /** Aborted, with the reason, as soon as the transaction can't be committed any more. */
   readonly signal: AbortSignal;
   send(record: MovedRecord): Promise<unknown>;
-  consumed(group: GroupMetadata, messages: readonly ConsumerMessage[]): void;
+  consumed(group: GroupMetadata, messages: readonly ConsumedMessage[]): void;
 }
 
 /** A producer with a `transactionalId`, or a pool of them: what is needed of it. */

@@ -3,11 +3,15 @@ import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import type { MemberState } from '../group/group-member.ts';
+import { fieldOf } from '../model/thrown.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
+import type { TransactionRunner } from '../model/transaction-runner.ts';
+import { placeOf } from '../observe/places.ts';
 import type { Troubles } from '../observe/troubles.ts';
 import { Alarm } from '../time/alarm.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
+import { commitInTransaction } from './transactional-commit.ts';
 
 /** Who this consumer is in its group. A commit says so, and counts only as long as it is true. */
 export interface Identity {
@@ -20,17 +24,22 @@ export interface Identity {
 const place = 'committing';
 /** A rebalance takes a moment, and during it the group takes no commits. */
 const patienceMs = 10_000;
+/** The shortest interval between commits that repeat an offset. */
+const repeatMs = 1_000;
+/** Of a producer that will never begin another transaction. */
+const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
 /**
  * Commits how far each partition is handled (rule H2): at once when nothing was committed for `intervalMs`, and else when that is over. One
  * request at a time, so that an older one never comes after a newer one.
- * With an interval of `null` it commits nothing.
+ * With `transactions` every commit is a transaction. With an interval of `null` it commits nothing.
  */
 export class Committer {
   readonly #coordinator: Coordinator;
   readonly #groupId: string;
   readonly #identity: Identity;
   readonly #intervalMs: number | null;
+  readonly #transactions: TransactionRunner | undefined;
   readonly #runtime: Runtime;
   readonly #troubles: Troubles;
   readonly #partitions: ReadonlyMap<string, Partition>;
@@ -38,12 +47,17 @@ export class Committer {
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
+  /** The generation of an OffsetCommit that got no response. The broker accepts it, however late, until that generation ends. */
+  #unansweredIn: number | null = null;
+  /** Partitions whose records wait for a commit that fails. */
+  readonly #blocked = new WeakSet<Partition>();
 
   constructor(
     coordinator: Coordinator,
     groupId: string,
     identity: Identity,
     intervalMs: number | null,
+    transactions: TransactionRunner | undefined,
     runtime: Runtime,
     troubles: Troubles,
     partitions: ReadonlyMap<string, Partition>,
@@ -52,6 +66,7 @@ export class Committer {
     this.#groupId = groupId;
     this.#identity = identity;
     this.#intervalMs = intervalMs;
+    this.#transactions = transactions;
     this.#runtime = runtime;
     this.#troubles = troubles;
     this.#partitions = partitions;
@@ -67,13 +82,13 @@ export class Committer {
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
     if (this.#intervalMs === null) return 'fine';
     while (this.#committing !== null) await this.#committing;
-    const dirty = partitions.filter(({ isDirty }) => isDirty);
+    const dirty = partitions.filter((partition) => partition.isDirty || this.#mayBeMovedBack(partition));
     if (dirty.length === 0) {
       this.#troubles.ended(place);
       return 'fine';
     }
     for (const partition of dirty) partition.isCommitting = true;
-    this.#committing = this.#send(dirty);
+    this.#committing = this.#transactions ? this.#transact(this.#transactions, dirty) : this.#send(dirty);
     const action = await this.#committing;
     this.#committing = null;
     for (const partition of dirty) {
@@ -96,7 +111,38 @@ export class Committer {
     else await new Promise<void>((resolve) => this.#runtime.endOfTurn(resolve));
     this.#isScheduled = false;
     await this.commit([...this.#partitions.values()]);
-    if ([...this.#partitions.values()].some(({ isDirty }) => isDirty)) this.schedule();
+    const partitions = [...this.#partitions.values()];
+    if (partitions.some(({ isDirty }) => isDirty)) this.schedule();
+    else if (!this.#isScheduled && partitions.some((partition) => this.#mayBeMovedBack(partition)))
+      this.#commitSoon(Math.max(intervalMs, repeatMs));
+  }
+
+  /** Where handlers run their own transactions, plain commits cannot be avoided. What a late one may overwrite is committed repeatedly. */
+  #mayBeMovedBack({ isInTransactions, isCommittable }: Partition): boolean {
+    return this.#unansweredIn !== null && isInTransactions === true && isCommittable;
+  }
+
+  async #transact(transactions: TransactionRunner, partitions: readonly Partition[]): Promise<GroupAction> {
+    const memberOf = () => {
+      const { memberId, generation, groupInstanceId } = this.#identity;
+      return generation < 0 ? null : { groupId: this.#groupId, memberId, generationId: generation, groupInstanceId };
+    };
+    try {
+      if (memberOf() !== null) await commitInTransaction(transactions, partitions, memberOf);
+      if (memberOf() === null) return 'lost';
+      this.#troubles.ended(place);
+      for (const partition of partitions) if (this.#blocked.delete(partition)) this.#troubles.ended(placeOf(partition));
+      return 'fine';
+    } catch (error) {
+      const isStopped = stoppedCodes.includes(fieldOf(error, 'code'));
+      const blocked = partitions.filter(
+        ({ committedTo, hasWork, isWorkedOn }) => committedTo < 0 && hasWork && isWorkedOn,
+      );
+      for (const partition of blocked) this.#blocked.add(partition);
+      for (const each of [place, ...blocked.map(placeOf)])
+        this.#troubles.failed(each, error, isStopped ? 0 : patienceMs);
+      return isStopped ? 'refused' : 'again';
+    }
   }
 
   async #send(partitions: readonly Partition[]): Promise<GroupAction> {
@@ -153,10 +199,12 @@ export class Committer {
         }
       }
       if (worst === 'fine') this.#troubles.ended(place);
+      if (worst === 'fine' && this.#unansweredIn !== generation) this.#unansweredIn = null;
       // While it joins, the group may be a generation ahead of what this member has heard. Only the answer to that says whether it is still in.
       const isDealtAnew = this.#identity.state !== 'stable' || this.#identity.generation !== generation;
       return worst === 'lost' && isDealtAnew ? 'rejoin' : worst;
     } catch (error) {
+      this.#unansweredIn = generation;
       this.#troubles.failed(place, error, patienceMs);
       return 'again';
     }

@@ -173,9 +173,13 @@ export class Partition implements TopicPartition {
    * otherwise begin at a later end. Not while a transaction may commit more: written after it, an older offset would turn the group back.
    */
   get isDirty(): boolean {
+    return this.isCommittable && this.handledTo !== this.committedTo;
+  }
+
+  get isCommittable(): boolean {
     if (this.#state === 'gone' || (this.isBusy && this.isInTransactions)) return false;
     // -1: the group is to say how far it is. Committed, it would make the group forget its place.
-    return this.handledTo >= 0 && this.handledTo !== this.committedTo;
+    return this.handledTo >= 0;
   }
 
   /** A transaction from before it was set elsewhere may have committed its own offset since: whatever was committed is to be written again. */

@@ -438,9 +438,8 @@ test('X7: a commit of where it began that was refused is not repeated beside the
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     const producer = await transactional(group);
-    const rebalanceInProgress = 27;
-    const refused = group.cluster.faults.answerWith(rebalanceInProgress, { api: 'offsetCommit' });
-    const late = group.cluster.faults.delay({ api: 'offsetCommit', nth: 2, times: 2 }, { requestMs: 3_000 });
+    const refused = group.cluster.faults.answerWith(protocolErrorCodes.ILLEGAL_GENERATION, { api: 'txnOffsetCommit' });
+    const late = group.cluster.faults.delay({ api: 'txnOffsetCommit', nth: 2, times: 2 }, { requestMs: 3_000 });
     await group.consume({
       transactions: producer,
       handle: () => group.pause(2_000),
@@ -541,8 +540,7 @@ test('X7: where it began is committed before the first transaction, also when th
   await group.play(async () => {
     await group.send(numbers(3));
     const producer = await transactional(group);
-    const { COORDINATOR_LOAD_IN_PROGRESS } = protocolErrorCodes;
-    group.cluster.faults.answerWith(COORDINATOR_LOAD_IN_PROGRESS, { api: 'offsetCommit', times: 3 });
+    group.cluster.faults.answerWith(protocolErrorCodes.ILLEGAL_GENERATION, { api: 'txnOffsetCommit', times: 3 });
     const committedThen: (number | null)[] = [];
     const consumer = await group.consume({
       from: 'latest',

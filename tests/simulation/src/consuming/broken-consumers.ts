@@ -132,7 +132,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: 'const dirty = partitions.filter(({ isDirty }) => isDirty);',
+        find: 'const dirty = partitions.filter((partition) => partition.isDirty || this.#mayBeMovedBack(partition));',
         replace: `const ever = (this.ever ??= new Set());
         for (const each of this.#partitions.values()) ever.add(each);
         const dirty = [...ever].filter(({ handledTo }) => handledTo >= 0);`,

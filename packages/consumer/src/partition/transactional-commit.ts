@@ -1,0 +1,38 @@
+import type { GroupMetadata } from '../model/handler.ts';
+import { fieldOf } from '../model/thrown.ts';
+import type { TransactionRunner } from '../model/transaction-runner.ts';
+import type { Partition } from './partition.ts';
+
+/**
+ * Commits the partitions' offsets in a transaction of their own. A plain OffsetCommit that the network delays would overwrite what later
+ * transactions committed; a delayed TxnOffsetCommit is fenced by the producer epoch.
+ *
+ * `memberOf` gives the member's identity when the transaction runs, or `null` outside the group.
+ * @throws what the transaction rejects with.
+ */
+export async function commitInTransaction(
+  transactions: TransactionRunner,
+  partitions: readonly Partition[],
+  memberOf: () => GroupMetadata | null,
+): Promise<void> {
+  const offsets = new Map<Partition, number>();
+  try {
+    await transactions.transaction(async (tx) => {
+      // It may have waited for other transactions, so offsets and ownership are read only now.
+      const member = memberOf();
+      if (member === null) return;
+      for (const each of partitions.filter(({ isDirty }) => isDirty)) {
+        const { topic, partition, handledTo, epochs, group } = each;
+        const nextOffset = BigInt(handledTo);
+        const leaderEpoch = epochs.before(handledTo);
+        tx.consumed({ ...group, ...member }, [{ topic, partition, offset: nextOffset - 1n, nextOffset, leaderEpoch }]);
+        offsets.set(each, handledTo);
+      }
+    });
+  } catch (error) {
+    // It may have committed all the same.
+    if (fieldOf(error, 'outcome') === 'unknown') for (const partition of offsets.keys()) partition.committedTo = -1;
+    throw error;
+  }
+  for (const [partition, offset] of offsets) partition.committedTo = offset;
+}
