@@ -3,27 +3,32 @@ import { defineConfig } from 'vitest/config';
 import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 const conditions = ['@sendonce/source'];
-/** What takes long and breaks rarely: `npm run test:long`, and not `npm test`. */
+/** Slow tests that rarely break: run by `npm run test:long`, not by `npm test`. */
 const long = '**/*.long.test.ts';
-const storm = 'tests/chaos/test/storm.test.ts';
-/** They wait by the clock, for a minute or for many time-outs, and use little of the machine: three at a time find room on two cores. */
+const chaosTest = 'tests/chaos/test/storm.test.ts';
+/** These mostly wait on real timeouts and use little CPU, so three at a time fit on two cores. */
 const patient = [
-  storm,
+  chaosTest,
   'packages/transport-kafka/test/conformance.test.ts',
   'packages/transport-kafka/test/consume-process-produce.test.ts',
   'packages/consumer-dedup/test/conformance.test.ts',
   'packages/consumer-dedup/test/redis-sentinel.test.ts',
 ];
 
-/** Brokers and databases take their time, to start most of all. */
-const patience = { testTimeout: 120_000, hookTimeout: 180_000 };
+/** Brokers and databases are slow, especially to start. */
+const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
+/**
+ * On a shared CI machine a test against real services is retried once, which `npm test` reports. Unit, simulation and long tests are never
+ * retried: a retry would hide a bug that depends on the seed or on timing.
+ */
+const serviceRetry = process.env.CI === undefined ? 0 : 1;
 
-/** The storm lasts longest, so what runs beside it must not run before it. */
-class StormFirst extends BaseSequencer {
+/** The chaos test takes longest, so it starts first. */
+class ChaosFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const sorted = await super.sort(files);
-    const isStorm = ({ moduleId }: TestSpecification): boolean => moduleId.endsWith(storm);
-    return [...sorted.filter(isStorm), ...sorted.filter((file) => !isStorm(file))];
+    const isChaos = ({ moduleId }: TestSpecification): boolean => moduleId.endsWith(chaosTest);
+    return [...sorted.filter(isChaos), ...sorted.filter((file) => !isChaos(file))];
   }
 }
 
@@ -33,9 +38,13 @@ export default defineConfig({
   test: {
     execArgv: ['--conditions=@sendonce/source'],
     pool: 'forks',
-    sequence: { sequencer: StormFirst },
-    // Nobody sees a shared machine's bad moment again: there a failed test has a second try, which `npm test` tells of. Elsewhere it has none.
-    retry: process.env.CI === undefined ? 0 : 1,
+    sequence: { sequencer: ChaosFirst },
+    // `npm test -- --project unit --coverage` writes coverage/index.html.
+    coverage: {
+      include: ['packages/*/src/**/*.ts'],
+      exclude: ['**/*.{test,testkit}.ts'],
+      reporter: ['text-summary', 'html'],
+    },
     // A test's name is a sentence, in tables, too.
     taskTitleValueFormatTruncate: 0,
     projects: [
@@ -61,7 +70,8 @@ export default defineConfig({
           name: 'services',
           include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts'],
           exclude: ['**/node_modules/**', ...patient, long],
-          ...patience,
+          ...serviceTimeouts,
+          retry: serviceRetry,
           maxWorkers: 2,
           sequence: { groupOrder: 1 },
         },
@@ -71,7 +81,8 @@ export default defineConfig({
         test: {
           name: 'patient',
           include: patient,
-          ...patience,
+          ...serviceTimeouts,
+          retry: serviceRetry,
           maxWorkers: 3,
           sequence: { groupOrder: 2 },
         },
@@ -82,8 +93,8 @@ export default defineConfig({
           name: 'long',
           include: [long],
           exclude: ['**/node_modules/**'],
-          ...patience,
-          // Storms and the soak wait by the clock for a quarter of an hour: others compute meanwhile.
+          ...serviceTimeouts,
+          // The chaos and soak tests mostly wait, for a quarter of an hour, so other tests run meanwhile.
           maxWorkers: 2,
           maxConcurrency: availableParallelism(),
           sequence: { groupOrder: 3 },

@@ -1,6 +1,6 @@
 name: Nightly
-# What takes too long for each change: storms, thousands of simulated seeds, the release rehearsal, other people's clients, older brokers,
-# the page at all sizes.
+# Tests too slow for every change: chaos tests, thousands of simulation seeds, the release rehearsal, third-party clients, older brokers,
+# and the explainer page at all sizes.
 on:
   schedule:
     - cron: '17 2 * * *'
@@ -10,7 +10,7 @@ permissions:
 jobs:
   long:
     runs-on: ubuntu-24.04
-    timeout-minutes: 40 # half an hour is the promise
+    timeout-minutes: 40 # expected to take half an hour
     steps:
       - uses: actions/checkout@3d3c42e5aac5ba805825da76410c181273ba90b1 # v7.0.1
         with:

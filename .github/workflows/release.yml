@@ -11,7 +11,7 @@ jobs:
   # Runs all of the project's code, and may change nothing. What it packed is what is published.
   test:
     runs-on: ubuntu-24.04
-    timeout-minutes: 60
+    timeout-minutes: 100 # the limits of the CI and nightly jobs together
     permissions:
       contents: read
     outputs:
@@ -25,6 +25,7 @@ jobs:
         with:
           node-version-file: .node-version
       - run: sudo env "PATH=$PATH" bash .ci/run
+      - run: sudo env "PATH=$PATH" npm run test:long
       - run: sudo chown -R "$USER" .
       - id: mode
         uses: changesets/action/select-mode@8488615a623b1b9c987934bb89eae8af6a946ac1 # v2.1.1
