@@ -1,5 +1,5 @@
 import { heartbeat, joinGroup, leaveGroup, protocolErrorCodes, syncGroup } from '@sendonce/kafka-protocol';
-import type { TopicPartition } from '../model/topic-partition.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, protocolNames } from './assignment.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';
@@ -24,13 +24,9 @@ interface JoinedMember {
   readonly metadata: Uint8Array;
 }
 
-/**
- * Whether an inherited assignment was computed for this subscription. Without a basis only its partitions can show that, and a leader cannot
- * tell whether topics have grown since.
- */
-function isComputedFor(topics: readonly string[], { partitions, basis }: Assignment, isLeader: boolean): boolean {
-  if (basis === null && isLeader) return false;
-  const before = new Set(basis?.topics ?? partitions.map(({ topic }) => topic));
+/** Whether an inherited assignment is known to be final, and computed for this subscription. */
+function isComputedFor(topics: readonly string[], { basis }: Assignment): boolean {
+  const before = new Set(basis?.topics);
   return before.size === topics.length && topics.every((topic) => before.has(topic));
 }
 
@@ -125,7 +121,7 @@ export class ClassicMember implements GroupMember {
     this.#become('stable');
     const { topics } = this.#options;
     const assignment = decodeAssignment(body.assignment);
-    const isOutdated = this.#mayInherit && !isComputedFor(topics, assignment, joined.skipAssignment);
+    const isOutdated = this.#mayInherit && !isComputedFor(topics, assignment);
     this.#mayInherit = false;
     // The next JoinGroup has a new generation in its metadata, and changed metadata starts a rebalance.
     if (isOutdated) return this.join(owned, loseAll);
@@ -205,10 +201,14 @@ export class ClassicMember implements GroupMember {
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
     this.#dealt = await this.#countPartitions([...new Set(subscribers.flatMap(({ topics }) => topics))]);
     const assigned = assignPartitions(protocol, subscribers, this.#dealt);
-    return subscribers.map(({ memberId, topics }, index) => {
+    return subscribers.map(({ memberId, topics, owned }, index) => {
+      const partitions = assigned.get(memberId)!;
+      const kept = new Set(partitions.map(nameOf));
+      // What it revokes is assigned only when it rejoins. If it stops before that, its successor has to.
+      const isFinal = owned.every((partition) => kept.has(nameOf(partition)));
       const partitionCounts = memberId === this.#memberId ? this.#dealt : new Map<string, number>();
-      const basis = members[index]!.groupInstanceId === null ? null : { topics, partitionCounts };
-      return { memberId, assignment: encodeAssignment(assigned.get(memberId)!, basis) };
+      const basis = members[index]!.groupInstanceId !== null && isFinal ? { topics, partitionCounts } : null;
+      return { memberId, assignment: encodeAssignment(partitions, basis) };
     });
   }
 

@@ -47,7 +47,7 @@ export interface AssignmentBasis {
 
 export interface Assignment {
   readonly partitions: readonly TopicPartition[];
-  /** `null` for a dynamic member, and where the leader is another client or an earlier release. */
+  /** `null` for a dynamic member, for one that has partitions to revoke, and where the leader is another client or an earlier release. */
   readonly basis: AssignmentBasis | null;
 }
 

@@ -128,6 +128,21 @@ describe.each([0, 1])('static member %i of a classic group', (pod) => {
   });
 });
 
+test('partitions that a static member was revoking when it stopped are assigned after its restart', async () => {
+  const group = new SimulatedGroup(2, { topics });
+  await group.play(async () => {
+    for (const partition of [0, 1]) await group.send(['slow'], partition);
+    const first = await group.consume({ groupInstanceId: 'pod-0', handle: () => group.pause(20_000) });
+    await first.ready();
+    const other = await group.consume({ groupInstanceId: 'pod-1', handle });
+    await group.until(() => first.assignment.length === 1);
+    await first.close({ timeoutMs: 0 });
+    const successor = await group.consume({ groupInstanceId: 'pod-0', handle });
+    await group.pause(2 * settleMs);
+    expect(countOf('payments', successor, other)).toBe(2);
+  });
+});
+
 test('a restarted static leader watches topics although a broker before 3.2 does not tell it that it leads', async () => {
   const group = new SimulatedGroup(2, { topics });
   await group.play(async () => {
