@@ -2,6 +2,8 @@ import { DedupConfigError } from './model/errors.ts';
 
 /** More messages in one call would hold their keys, or their leases, for too long. */
 export const maxBatchMessages = 10_000;
+/** @deprecated Use {@link maxBatchMessages}. */
+export const MAX_BATCH_MESSAGES = 10_000;
 
 export function checkIsolation(isolate: unknown): void {
   if (isolate === 'batch' || isolate === 'message') return;

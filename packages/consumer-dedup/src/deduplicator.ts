@@ -8,9 +8,11 @@ import {
   type EachMessageOptions,
   type OnBlocked,
 } from './kafkajs/kafkajs.ts';
-import { createFingerprintReader, type FingerprintReader } from './key/fingerprint.ts';
+import { withAliases } from './key/aliased-leases.ts';
+import { createFingerprintReader, type FingerprintReader, withJsonDigest } from './key/fingerprint.ts';
 import { createKeyReader, type KeyReader, positionKey } from './key/key.ts';
 import { createKeyScope, type KeyScope } from './key/key-scope.ts';
+import { createAliasReader, type FormerKey, type Keyed } from './key/legacy-keys.ts';
 import { DedupConfigError, DedupError, KeyError, networkCode, StoreUnavailableError } from './model/errors.ts';
 import { checkExpectedOffset, expectedOffsetOf } from './model/expected-offset.ts';
 import type {
@@ -25,12 +27,14 @@ import type {
 import { callHook, type MessageWatch, type OutcomeEvent, observed } from './model/hooks.ts';
 import { reasonOf, warn } from './model/logger.ts';
 import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from './model/message.ts';
+import { strayCharacterWarning } from './model/option-values.ts';
 import { type Failed, isCommittable, type Outcome } from './model/outcome.ts';
 import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
 import { type DeduplicatorOptions, resolveOptions, type Settings } from './options.ts';
 import { type Found, failed, groupByKey, nextOffsets, type Read, spread } from './run/batch-plan.ts';
 import { batchResults } from './run/batch-results.ts';
 import { LeaseRunner } from './run/lease-runner.ts';
+import { LegacyMode } from './run/legacy-mode.ts';
 import type { Job, Runner } from './run/runner.ts';
 import { withTimeout } from './run/timeout.ts';
 import { TransactionRunner } from './run/transaction-runner.ts';
@@ -123,6 +127,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   readonly #readKey: KeyReader;
   readonly #scope: KeyScope;
   readonly #readFingerprint: FingerprintReader;
+  readonly #legacy: LegacyMode;
   readonly #runner: Runner<never>;
   readonly #running = new Set<Promise<unknown>>();
   readonly #maintainEveryMs: number;
@@ -137,10 +142,18 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     this.#readKey = createKeyReader(settings.key);
     this.#scope = createKeyScope(settings.scope);
     this.#readFingerprint = createFingerprintReader(settings.fingerprint);
-    const runner = store.kind === 'lease' ? new LeaseRunner(store, settings) : new TransactionRunner(store, settings);
+    this.#legacy = new LegacyMode(store, settings);
+    const readAliases = createAliasReader(settings.scope);
+    const aliasesOf = (keyed: Keyed) => readAliases(keyed, this.#legacy.isOn);
+    const runner =
+      store.kind === 'lease'
+        ? new LeaseRunner(withAliases(store, aliasesOf), settings)
+        : new TransactionRunner(store, settings, aliasesOf);
     // The public types pair each store with its own context; inside, the pairing is this line.
     this.#runner = runner as Runner<never>;
     this.#maintainEveryMs = Math.min(maintainMostMs, settings.retentionMs / maintainLooksPerRetention);
+    const stray = strayCharacterWarning('namespace', settings.namespace);
+    if (stray !== null) warn(settings.logger, 'SENDONCE_STRAY_CHARACTER', stray);
   }
 
   async process<T extends M, R>(
@@ -214,7 +227,9 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     await this.ready();
     const ids = new Map(topics.map((each) => (typeof each === 'string' ? [each, null] : [each.topic, each.topicId])));
     const stored = await this.#store.offsets(this.#settings.namespace, [...ids.keys()]);
-    return stored.filter(({ topic, topicId }) => topicId === null || topicId === (ids.get(topic) ?? topicId));
+    return stored
+      .map(({ topicId = null, reader = null, ...offset }) => ({ ...offset, topicId, reader }))
+      .filter(({ topic, topicId }) => topicId === null || topicId === (ids.get(topic) ?? topicId));
   }
 
   async maintain(): Promise<MaintenanceStep> {
@@ -225,6 +240,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
 
   async close(): Promise<void> {
     this.#closed = true;
+    this.#legacy.close();
     await Promise.allSettled(this.#running);
   }
 
@@ -276,6 +292,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       return new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
     }
     const found = await (this.#runner as Runner<Context>).run(job);
+    this.#legacy.count(job.groups.length);
     this.#maintainWhenDue();
     return found;
   }
@@ -295,7 +312,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   async #open(): Promise<void> {
     const { retentionMs, storeTimeoutMs, logger } = this.#settings;
     const store = this.#store;
-    const opening = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
+    const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
     const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
       (cause: unknown) => {
         if (cause instanceof DedupError) throw cause;
@@ -305,7 +322,8 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
         );
       },
     );
-    for (const warning of warnings) warn(logger, 'SENDONCE_WEAK_GUARANTEES', warning);
+    for (const warning of Array.isArray(warnings) ? warnings : []) warn(logger, 'SENDONCE_WEAK_GUARANTEES', warning);
+    await this.#legacy.open(warnings === undefined);
   }
 
   #read<T extends M>(
@@ -323,17 +341,25 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
           'commitOffsets',
         ]);
       }
-      const businessKey =
-        this.#readKey(message) ?? (onMissingKey === 'use-position' ? positionKey(source, at?.topicId) : null);
+      const position = onMissingKey === 'use-position' ? () => positionKey(source, at?.topicId) : () => null;
+      let formerKey: FormerKey | null = null;
+      const onFormer = (blank: Buffer | null): void => {
+        const key =
+          blank ?? (source.topic === null || source.partition === null || source.offset === null ? null : position());
+        if (key !== null) formerKey = { key, isBlank: blank !== null };
+      };
+      const businessKey = this.#readKey(message, onFormer) ?? position();
       if (businessKey === null) {
         throw new KeyError(
-          "the message has no key where the option `key` looks; let the producer set it, or set onMissingKey: 'use-position'",
+          "the message has no key, or a blank one, where the option `key` looks; let the producer set it, or set onMissingKey: 'use-position'",
           'MISSING_KEY',
         );
       }
       if (source.topic === null) this.#sayTopicIsMissing();
       const key = this.#scope(businessKey, message, source.topic, at?.originalTopic);
-      return { message, index, key, businessKey, source, fingerprint: this.#readFingerprint(message), note };
+      const fingerprint = this.#readFingerprint(message);
+      const kept = this.#settings.fingerprint === 'value' ? withJsonDigest(note, message, fingerprint!) : note;
+      return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept };
     } catch (error) {
       return unreadable(error);
     }

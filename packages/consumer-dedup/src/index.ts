@@ -1,4 +1,4 @@
-export { maxBatchMessages } from './call-checks.ts';
+export { MAX_BATCH_MESSAGES, maxBatchMessages } from './call-checks.ts';
 export {
   type BatchContextOf,
   type BatchOptions,
@@ -17,7 +17,14 @@ export type {
   Verdict,
 } from './kafkajs/kafkajs.ts';
 export type { FingerprintSource } from './key/fingerprint.ts';
-export { idempotencyKeyHeader, type KeySource, type KeyValue, maxPlainKeyBytes } from './key/key.ts';
+export {
+  IDEMPOTENCY_KEY_HEADER,
+  idempotencyKeyHeader,
+  type KeySource,
+  type KeyValue,
+  MAX_PLAIN_KEY_BYTES,
+  maxPlainKeyBytes,
+} from './key/key.ts';
 export { type MemoryStoreOptions, memoryStore } from './memory/memory-store.ts';
 export {
   ConflictError,
@@ -90,6 +97,8 @@ export type {
   Lease,
   LeasedAnswer,
   LeaseStore,
+  LegacyKeysAnswer,
+  LegacyKeysQuery,
   MaintenanceStep,
   NextOffset,
   StoredOffset,

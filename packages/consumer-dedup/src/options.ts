@@ -2,10 +2,10 @@ import { checkOptions } from './call-checks.ts';
 import type { FingerprintSource } from './key/fingerprint.ts';
 import { idempotencyKeyHeader, type KeySource } from './key/key.ts';
 import { checkOriginalTopics, type KeyScopeOptions } from './key/key-scope.ts';
-import { DedupConfigError } from './model/errors.ts';
 import { type DedupHooks, hookNames } from './model/hooks.ts';
 import type { DedupLogger } from './model/logger.ts';
 import type { ConsumedMessage, OriginalTopic } from './model/message.ts';
+import { choice, fail, flag, flagOrAuto, given, wholeNumber } from './model/option-values.ts';
 import type { DedupStore } from './model/store.ts';
 
 export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
@@ -27,6 +27,11 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    * holds those of several, the header that tells: `{ failed: { header: 'original-topic' } }`.
    */
   readonly originalTopics?: Readonly<Record<string, OriginalTopic>> | undefined;
+  /**
+   * Whether keys are also read and written in format 1, without topic and tenant, as the first release stored them. That doubles the store's
+   * work. `'auto'`, the default: while the store has such keys. A store of your own is not searched: set `true` if it has some.
+   */
+  readonly legacyKeys?: boolean | 'auto' | undefined;
   /** What tells a resend from another payload under the same key. `'value'` by default. */
   readonly fingerprint?: FingerprintSource<M> | undefined;
   /** How long a processed key is remembered, at least. Longer than the longest replay you might do (rule D8). 7 days by default. */
@@ -60,6 +65,7 @@ export interface Settings {
   readonly namespace: string;
   readonly key: KeySource;
   readonly scope: KeyScopeOptions;
+  readonly legacyKeys: boolean | 'auto';
   readonly fingerprint: FingerprintSource;
   readonly retentionMs: number;
   readonly onMissingKey: 'fail' | 'use-position';
@@ -86,6 +92,7 @@ const known: readonly (keyof DeduplicatorOptions<DedupStore>)[] = [
   'scope',
   'tenant',
   'originalTopics',
+  'legacyKeys',
   'fingerprint',
   'retentionMs',
   'onMissingKey',
@@ -117,38 +124,40 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
   if (logger !== undefined && typeof logger?.warn !== 'function') {
     fail('logger', 'must have the method warn(message); leave it out to have Node print warnings');
   }
-  if (store.kind === 'lease' && options.commitOffsets) {
+  const commitOffsets = flag('commitOffsets', options.commitOffsets);
+  if (store.kind === 'lease' && commitOffsets) {
     fail(
       'commitOffsets',
       `needs a store with transactions; the ${store.name} store has none: leave it out, or use Postgres`,
     );
   }
   const { tenant, originalTopics = {} } = options;
-  const scope = choice('scope', options.scope ?? 'topic', ['topic', 'namespace']);
+  const scope = choice('scope', options.scope, ['topic', 'namespace']);
   checkOriginalTopics(originalTopics);
   if (scope === 'namespace' && options.originalTopics !== undefined) {
     fail('originalTopics', "has no meaning with scope: 'namespace'; leave one of them out", 'scope');
   }
-  const retentionMs = duration('retentionMs', options.retentionMs ?? 7 * dayMs, 1000, maxRetentionMs);
-  const leaseMs = duration('leaseMs', options.leaseMs ?? Math.min(30_000, retentionMs), 100, maxTimerMs);
+  const retentionMs = wholeNumber('retentionMs', options.retentionMs, 7 * dayMs, 1000, maxRetentionMs);
+  const leaseMs = wholeNumber('leaseMs', options.leaseMs, Math.min(30_000, retentionMs), 100, maxTimerMs);
   if (leaseMs > retentionMs)
     fail('leaseMs', `is ${leaseMs}, longer than retentionMs, ${retentionMs}; make it shorter`, 'retentionMs');
-  const onInProgress = choice('onInProgress', options.onInProgress ?? 'wait', ['wait', 'report']);
-  if (onInProgress === 'report' && options.waitMs !== undefined) {
+  const onInProgress = choice('onInProgress', options.onInProgress, ['wait', 'report']);
+  if (onInProgress === 'report' && given(options.waitMs) !== undefined) {
     fail('waitMs', "has no meaning with onInProgress: 'report'; leave one of them out", 'onInProgress');
   }
   return {
     namespace,
-    key: (options.key ?? { header: idempotencyKeyHeader }) as KeySource,
+    key: (given(options.key) ?? { header: idempotencyKeyHeader }) as KeySource,
     scope: { scope, tenant: tenant as KeySource | undefined, originalTopics },
-    fingerprint: (options.fingerprint ?? 'value') as FingerprintSource,
+    legacyKeys: flagOrAuto('legacyKeys', options.legacyKeys),
+    fingerprint: (given(options.fingerprint) ?? 'value') as FingerprintSource,
     retentionMs,
-    onMissingKey: choice('onMissingKey', options.onMissingKey ?? 'fail', ['fail', 'use-position']),
-    waitMs: onInProgress === 'report' ? 0 : duration('waitMs', options.waitMs ?? 30_000, 1, maxTimerMs),
+    onMissingKey: choice('onMissingKey', options.onMissingKey, ['fail', 'use-position']),
+    waitMs: onInProgress === 'report' ? 0 : wholeNumber('waitMs', options.waitMs, 30_000, 1, maxTimerMs),
     keepResult: flag('keepResult', options.keepResult),
-    storeTimeoutMs: duration('storeTimeoutMs', options.storeTimeoutMs ?? 30_000, 1, maxTimerMs),
+    storeTimeoutMs: wholeNumber('storeTimeoutMs', options.storeTimeoutMs, 30_000, 1, maxTimerMs),
     leaseMs,
-    commitOffsets: flag('commitOffsets', options.commitOffsets),
+    commitOffsets,
     hooks,
     logger,
   };
@@ -162,26 +171,4 @@ function checkNamespace(namespace: unknown): void {
     !namespace.includes('\0') &&
     Buffer.byteLength(namespace) <= maxNamespaceBytes;
   if (!usable) fail('namespace', `must be text of 1 to ${maxNamespaceBytes} bytes without NUL, such as 'ledger'`);
-}
-
-function duration(field: string, value: unknown, min: number, max: number): number {
-  if (!Number.isSafeInteger(value) || (value as number) < min || (value as number) > max) {
-    fail(field, `is ${String(value)}; it must be a whole number of milliseconds from ${min} to ${max}`);
-  }
-  return value as number;
-}
-
-function flag(field: string, value: unknown): boolean {
-  if (value !== undefined && typeof value !== 'boolean') fail(field, `is ${String(value)}; it must be true or false`);
-  return value === true;
-}
-
-function choice<T extends string>(field: string, value: T, choices: readonly T[]): T {
-  if (!choices.includes(value))
-    fail(field, `is ${JSON.stringify(value)}; it must be one of ${choices.map((c) => `'${c}'`).join(', ')}`);
-  return value;
-}
-
-function fail(field: string, problem: string, ...others: string[]): never {
-  throw new DedupConfigError(`${field}: ${problem}`, [field, ...others]);
 }

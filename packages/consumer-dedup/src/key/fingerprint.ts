@@ -1,9 +1,11 @@
 import { hash } from 'node:crypto';
 import { DedupConfigError } from '../model/errors.ts';
 import type { ConsumedMessage } from '../model/message.ts';
+import type { StoredRecord } from '../model/store.ts';
+import { jsonDocument, normalizeJson } from './json-text.ts';
 
 /**
- * What is compared to tell a resend from another payload under the same key: the value's bytes, nothing, or what a
+ * What is compared to tell a resend from another payload under the same key: the value (JSON in any member order and spacing), nothing, or what a
  * function returns (for payloads that carry, say, the time they were sent).
  */
 export type FingerprintSource<M extends ConsumedMessage = ConsumedMessage> =
@@ -15,7 +17,7 @@ export type FingerprintSource<M extends ConsumedMessage = ConsumedMessage> =
 export type FingerprintReader = (message: ConsumedMessage) => Buffer | null;
 
 export function createFingerprintReader(source: FingerprintSource): FingerprintReader {
-  if (source === false) return () => null;
+  if (source === false || String(source).toLowerCase() === 'false') return () => null;
   if (source === 'value') return ({ value }) => sha256(tagged(value));
   if (typeof source === 'function') return (message) => sha256(source(message));
   throw new DedupConfigError(`fingerprint: write 'value', false or a function, not ${JSON.stringify(source)}`, [
@@ -26,6 +28,52 @@ export function createFingerprintReader(source: FingerprintSource): FingerprintR
 /** By way of text: a `Buffer` straight from `hash` takes three times as long (1,021 ns against 320 for 100 bytes, Node 24). */
 function sha256(bytes: Uint8Array | string): Buffer {
   return Buffer.from(hash('sha256', bytes, 'binary'), 'latin1');
+}
+
+/**
+ * The fingerprint stays the hash of the bytes, which is what earlier releases compare. The hash of normalized JSON goes at
+ * the end of the claim's note, which every store keeps and no release compares.
+ */
+const jsonTag = / ?json:([\w-]{22})$/;
+const jsonDigestBytes = 16;
+const maxNoteLength = 256;
+
+/** What is compared of a message. */
+export interface Payload {
+  readonly message: ConsumedMessage;
+  readonly fingerprint: Buffer | null;
+  readonly note: string | null;
+}
+
+/** Adds the digest of a JSON value to a note, unless the value is normalized already and its fingerprint is that digest. */
+export function withJsonDigest(note: string | null, { value }: ConsumedMessage, fingerprint: Buffer): string | null {
+  const text = value === null || value === undefined ? null : jsonDocument(value);
+  if (text === null) return note;
+  const digest = digestOf(sha256(normalizeJson(text)));
+  if (digest === digestOf(fingerprint)) return note;
+  const whole = `${note === null ? '' : `${note} `}json:${digest}`;
+  return whole.length <= maxNoteLength ? whole : note;
+}
+
+/** The note as its hook gave it. */
+export function withoutJsonDigest(note: string | null): string | null {
+  return note?.replace(jsonTag, '') || null;
+}
+
+/** Whether a record may be of this payload: the same bytes, the same JSON, or nothing to compare. */
+export function isSamePayload({ message, fingerprint, note }: Payload, record: StoredRecord): boolean {
+  if (!fingerprintsDiffer(record.fingerprint, fingerprint)) return true;
+  const own = jsonTag.exec(note ?? '')?.[1];
+  const stored = jsonTag.exec(record.note ?? '')?.[1] ?? digestOf(record.fingerprint!);
+  if (own === undefined) return stored === digestOf(fingerprint!);
+  if (stored === own) return true;
+  // Earlier releases stored no digest. Their payload was most likely compact, in the order of this one.
+  const text = jsonDocument(message.value ?? '');
+  return text !== null && stored === digestOf(sha256(normalizeJson(text, 'as-written')));
+}
+
+function digestOf(fingerprint: Uint8Array): string {
+  return Buffer.from(fingerprint).toString('base64url', 0, jsonDigestBytes);
 }
 
 /** Two fingerprints tell payloads apart only when both are there. */

@@ -121,7 +121,7 @@ it('D1: a message is shown by its own key, and stored under one with its scope t
     });
     return scope(Buffer.from(key), {}, topic).toString('latin1');
   };
-  const scoped = fc.tuple(part, fc.option(part), part);
+  const scoped = fc.tuple(part, fc.option(part.filter((tenant) => /[^\s\u0085\u200b\u2060]/.test(tenant))), part);
   fc.assert(
     fc.property(scoped, scoped, (a, b) => {
       expect(stored(a) === stored(b)).toBe(JSON.stringify(a) === JSON.stringify(b));

@@ -29,7 +29,7 @@ describe('D1: where the key is found', () => {
   it.each([
     ['no headers', undefined],
     ['null headers', null],
-    ['another name', { 'Idempotency-Key': 'p1' }],
+    ['another name', { 'idempotency-id': 'p1' }],
     ['no value', { 'idempotency-key': undefined }],
     ['an empty value', { 'idempotency-key': '' }],
     ['a name of every object', Object.create({ 'idempotency-key': 'inherited' })],
@@ -79,15 +79,14 @@ describe('D1: keys that are not exact are refused rather than taken for one anot
 describe('D1: numbers and bytes in JSON count only as they are written', () => {
   const byPointer = createKeyReader({ jsonPointer: '/id' });
 
-  it.each(['9007199254740990.6', '1.00000000000000000001', '1.0', '1e3', '12345678901234567890'])(
-    'the number %s is refused',
-    (number) => {
-      expect(() => byPointer({ value: `{"id":${number}}` })).toThrow(KeyError);
-    },
-  );
+  it.each(['9007199254740990.6', '1.00000000000000000001', '1.0', '1e3'])('the number %s is refused', (number) => {
+    expect(() => byPointer({ value: `{"id":${number}}` })).toThrow(KeyError);
+  });
 
   it.each([
     ['9007199254740991', '9007199254740991'],
+    ['9007199254740993', '9007199254740993'],
+    ['-12345678901234567890', '-12345678901234567890'],
     ['-5', '-5'],
     ['0', '0'],
   ])('the number %s is the key %s', (number, key) => {
@@ -117,7 +116,7 @@ describe('D1: stored keys', () => {
 
   it('are different for different keys, and the same for text and its UTF-8', () => {
     const keys = fc.oneof(
-      fc.string({ unit: 'binary', minLength: 1, maxLength: 400 }),
+      fc.string({ unit: 'binary', minLength: 1, maxLength: 400 }).filter((key) => byFunction(key) !== null),
       fc.constantFrom('sha256:', 'position:'),
     );
     fc.assert(

@@ -1,17 +1,27 @@
 import { hash } from 'node:crypto';
 import { DedupConfigError, KeyError } from '../model/errors.ts';
-import { type ConsumedMessage, headerValues, type MessageSource } from '../model/message.ts';
+import {
+  type ConsumedMessage,
+  type HeaderValue,
+  headerNames,
+  headerValues,
+  type MessageSource,
+} from '../model/message.ts';
+import { given } from '../model/option-values.ts';
 import { parseJsonPointer, resolveJsonPointer } from './json-pointer.ts';
+import { hasRegistryFrame, jsonText } from './json-text.ts';
 
 /** The header that carries the key unless the caller says otherwise; a producer can set it from the record. */
 export const idempotencyKeyHeader = 'idempotency-key';
+/** @deprecated Use {@link idempotencyKeyHeader}. */
+export const IDEMPOTENCY_KEY_HEADER = 'idempotency-key';
 
 /** What a key may be: text (used as UTF-8), bytes, or an integer (used as its decimal text). */
 export type KeyValue = string | Uint8Array | number | bigint;
 
 /**
- * Where the business's key is found (rule D1): a header, a JSON pointer into the value, the record key, or a function.
- * A function that returns `undefined` or `null` says that the message has none.
+ * Where the business's key is found (rule D1): a header in any letter case, a JSON pointer into the value, the record key, or a function.
+ * A function that returns `undefined` or `null` says that the message has none, and so does a blank key.
  */
 export type KeySource<M extends ConsumedMessage = ConsumedMessage> =
   | { readonly header: string }
@@ -21,40 +31,46 @@ export type KeySource<M extends ConsumedMessage = ConsumedMessage> =
 
 /** Keys up to this many bytes are stored as they are; longer ones as their SHA-256, never cut. */
 export const maxPlainKeyBytes = 200;
+/** @deprecated Use {@link maxPlainKeyBytes}. */
+export const MAX_PLAIN_KEY_BYTES = 200;
 
 const hashedPrefix = Buffer.from('sha256:');
 const positionPrefix = Buffer.from('position:');
 
-/** Reads a message's key as the bytes that stores keep; `null` when it has none. Throws {@link KeyError} for one that can't be used. */
-export type KeyReader = (message: ConsumedMessage) => Buffer | null;
+/**
+ * Reads a message's key as the bytes that stores keep; `null` when it has none. Throws {@link KeyError} for one that can't be used.
+ * `onFormer` is called where earlier releases read something else: a blank key, or none (`null`) for a header in another letter case.
+ */
+export type KeyReader = (message: ConsumedMessage, onFormer?: OnFormer) => Buffer | null;
+type OnFormer = (key: Buffer | null) => void;
 
 /** Builds the reader for a {@link KeySource}. Throws {@link DedupConfigError} for one that makes no sense, naming the option. */
 export function createKeyReader(source: KeySource, option = 'key'): KeyReader {
   const read = createSourceReader(source, option);
-  return (message) => {
-    const value = read(message);
+  return (message, onFormer) => {
+    const value = read(message, onFormer);
     if (value === null || value === undefined) return null;
     const bytes = keyBytes(value);
-    return bytes.length === 0 ? null : storedKey(bytes);
+    if (!isBlank(bytes)) return storedKey(bytes);
+    if (bytes.length > 0) onFormer?.(storedKey(bytes));
+    return null;
   };
 }
 
-function createSourceReader(source: KeySource, option: string): (message: ConsumedMessage) => unknown {
-  if (typeof source === 'function') return source;
-  if (source === 'record-key') return (message) => message.key;
+function createSourceReader(
+  source: KeySource,
+  option: string,
+): (message: ConsumedMessage, onFormer: OnFormer | undefined) => unknown {
+  if (typeof source === 'function') return (message) => source(message);
+  if (given(source) === 'record-key') return (message) => message.key;
   if (typeof source === 'object' && source !== null) {
     if ('header' in source && typeof source.header === 'string' && source.header !== '') {
-      return (message) => onlyHeaderValue(message, source.header);
+      return headerReader(source.header);
     }
     if ('jsonPointer' in source && typeof source.jsonPointer === 'string') {
       const tokens = parseJsonPointer(source.jsonPointer, option);
-      return (message) => {
-        const text = textOf(message, source.jsonPointer);
-        if (text === null) return undefined;
-        const value = resolveJsonPointer(parseJson(text, source.jsonPointer), tokens);
-        if (typeof value === 'number') checkIsExact(value, text, tokens);
-        return value;
-      };
+      return ({ value }) =>
+        value === null || value === undefined ? null : readJson(value, source.jsonPointer, tokens);
     }
   }
   throw new DedupConfigError(
@@ -63,36 +79,65 @@ function createSourceReader(source: KeySource, option: string): (message: Consum
   );
 }
 
-function onlyHeaderValue(message: ConsumedMessage, name: string): Uint8Array | string | null {
-  const values = headerValues(message.headers, name).filter((value) => value !== null && value !== undefined);
-  const first = values[0];
-  if (first === undefined) return null;
-  if (values.length === 1) return first;
-  const bytes = keyBytes(first);
-  if (values.some((value) => !keyBytes(value).equals(bytes))) {
-    throw new KeyError(
-      `the header ${JSON.stringify(name)} is there ${values.length} times with different values`,
-      'UNUSABLE_KEY',
+/** The header with exactly this name comes first, so that keys which are stored already stay the same. */
+function headerReader(name: string): (message: ConsumedMessage, onFormer: OnFormer | undefined) => Buffer | null {
+  const folded = (each: string): string => each.trim().toLowerCase();
+  const wanted = folded(name);
+  return ({ headers }, onFormer) => {
+    const exact = onlyValue(headerValues(headers, name), name);
+    if (exact !== null && !isBlank(exact)) return exact;
+    const spellings = headerNames(headers).filter((each) => each !== name && folded(each) === wanted);
+    const other = onlyValue(
+      spellings.flatMap((each) => headerValues(headers, each)),
+      name,
     );
-  }
-  return first;
+    if (other === null || isBlank(other)) return exact;
+    onFormer?.(exact === null || exact.length === 0 ? null : storedKey(exact));
+    return other;
+  };
 }
 
-/** Bytes that are no UTF-8 would all become U+FFFD, and two different keys would be one. */
-const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
-
-function textOf({ value }: ConsumedMessage, pointer: string): string | null {
-  if (value === null || value === undefined) return null;
-  if (typeof value === 'string') return value;
-  try {
-    return strictUtf8.decode(value);
-  } catch (cause) {
-    throw new KeyError(
-      `the value is not UTF-8, so the key at ${JSON.stringify(pointer)} can't be read`,
-      'UNUSABLE_KEY',
-      { cause },
-    );
+/** A blank value counts only where there is no other. */
+function onlyValue(values: readonly HeaderValue[], name: string): Buffer | null {
+  let found: Buffer | null = null;
+  for (const value of values) {
+    if (value === null || value === undefined) continue;
+    const bytes = keyBytes(value);
+    if (found === null || isBlank(found)) found = bytes;
+    else if (!isBlank(bytes) && !bytes.equals(found)) {
+      throw new KeyError(
+        `the header ${JSON.stringify(name)} is there ${values.length} times with different values`,
+        'UNUSABLE_KEY',
+      );
+    }
   }
+  return found;
+}
+
+/** Empty, or nothing but whitespace and invisible characters: what an unset field or template leaves. */
+function isBlank(key: Buffer): boolean {
+  const first = key[0] ?? 0x20;
+  return (first <= 0x20 || first >= 0xc2) && /^[\s\u0085\u200b\u2060]*$/.test(key.toString());
+}
+
+function readJson(value: Uint8Array | string, pointer: string, tokens: readonly string[]): unknown {
+  const unreadable = (problem: string, cause: unknown): KeyError => {
+    const framed = hasRegistryFrame(value)
+      ? ' after its schema registry frame (Avro or Protobuf needs a function as key)'
+      : '';
+    const message = `the value is not ${problem}${framed}, so the key at ${JSON.stringify(pointer)} can't be read`;
+    return new KeyError(message, 'UNUSABLE_KEY', { cause });
+  };
+  let text: string | undefined;
+  let document: unknown;
+  try {
+    text = jsonText(value);
+    document = JSON.parse(text);
+  } catch (cause) {
+    throw unreadable(text === undefined ? 'UTF-8' : 'JSON', cause);
+  }
+  const key = resolveJsonPointer(document, tokens);
+  return typeof key === 'number' ? exactInteger(key, text, tokens) : key;
 }
 
 /** How a number was written, where the platform tells (Node 22 and later). */
@@ -103,29 +148,18 @@ class WrittenNumber {
   }
 }
 
-/** JSON.parse rounds: 9007199254740990.6 and 9007199254740991 would be one key. So a number counts only as it is written. */
-function checkIsExact(value: number, text: string, tokens: readonly string[]): void {
+/** JSON.parse rounds fractions, and integers above 2^53: different keys would be one. So a number counts as it is written. */
+function exactInteger(value: number, text: string, tokens: readonly string[]): number | string {
   const reviver = (_: string, each: unknown, context?: { readonly source?: string }): unknown =>
     typeof each === 'number' ? new WrittenNumber(context?.source) : each;
   const written = resolveJsonPointer(JSON.parse(text, reviver), tokens);
   const source = written instanceof WrittenNumber ? written.text : undefined;
-  if (source === undefined || /^-?\d+$/.test(source)) return;
+  if (source === undefined) return value;
+  if (/^-?\d+$/.test(source)) return Number.isSafeInteger(value) ? value : source;
   throw new KeyError(
     `the key is the number ${source}, read as ${value}; send it as text or as an integer`,
     'UNUSABLE_KEY',
   );
-}
-
-function parseJson(text: string, pointer: string): unknown {
-  try {
-    return JSON.parse(text);
-  } catch (cause) {
-    throw new KeyError(
-      `the value is not JSON, so the key at ${JSON.stringify(pointer)} can't be read`,
-      'UNUSABLE_KEY',
-      { cause },
-    );
-  }
 }
 
 function keyBytes(value: unknown): Buffer {

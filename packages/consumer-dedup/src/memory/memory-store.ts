@@ -1,5 +1,6 @@
-import { DedupConfigError, DedupError } from '../model/errors.ts';
+import { DedupError } from '../model/errors.ts';
 import type { MessageSource } from '../model/message.ts';
+import { wholeNumber } from '../model/option-values.ts';
 import type {
   ClaimRequest,
   DoneAnswer,
@@ -46,12 +47,9 @@ class MemoryStore implements LeaseStore {
   readonly #keys = new Map<string, Claimed>();
   #lastFence = 0;
 
-  constructor({ clock = () => performance.timeOrigin + performance.now(), maxKeys = 1_000_000 }: MemoryStoreOptions) {
-    if (!Number.isSafeInteger(maxKeys) || maxKeys < 1) {
-      throw new DedupConfigError(`maxKeys: is ${maxKeys}; it must be a whole number above 0`, ['maxKeys']);
-    }
+  constructor({ clock = () => performance.timeOrigin + performance.now(), maxKeys }: MemoryStoreOptions) {
     this.#clock = clock;
-    this.#maxKeys = maxKeys;
+    this.#maxKeys = wholeNumber('maxKeys', maxKeys, 1_000_000, 1, Number.MAX_SAFE_INTEGER);
   }
 
   async open(): Promise<void> {}

@@ -97,6 +97,16 @@ export function headerValues(headers: MessageHeaders | null | undefined, name: s
   return found;
 }
 
+/** The names of a message's headers, each once. */
+export function headerNames(headers: MessageHeaders | null | undefined): string[] {
+  if (headers instanceof Map) return [...new Set(Array.from(headers.keys(), nameOf))];
+  if (!isArray(headers)) return Object.keys(headers ?? {});
+  const names = (headers as readonly unknown[]).flatMap((header) =>
+    isArray(header) ? [nameOf(header[0] as string | Uint8Array)] : Object.keys(header as HeaderObject),
+  );
+  return [...new Set(names)];
+}
+
 function nameOf(name: string | Uint8Array): string {
   return typeof name === 'string' ? name : Buffer.from(name.buffer, name.byteOffset, name.byteLength).toString('utf8');
 }

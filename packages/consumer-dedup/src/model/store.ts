@@ -55,6 +55,25 @@ export interface Lease {
   readonly handle?: unknown;
 }
 
+/** Asks whether a namespace holds keys that an earlier release stored under other names. */
+export interface LegacyKeysQuery {
+  readonly namespace: string;
+  readonly retentionMs: number;
+  /** A regular expression that matches the start of keys with a scope: other keys are format 1. `null`: do not look for those. */
+  readonly scopedKey: string | null;
+  /** Enough messages have been handled that the response must not be `undecided`. */
+  readonly decide: boolean;
+  /** Aborted when the deduplicator closes. */
+  readonly signal: AbortSignal;
+}
+
+export interface LegacyKeysAnswer {
+  /** `undecided`: there are none yet, but a consumer that writes them may be running. */
+  readonly keys: 'present' | 'absent' | 'undecided';
+  /** Each is logged once. */
+  readonly warnings?: readonly string[] | undefined;
+}
+
 /**
  * A store where the claim and the effect are separate steps (rule D4). All times are the store's own; each call answers
  * one entry per request, in order, and rejects when the store can't be reached.
@@ -68,6 +87,8 @@ export interface LeaseStore {
   readonly name: string;
   /** Called before the first use, and again after it rejected. Rejects when the store can't keep its promise. */
   open(): Promise<void>;
+  /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
+  findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
   /**
    * Claims each key that is neither done nor held under a lease that is still running. A held key stays held for
    * `leaseMs`, whatever happens to its holder, and nothing of a claim outlives `leaseMs` and `retentionMs` together.
@@ -168,15 +189,21 @@ export interface TransactionStore<Client> {
   readonly checksOffsets?: boolean | undefined;
   /**
    * Called before the first use, and again after it rejected. Makes sure that keys are kept for at least `retentionMs`. Resolves to what the store can't
-   * promise the way it is set up, in sentences for the log.
+   * promise the way it is set up, in sentences for the log. A store that resolves to nothing predates that, and is taken to have format 1 keys.
    */
-  open(retentionMs: number): Promise<readonly string[]>;
+  open(retentionMs: number): Promise<readonly string[]> | Promise<void>;
+  /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
+  findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
   /** Runs `work` in a transaction and commits; rolls back when it throws. Runs it again, in a fresh one, when the database asks for that. */
   transaction<T>(
     settings: TransactionSettings,
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
   ): Promise<T>;
-  offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
+  /** A store that keeps no `topicId` or `reader` may leave them out. */
+  offsets(
+    namespace: string,
+    topics: readonly string[],
+  ): Promise<readonly (Omit<StoredOffset, 'topicId' | 'reader'> & Partial<StoredOffset>)[]>;
   /** One step of retention, if one is due. Safe to call from every consumer at any time. */
   maintain(): Promise<MaintenanceStep>;
 }

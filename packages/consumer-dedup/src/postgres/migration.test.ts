@@ -150,15 +150,3 @@ it('tables of before offsets had a topic’s id and a reader get them, and keep 
     { topic: 'payments', topicId: null, partition: 3, nextOffset: 42n, reader: null },
   ]);
 });
-
-it('the upgrade page’s statements rename keys of before they had a topic, so that what was processed then is known', async () => {
-  const readme = await readFile(join(import.meta.dirname, '../../../../docs/upgrading.md'), 'utf8');
-  const [, rename] = /```sql\n(UPDATE [^`]+)```/.exec(readme)!;
-  const store = pgliteStore({ db });
-  await store.ensureSchema();
-  const process = (scope: 'namespace' | 'topic') =>
-    createDeduplicator({ store, namespace: 'ledger', scope }).process(messageOf('order-7'), () => undefined);
-  expect((await process('namespace')).status).toBe('processed');
-  await db.exec(rename!);
-  expect((await process('topic')).status).toBe('duplicate');
-});

@@ -1,8 +1,11 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOptions } from '../call-checks.ts';
-import { DedupConfigError, DedupError, StoreUnavailableError } from '../model/errors.ts';
+import { DedupError, StoreUnavailableError } from '../model/errors.ts';
+import { choice, given, wholeNumber } from '../model/option-values.ts';
 import type {
   DedupTransaction,
+  LegacyKeysAnswer,
+  LegacyKeysQuery,
   MaintenanceStep,
   StoredOffset,
   TransactionSettings,
@@ -10,6 +13,7 @@ import type {
 } from '../model/store.ts';
 import { type Begun, type Database, type IsolationLevel, ownLeaseMs } from './database.ts';
 import { lockOf } from './generations.ts';
+import { findLegacyKeys } from './legacy-keys.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
 import { promise, putInForce, readClocks } from './retention.ts';
@@ -32,6 +36,8 @@ export interface PostgresStoreOptions {
 export interface PostgresStore<Client> extends TransactionStore<Client> {
   /** Creates or upgrades the tables, as `migrations/postgres.sql` does. Safe to call from many processes at once. */
   ensureSchema(): Promise<void>;
+  open(retentionMs: number): Promise<readonly string[]>;
+  offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
 }
 
 const isolationLevels: readonly IsolationLevel[] = ['read committed', 'repeatable read', 'serializable'];
@@ -68,20 +74,10 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
 
   constructor(database: Database<Client>, options: PostgresStoreOptions) {
     checkOptions(options, ['table', 'isolationLevel', 'maxAttempts']);
-    const { table, isolationLevel = 'read committed', maxAttempts = 10 } = options;
-    if (!isolationLevels.includes(isolationLevel)) {
-      throw new DedupConfigError(
-        `isolationLevel: is ${JSON.stringify(isolationLevel)}; it must be one of ${isolationLevels.join(', ')}`,
-        ['isolationLevel'],
-      );
-    }
-    if (!Number.isSafeInteger(maxAttempts) || maxAttempts < 1) {
-      throw new DedupConfigError(`maxAttempts: is ${maxAttempts}; it must be a whole number above 0`, ['maxAttempts']);
-    }
     this.#database = database;
-    this.#names = tableNames(table);
-    this.#isolationLevel = isolationLevel;
-    this.#maxAttempts = maxAttempts;
+    this.#names = tableNames((given(options.table) ?? options.table) as string | undefined);
+    this.#isolationLevel = choice('isolationLevel', options.isolationLevel, isolationLevels);
+    this.#maxAttempts = wholeNumber('maxAttempts', options.maxAttempts, 10, 1, Number.MAX_SAFE_INTEGER);
     this.#offsetStatements = offsetStatements(this.#names);
     this.#epochInUse = epochOf(this.#names, 0);
   }
@@ -123,6 +119,11 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
       this.#retentionMs = Math.max(this.#retentionMs ?? 0, retentionMs);
       return warnings;
     });
+  }
+
+  async findLegacyKeys(query: LegacyKeysQuery): Promise<LegacyKeysAnswer> {
+    if (query.scopedKey === null) return { keys: 'absent' };
+    return this.#apart(useSafeSearchPath, ({ open }) => findLegacyKeys(open, this.#names, query));
   }
 
   async transaction<T>(

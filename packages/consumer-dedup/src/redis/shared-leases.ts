@@ -1,6 +1,6 @@
 import { randomBytes } from 'node:crypto';
 import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
-import type { RedisArgument } from './client.ts';
+import { leaseHead, type RedisArgument } from './client.ts';
 import { sharedLease } from './lease-scripts.ts';
 import { lengthDigits, type Script } from './script.ts';
 import { decodeMessages, encodeResult, idBytes, type SharedAnswer } from './value.ts';
@@ -61,8 +61,7 @@ export class SharedLeases {
   readonly #run: RunScript;
 
   constructor(prefix: string, run: RunScript) {
-    // A namespace is neither empty nor has it a NUL, so no key has such a name.
-    this.#prefix = `${prefix}\0`;
+    this.#prefix = leaseHead(prefix);
     this.#run = run;
   }
 

@@ -12,6 +12,7 @@ function entries(keys: readonly string[]): Read<string>[] {
     index,
     key: Buffer.from(key),
     businessKey: Buffer.from(key),
+    formerKey: null,
     fingerprint: null,
     source: nowhere,
     note: null,

@@ -1,5 +1,6 @@
-import { fingerprintsDiffer } from '../key/fingerprint.ts';
-import type { MessageSource, TopicPartition } from '../model/message.ts';
+import { isSamePayload, withoutJsonDigest } from '../key/fingerprint.ts';
+import type { Keyed } from '../key/legacy-keys.ts';
+import type { ConsumedMessage, MessageSource, TopicPartition } from '../model/message.ts';
 import {
   conflict,
   type Failed,
@@ -11,17 +12,10 @@ import {
 import type { NextOffset, StoredRecord } from '../model/store.ts';
 
 /** A message with its key read. */
-export interface Entry<M> {
-  readonly message: M;
+export interface Entry<M> extends Keyed {
+  readonly message: M & ConsumedMessage;
   /** Its place among the messages of the call. */
   readonly index: number;
-  /** As it is stored, with its scope. */
-  readonly key: Buffer;
-  /** As the message has it, for people to see. */
-  readonly businessKey: Buffer;
-  readonly fingerprint: Buffer | null;
-  readonly source: MessageSource;
-  readonly note: string | null;
 }
 
 /** A message of a call, or why its key could not be read. */
@@ -48,8 +42,8 @@ export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | '
     const group = groups.get(name);
     if (group === undefined) {
       // Field by field: spread costs more than all the rest of this loop.
-      const { message, index, key, businessKey, fingerprint, source, note } = read;
-      groups.set(name, { message, index, key, businessKey, fingerprint, source, note, repeats: [] });
+      const { message, index, key, businessKey, formerKey, fingerprint, source, note } = read;
+      groups.set(name, { message, index, key, businessKey, formerKey, fingerprint, source, note, repeats: [] });
     } else group.repeats.push(read);
   }
   if (order === 'by-message') return Array.from(groups.values());
@@ -64,16 +58,15 @@ interface GrowingGroup<M> extends Entry<M> {
 }
 
 /** The outcome of an entry whose key was processed before. */
-export function repeatOf<M>({ businessKey: key, fingerprint }: Entry<M>, record: StoredRecord): Outcome<never> {
+export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<never> {
+  const key = entry.businessKey;
   const first: FirstRun = {
     processedAt: new Date(record.processedAtMs),
     source: record.source,
-    note: record.note,
+    note: withoutJsonDigest(record.note),
     result: record.result === null ? undefined : JSON.parse(record.result),
   };
-  return fingerprintsDiffer(record.fingerprint, fingerprint)
-    ? conflict(key, first)
-    : { status: 'duplicate', key, first };
+  return isSamePayload(entry, record) ? { status: 'duplicate', key, first } : conflict(key, first);
 }
 
 /** What a runner finds out about a group. */

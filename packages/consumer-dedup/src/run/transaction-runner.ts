@@ -1,3 +1,6 @@
+import type { AliasesOf } from '../key/alias.ts';
+import { withAliasedClaims } from '../key/aliased-transaction.ts';
+import type { Keyed } from '../key/legacy-keys.ts';
 import { DedupError, InProgressError, LeaseLostError, StoreUnavailableError } from '../model/errors.ts';
 import type { TransactionContext } from '../model/handler.ts';
 import { callHook, observed } from '../model/hooks.ts';
@@ -20,8 +23,10 @@ class HandlerFailed<M, R> extends Error {
 export class TransactionRunner<Client> implements Runner<TransactionContext<Client>> {
   readonly #store: TransactionStore<Client>;
   readonly #settings: Settings;
+  readonly #aliasesOf: AliasesOf<Keyed>;
 
-  constructor(store: TransactionStore<Client>, settings: Settings) {
+  constructor(store: TransactionStore<Client>, settings: Settings, aliasesOf: AliasesOf<Keyed>) {
+    this.#aliasesOf = aliasesOf;
     this.#store = store;
     this.#settings = settings;
   }
@@ -46,7 +51,8 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
     const { namespace, waitMs, storeTimeoutMs, leaseMs, hooks } = this.#settings;
     const onRetry = (attempt: number, error: unknown): void =>
       callHook(hooks, hooks.onTransactionRetry, () => ({ namespace, attempt, error }));
-    return this.#store.transaction({ namespace, waitMs, storeTimeoutMs, leaseMs, onRetry }, async (transaction) => {
+    return this.#store.transaction({ namespace, waitMs, storeTimeoutMs, leaseMs, onRetry }, async (begun) => {
+      const transaction = withAliasedClaims(begun, this.#aliasesOf);
       const found: Found<M, R> = new Map();
       const fresh: KeyGroup<M>[] = [];
       const answers = await transaction.claim(job.groups);

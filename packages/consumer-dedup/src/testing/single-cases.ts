@@ -223,7 +223,7 @@ export const singleCases: readonly ConformanceCase[] = [
         '{tag}',
         '*',
         '%',
-        ' ',
+        ' k',
         Buffer.from([0xff, 0xfe, 0x00, 0x80]),
         Buffer.from([0xff, 0xfe, 0x00, 0x81]),
         'x'.repeat(200),

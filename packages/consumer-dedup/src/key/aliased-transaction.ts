@@ -1,0 +1,70 @@
+import type { ClaimRequest, DedupTransaction, StoredRecord } from '../model/store.ts';
+import { type AliasesOf, aliasClaims, earlierRecord, nameOf, takeWritten } from './alias.ts';
+
+/** The transaction with aliases claimed beside the keys. Its `claim` must be given requests of the type that `aliasesOf` takes. */
+export function withAliasedClaims<Client, R extends ClaimRequest>(
+  transaction: DedupTransaction<Client>,
+  aliasesOf: AliasesOf<R>,
+): DedupTransaction<Client> {
+  const claims = new AliasedClaims(transaction, aliasesOf);
+  return new Proxy(transaction, {
+    get(target, name): unknown {
+      if (name === 'claim' || name === 'forget' || name === 'keepResults') return claims[name].bind(claims);
+      const member: unknown = Reflect.get(target, name);
+      return typeof member === 'function' && name !== 'client' ? member.bind(target) : member;
+    },
+  });
+}
+
+/** Without aliases, calls go to the transaction unchanged. */
+class AliasedClaims<Client, R extends ClaimRequest> {
+  readonly #transaction: DedupTransaction<Client>;
+  readonly #aliasesOf: AliasesOf<R>;
+  /** The aliases that are written with each key, by its name. */
+  readonly #written = new Map<string, readonly Buffer[]>();
+
+  constructor(transaction: DedupTransaction<Client>, aliasesOf: AliasesOf<R>) {
+    this.#transaction = transaction;
+    this.#aliasesOf = aliasesOf;
+  }
+
+  async claim(requests: readonly R[]): Promise<readonly ('fresh' | StoredRecord)[]> {
+    const aliases = requests.map(this.#aliasesOf);
+    if (aliases.every(({ length }) => length === 0)) return this.#transaction.claim(requests);
+    const claims = aliasClaims(requests, aliases);
+    for (const request of requests) claims.set(nameOf(request.key), request);
+    // One claim, in the order that every release takes its keys in: no two transactions wait for each other.
+    const names = [...claims.keys()].sort();
+    const claimed = await this.#transaction.claim(names.map((name) => claims.get(name)!));
+    const records = new Map<string, StoredRecord>();
+    const unneeded = new Map<string, Buffer>();
+    for (const [index, name] of names.entries()) {
+      const answer = claimed[index]!;
+      if (answer === 'fresh') unneeded.set(name, claims.get(name)!.key);
+      else records.set(name, answer);
+    }
+    const answers = requests.map(
+      ({ key }, index) => records.get(nameOf(key)) ?? earlierRecord(aliases[index]!, records) ?? 'fresh',
+    );
+    const fresh = requests.flatMap(({ key }, index) => (answers[index] === 'fresh' ? [{ key, index }] : []));
+    for (const { key } of fresh) unneeded.delete(nameOf(key));
+    for (const { key, index } of fresh) this.#written.set(nameOf(key), takeWritten(aliases[index]!, unneeded));
+    if (unneeded.size > 0) await this.#transaction.forget([...unneeded.values()]);
+    return answers;
+  }
+
+  forget(keys: readonly Buffer[]): Promise<void> {
+    return this.#transaction.forget(keys.flatMap((key) => this.#withAliases(key)));
+  }
+
+  keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void> {
+    if (this.#written.size === 0) return this.#transaction.keepResults(results);
+    return this.#transaction.keepResults(
+      results.flatMap(({ key, result }) => this.#withAliases(key).map((each) => ({ key: each, result }))),
+    );
+  }
+
+  #withAliases(key: Buffer): readonly Buffer[] {
+    return [key, ...(this.#written.get(nameOf(key)) ?? [])];
+  }
+}

@@ -1,0 +1,96 @@
+/** Invalid UTF-8 would become U+FFFD, and two different keys would be one. */
+const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
+const utf16le = new TextDecoder('utf-16le', { fatal: true });
+const utf16be = new TextDecoder('utf-16be', { fatal: true });
+/** A schema registry's serializers write a zero byte and a schema id of four bytes before the payload. */
+const frameBytes = 5;
+
+export function hasRegistryFrame(value: Uint8Array | string): boolean {
+  return value.length >= frameBytes && (value[0] === 0 || value[0] === '\0');
+}
+
+/** The text of a JSON value, without a schema registry frame or a byte order mark. Throws for bytes that are not text. */
+export function jsonText(value: Uint8Array | string): string {
+  const start = hasRegistryFrame(value) ? frameBytes : 0;
+  const text = typeof value === 'string' ? value.slice(start) : decode(start === 0 ? value : value.subarray(start));
+  return text[0] === '\ufeff' ? text.slice(1) : text;
+}
+
+function decode(bytes: Uint8Array): string {
+  if (bytes[0] === 0xff && bytes[1] === 0xfe) return utf16le.decode(bytes);
+  if (bytes[0] === 0xfe && bytes[1] === 0xff) return utf16be.decode(bytes);
+  return strictUtf8.decode(bytes);
+}
+
+/** `{`, `[`, whitespace, and the first bytes of byte order marks. */
+const openers = new Set([0x7b, 0x5b, 0x20, 0x09, 0x0a, 0x0d, 0xef, 0xfe, 0xff, 0xfeff]);
+
+/** The text of a JSON object or array; `null` for any other value, for most of them after one byte. */
+export function jsonDocument(value: Uint8Array | string): string | null {
+  const start = hasRegistryFrame(value) ? frameBytes : 0;
+  if (!openers.has(typeof value === 'string' ? value.charCodeAt(start) : (value[start] ?? 0))) return null;
+  try {
+    const text = jsonText(value);
+    return typeof JSON.parse(text) === 'object' ? text : null;
+  } catch {
+    return null;
+  }
+}
+
+interface Container {
+  readonly isObject: boolean;
+  readonly members: { readonly name: string; readonly value: string }[];
+  /** The name, with its colon, whose value comes next; empty in an array. */
+  name: string;
+}
+
+/**
+ * Valid JSON without whitespace, with one spelling for each string, and with object members sorted by name unless `order`
+ * says otherwise. Numbers stay as they are written: parsing them would make different amounts or ids equal.
+ */
+export function normalizeJson(text: string, order: 'sorted' | 'as-written' = 'sorted'): string {
+  const outer: Container[] = [];
+  let open: Container = { isObject: false, members: [], name: '' };
+  for (let at = 0; at < text.length; ) {
+    const character = text[at]!;
+    const start = at++;
+    let value: string;
+    if (character === '{' || character === '[') {
+      outer.push(open);
+      open = { isObject: character === '{', members: [], name: '' };
+      continue;
+    }
+    if (character <= ' ' || character === ',' || character === ':') continue;
+    if (character === '}' || character === ']') {
+      value = closed(open, order);
+      open = outer.pop()!;
+    } else if (character === '"') {
+      let hasEscapes = false;
+      for (; text[at] !== '"'; at++) {
+        if (text[at] !== '\\') continue;
+        hasEscapes = true;
+        at++;
+      }
+      value = text.slice(start, ++at);
+      if (hasEscapes) value = JSON.stringify(JSON.parse(value));
+    } else {
+      while (at < text.length && text[at]! > ' ' && !',]}'.includes(text[at]!)) at++;
+      value = text.slice(start, at);
+    }
+    if (open.isObject && open.name === '') open.name = `${value}:`;
+    else {
+      open.members.push({ name: open.name, value });
+      open.name = '';
+    }
+  }
+  return open.members[0]!.value;
+}
+
+function closed({ isObject, members }: Container, order: 'sorted' | 'as-written'): string {
+  // Stable: of two members with one name the last still wins.
+  if (isObject && order === 'sorted') members.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
+  // Not `join`, which would copy nested text once for each level.
+  let text = '';
+  for (const { name, value } of members) text += text === '' ? name + value : `,${name}${value}`;
+  return isObject ? `{${text}}` : `[${text}]`;
+}

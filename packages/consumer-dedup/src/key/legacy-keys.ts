@@ -1,0 +1,80 @@
+import type { MessageSource } from '../model/message.ts';
+import type { StoredRecord } from '../model/store.ts';
+import { type Alias, nameOf, noAliases } from './alias.ts';
+import { isSamePayload, type Payload } from './fingerprint.ts';
+import type { KeyScopeOptions } from './key-scope.ts';
+
+/** A message with its key read. */
+export interface Keyed extends Payload {
+  /** As it is stored, with its scope. */
+  readonly key: Buffer;
+  /** As the message has it, for people to see. Format 1 stored this, without a scope. */
+  readonly businessKey: Buffer;
+  /** The business key that earlier releases read from the message, where that is another one. */
+  readonly formerKey: FormerKey | null;
+  readonly source: MessageSource;
+}
+
+export interface FormerKey {
+  readonly key: Buffer;
+  /** A blank key was shared by unrelated messages. */
+  readonly isBlank: boolean;
+}
+
+/** Matches the start of a stored key with a scope, in JavaScript and in PostgreSQL. `null` where keys have no scope. */
+export function scopedKeyPattern({ scope, tenant }: KeyScopeOptions): string | null {
+  if (tenant !== undefined) return '^[A-Za-z0-9_.%-]*/[^/]*/';
+  return scope === 'topic' ? '^[A-Za-z0-9_.%-]*//' : null;
+}
+
+/** The names that earlier releases give a message's key. Those of format 1 only `withFormat1`, since every key has one. */
+export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, withFormat1: boolean) => readonly Alias[] {
+  const pattern = scopedKeyPattern(options);
+  const scoped = pattern === null ? null : new RegExp(pattern);
+  const format1 = (keyed: Keyed, key: Buffer): Alias => {
+    // Written, such a key would take the place of another topic's or tenant's.
+    const looksScoped = scoped!.test(nameOf(key));
+    return {
+      key,
+      isWritten: !looksScoped,
+      matches: (record) => isSameRecord(keyed, record) || isSameEvent(keyed, record, looksScoped, options),
+    };
+  };
+  return (keyed, withFormat1) => {
+    const { key, businessKey, formerKey } = keyed;
+    const hasFormat1 = withFormat1 && scoped !== null;
+    if (formerKey === null) return hasFormat1 ? [format1(keyed, businessKey)] : noAliases;
+    const scope = key.subarray(0, key.length - businessKey.length);
+    const former = [Buffer.concat([scope, formerKey.key]), ...(hasFormat1 ? [formerKey.key] : [])].map((name) => ({
+      key: name,
+      isWritten: !formerKey.isBlank,
+      matches: (record: StoredRecord) => isSameRecord(keyed, record),
+    }));
+    return hasFormat1 ? [format1(keyed, businessKey), ...former] : former;
+  };
+}
+
+/** The same Kafka record, read again. */
+function isSameRecord(keyed: Keyed, record: StoredRecord): boolean {
+  const { topic, partition, offset } = record.source;
+  const { source } = keyed;
+  const samePlace = offset !== null && offset === source.offset && partition === source.partition;
+  return samePlace && topic === source.topic && isSamePayload(keyed, record);
+}
+
+/** Format 1 recorded the topic that a message was read from, if it was given one, and no tenant. */
+function isSameEvent(
+  keyed: Keyed,
+  record: StoredRecord,
+  looksScoped: boolean,
+  { tenant, originalTopics }: KeyScopeOptions,
+): boolean {
+  if (tenant !== undefined) return false;
+  const topic = keyed.key.toString('latin1', 0, keyed.key.indexOf('/'));
+  const readFrom = record.source.topic ?? '';
+  const original = Object.hasOwn(originalTopics, readFrom) ? originalTopics[readFrom] : readFrom;
+  // A key that looks scoped may be the format 2 name of another one.
+  if (original === topic) return !looksScoped || isSamePayload(keyed, record);
+  const isTopicUnknown = topic === '' || readFrom === '' || typeof original === 'object';
+  return (isTopicUnknown || readFrom === keyed.source.topic) && isSamePayload(keyed, record);
+}

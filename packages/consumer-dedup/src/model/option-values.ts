@@ -1,0 +1,79 @@
+import { DedupConfigError } from './errors.ts';
+
+/** An option as an environment file gives it: text is trimmed, and blank text is an option that is not set. */
+export function given(value: unknown): unknown {
+  return typeof value === 'string' ? value.trim() || undefined : value;
+}
+
+export function wholeNumber(field: string, value: unknown, fallback: number, min: number, max: number): number {
+  const text = given(value) ?? fallback;
+  const number = typeof text === 'string' && /^\+?\d+(_\d{3})*$/.test(text) ? Number(text.replaceAll('_', '')) : text;
+  if (typeof number === 'number' && Number.isSafeInteger(number) && number >= min && number <= max) return number;
+  const unit = field.endsWith('Ms') ? ' of milliseconds' : '';
+  const range = max === Number.MAX_SAFE_INTEGER ? `, at least ${min}` : ` from ${min} to ${max}`;
+  return fail(field, `is ${shown(value)}; it must be a whole number${unit}${range}`);
+}
+
+const flags = new Map<unknown, boolean>([
+  ...[true, 'true', 1, '1'].map((each) => [each, true] as const),
+  ...[false, 'false', 0, '0'].map((each) => [each, false] as const),
+]);
+
+/** False if it is not set. */
+export function flag(field: string, value: unknown): boolean {
+  return flags.get(lowerCase(value) ?? false) ?? fail(field, `is ${shown(value)}; it must be true or false`);
+}
+
+/** `'auto'` if it is not set. */
+export function flagOrAuto(field: string, value: unknown): boolean | 'auto' {
+  const text = lowerCase(value) ?? 'auto';
+  if (text === 'auto') return text;
+  return flags.get(text) ?? fail(field, `is ${shown(value)}; it must be true, false or 'auto'`);
+}
+
+/** The first of `choices` if it is not set. Letter case does not matter, nor which of space, `-` and `_` divides words. */
+export function choice<const T extends string>(field: string, value: unknown, choices: readonly T[]): T {
+  const words = (text: unknown): unknown => (typeof text === 'string' ? text.replace(/[ _-]/g, ' ') : text);
+  const wanted = words(lowerCase(value) ?? choices[0]);
+  return (
+    choices.find((each) => words(each) === wanted) ??
+    fail(field, `is ${shown(value)}; it must be one of ${choices.map((each) => `'${each}'`).join(', ')}`)
+  );
+}
+
+const characterNames: Readonly<Record<string, string>> = {
+  '\r': 'a carriage return (\\r)',
+  '\n': 'a line feed (\\n)',
+  '\t': 'a tab (\\t)',
+  ' ': 'a space',
+  '\u00a0': 'a no-break space',
+  '\u200b': 'a zero-width space',
+  '\ufeff': 'a byte order mark',
+  '"': 'a quotation mark',
+  "'": 'a quotation mark',
+};
+
+/** A warning about a name with a character that was hardly meant. The name is used as it is: keys may be stored under it. */
+export function strayCharacterWarning(field: string, name: string): string | null {
+  const [stray] = /[\p{Cc}\p{Cf}]|[^\S ]|^ | $|^["'](?=.*["']$)/u.exec(name) ?? [];
+  if (stray === undefined) return null;
+  const code = `U+${stray.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`;
+  return `${field}: ${shown(name)} contains ${characterNames[stray] ?? 'an invisible character'}, ${code}, so its keys are apart from those of the name without it. Check the file that it comes from. Keys stored under this name stop counting when it is corrected`;
+}
+
+function lowerCase(value: unknown): unknown {
+  const text = given(value);
+  return typeof text === 'string' ? text.toLowerCase() : text;
+}
+
+function shown(value: unknown): string {
+  if (typeof value !== 'string') return String(value);
+  return JSON.stringify(value).replace(
+    /[\p{Cc}\p{Cf}]|[^\S ]/gu,
+    (each) => `\\u{${each.codePointAt(0)!.toString(16)}}`,
+  );
+}
+
+export function fail(field: string, problem: string, ...others: string[]): never {
+  throw new DedupConfigError(`${field}: ${problem}`, [field, ...others]);
+}

@@ -1,0 +1,103 @@
+import { aliasNote } from '../key/alias.ts';
+import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
+import { keyHead, leaseHead, type RedisClient } from './client.ts';
+
+type Verdict = LegacyKeysAnswer['keys'];
+
+/** Each SCAN keeps the server busy for about a millisecond. */
+const scanCount = 1_000;
+
+/** Searches a server for keys of earlier releases. Results are kept in Redis for one retention, for all consumers. */
+export class LegacyKeys {
+  readonly #client: RedisClient;
+  readonly #prefix: string;
+
+  constructor(client: RedisClient, prefix: string) {
+    this.#client = client;
+    this.#prefix = prefix;
+  }
+
+  /** Records that an application really has this prefix, so that none with a `keyPrefix` takes its keys for its own. */
+  async register({ namespace, retentionMs }: LegacyKeysQuery): Promise<void> {
+    await this.#client.callBuffer('set', this.#marker('owner', namespace), '', 'PX', 2 * retentionMs + 60_000);
+  }
+
+  /** Keys without a scope. A consumer that writes them leaves no trace before its first message, so an empty namespace is `undecided`. */
+  format1(query: LegacyKeysQuery, scopedKey: string): Promise<Verdict> {
+    const scoped = new RegExp(scopedKey);
+    return this.#remembered('format1', query, async () => {
+      const found = await this.#search(this.#prefix, query, (key) => !scoped.test(key));
+      if (found === 'found') return 'present';
+      return found === 'empty' && !query.decide ? 'undecided' : 'absent';
+    });
+  }
+
+  /** Keys under `bare`, the prefix without ioredis's `keyPrefix`. */
+  async unprefixed(query: LegacyKeysQuery, bare: string): Promise<boolean> {
+    const verdict = await this.#remembered('unprefixed', query, async () => {
+      const owner = await this.#client
+        .callBuffer('get', this.#marker('owner', query.namespace, bare))
+        .catch((error: unknown) => {
+          // A user who may not read such keys has not written any.
+          if (error instanceof Error && error.message.startsWith('NOPERM')) return 'another user';
+          throw error;
+        });
+      if (owner !== null) return 'absent';
+      return (await this.#search(bare, query, () => true)) === 'found' ? 'present' : 'absent';
+    });
+    return verdict === 'present';
+  }
+
+  async #remembered(kind: string, query: LegacyKeysQuery, search: () => Promise<Verdict>): Promise<Verdict> {
+    const marker = this.#marker(kind, query.namespace);
+    const read = async (): Promise<Verdict | undefined> =>
+      ((await this.#client.callBuffer('get', marker)) as Buffer | null)?.toString() as Verdict | undefined;
+    const known = await read();
+    if (known !== undefined && !(known === 'undecided' && query.decide)) return known;
+    const verdict = await search();
+    // Of consumers that start together, the later ones would take the first one's keys for a decision.
+    const onlyFirst = known === undefined && verdict !== 'present' ? ['NX'] : [];
+    const written = await this.#client.callBuffer('set', marker, verdict, 'PX', query.retentionMs, ...onlyFirst);
+    return written === null ? ((await read()) ?? verdict) : verdict;
+  }
+
+  async #search(
+    prefix: string,
+    { namespace, signal }: LegacyKeysQuery,
+    isCandidate: (key: string) => boolean,
+  ): Promise<'found' | 'others' | 'empty'> {
+    const head = keyHead(prefix, namespace);
+    const headBytes = Buffer.byteLength(head);
+    const pattern = `${head.replace(/[\\*?[\]]/g, '\\$&')}*`;
+    let seen: 'others' | 'empty' = 'empty';
+    for (const node of this.#client.nodes?.('master') ?? [this.#client]) {
+      let cursor = '0';
+      do {
+        signal.throwIfAborted();
+        const reply = await (node as RedisClient).callBuffer('scan', cursor, 'MATCH', pattern, 'COUNT', scanCount);
+        const [next, names] = reply as [Buffer, Buffer[]];
+        cursor = next.toString();
+        if (names.length > 0) seen = 'others';
+        const candidates = names.filter((name) => isCandidate(name.toString('latin1', headBytes)));
+        if (await this.#hasOriginal(prefix, candidates)) return 'found';
+      } while (cursor !== '0');
+    }
+    return seen;
+  }
+
+  /** Whether one of the keys is not an alias that this release wrote. Keys that share a lease have their notes in it. */
+  async #hasOriginal(prefix: string, names: readonly Buffer[]): Promise<boolean> {
+    const read = async (keys: readonly (Buffer | string)[]): Promise<Buffer[]> =>
+      (await Promise.all(keys.map((key) => this.#client.callBuffer('get', key)))).filter(Buffer.isBuffer);
+    const isShared = (value: Buffer): boolean => value.toString('latin1', 0, 1) === 'S';
+    const values = await read(names);
+    const ids = new Set(values.filter(isShared).map((value) => value.toString('latin1', 2)));
+    const leases = await read(Array.from(ids, (id) => leaseHead(prefix) + id));
+    return [...values, ...leases].some((value) => !isShared(value) && !value.includes(`"${aliasNote}"]\n`));
+  }
+
+  /** The id of a lease has no colon. */
+  #marker(kind: string, namespace: string, prefix = this.#prefix): string {
+    return `${leaseHead(prefix)}${kind}:${namespace}`;
+  }
+}

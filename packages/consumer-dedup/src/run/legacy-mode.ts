@@ -1,0 +1,93 @@
+import { scopedKeyPattern } from '../key/legacy-keys.ts';
+import { reasonOf, warn } from '../model/logger.ts';
+import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
+import type { Settings } from '../options.ts';
+import { withTimeout } from './timeout.ts';
+
+const askEveryMs = 60_000;
+/** A search of a large store goes on beside the messages. */
+const openingWaitMs = 5_000;
+/** An empty namespace is taken to have no format 1 consumer when none has shown during this many messages. */
+const trialMessages = 1_000;
+
+/** Whether keys are also read and written in format 1, which doubles the store's work. On until the store rules it out. */
+export class LegacyMode {
+  readonly #store: DedupStore;
+  readonly #settings: Settings;
+  readonly #warned = new Set<string>();
+  #keys: LegacyKeysAnswer['keys'];
+  #hasAnswered = false;
+  #messages = 0;
+  #askedMs = Number.NEGATIVE_INFINITY;
+  #asking: Promise<void> | null = null;
+  readonly #closing = new AbortController();
+
+  constructor(store: DedupStore, settings: Settings) {
+    this.#store = store;
+    this.#settings = settings;
+    this.#keys = store.findLegacyKeys === undefined ? 'absent' : 'present';
+  }
+
+  get isOn(): boolean {
+    const { legacyKeys } = this.#settings;
+    return legacyKeys === 'auto' ? this.#keys !== 'absent' : legacyKeys;
+  }
+
+  /** `isFormat1Store`: the store was written against the release of format 1, so it has such keys. */
+  async open(isFormat1Store: boolean): Promise<void> {
+    if (isFormat1Store) this.#keys = 'present';
+    if (this.#store.findLegacyKeys === undefined) return;
+    const waitMs = Math.min(openingWaitMs, this.#settings.storeTimeoutMs);
+    await withTimeout(this.#ask(), waitMs, 'the search for format 1 keys').catch(() => undefined);
+  }
+
+  /** Counts handled messages, and asks the store again when that is due. */
+  count(messages: number): void {
+    if (this.#store.findLegacyKeys === undefined) return;
+    const endsTrial = this.#messages < trialMessages && this.#messages + messages >= trialMessages;
+    this.#messages += messages;
+    const isDue = performance.now() - this.#askedMs >= askEveryMs || (endsTrial && this.#keys === 'undecided');
+    if (isDue) void this.#ask();
+  }
+
+  /** Does not wait: a search only writes its own result. */
+  close(): void {
+    this.#closing.abort();
+  }
+
+  #ask(): Promise<void> {
+    this.#asking ??= this.#find().finally(() => {
+      this.#askedMs = performance.now();
+      this.#asking = null;
+    });
+    return this.#asking;
+  }
+
+  async #find(): Promise<void> {
+    const { namespace, retentionMs, scope, legacyKeys } = this.#settings;
+    const { signal } = this.#closing;
+    try {
+      const { keys, warnings = [] } = await this.#store.findLegacyKeys!({
+        namespace,
+        retentionMs,
+        scopedKey: legacyKeys === 'auto' ? scopedKeyPattern(scope) : null,
+        decide: this.#messages >= trialMessages,
+        signal,
+      });
+      this.#keys = keys;
+      this.#hasAnswered = true;
+      for (const warning of warnings) this.#warn(warning);
+    } catch (error) {
+      if (signal.aborted || this.#hasAnswered || !this.isOn) return;
+      this.#warn(
+        `the store could not be searched for keys of earlier releases (${reasonOf(error)}), so each key is also stored in their format. Set legacyKeys: false if there are none`,
+      );
+    }
+  }
+
+  #warn(warning: string): void {
+    if (this.#warned.has(warning)) return;
+    this.#warned.add(warning);
+    warn(this.#settings.logger, 'SENDONCE_LEGACY_KEYS', `${this.#settings.namespace}: ${warning}`);
+  }
+}

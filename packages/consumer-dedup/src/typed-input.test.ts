@@ -1,0 +1,192 @@
+import fc from 'fast-check';
+import { describe, expect, it } from 'vitest';
+import {
+  type ConsumedMessage,
+  createDeduplicator,
+  type DedupStore,
+  IDEMPOTENCY_KEY_HEADER,
+  MAX_BATCH_MESSAGES,
+  MAX_PLAIN_KEY_BYTES,
+  memoryStore,
+  type Outcome,
+  type TransactionStore,
+} from './index.ts';
+import { createFingerprintReader } from './key/fingerprint.ts';
+import { normalizeJson } from './key/json-text.ts';
+import { resolveOptions } from './options.ts';
+import { postgresStore } from './postgres/index.ts';
+import { redisStore } from './redis/index.ts';
+import { messageOf } from './testing/messages.ts';
+
+async function outcomesOf(options: object, ...messages: ConsumedMessage[]): Promise<Outcome[]> {
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger', ...options });
+  const outcomes: Outcome[] = [];
+  for (const [offset, message] of messages.entries()) {
+    outcomes.push(await dedup.process({ topic: 't', partition: 0, offset, ...message }, () => undefined));
+  }
+  return outcomes;
+}
+
+const last = async (options: object, ...messages: ConsumedMessage[]) =>
+  (await outcomesOf(options, ...messages)).at(-1)!;
+const framed = (text: string): Buffer => Buffer.concat([Buffer.of(0, 0, 0, 1, 200), Buffer.from(text)]);
+
+describe('the key header', () => {
+  it.each<[string, ConsumedMessage['headers']]>([
+    ['an object', { 'Idempotency-Key': 'a' }],
+    ['a map', new Map([[Buffer.from('IDEMPOTENCY-KEY'), 'a']])],
+    ['pairs', [['Idempotency-key', 'a']]],
+    ['one object for each header', [{ other: 'b' }, { 'Idempotency-Key': 'a' }]],
+    ['beside a blank one', { 'idempotency-key': ' ', 'Idempotency-Key': 'a' }],
+    ['the exact name first', { 'Idempotency-Key': 'b', 'idempotency-key': 'a' }],
+  ])('is found in any letter case: %s', async (_, headers) => {
+    expect((await last({}, { headers })).key).toEqual(Buffer.from('a'));
+  });
+
+  it('is refused when other spellings disagree', async () => {
+    const headers = { 'Idempotency-Key': 'a', 'IDEMPOTENCY-KEY': 'b' };
+    expect(await last({}, { headers })).toMatchObject({ error: { code: 'UNUSABLE_KEY' } });
+  });
+});
+
+it.each([' ', '\t\r\n', '\u00a0', '\ufeff', '\u200b', '\u3000'])('the blank key %j is missing', async (key) => {
+  const message = { key, value: JSON.stringify({ id: key }), headers: { 'idempotency-key': Buffer.from(key) } };
+  for (const source of [undefined, 'record-key', { jsonPointer: '/id' }, () => key]) {
+    expect(await last({ key: source }, message)).toMatchObject({ error: { code: 'MISSING_KEY' } });
+    expect((await last({ key: source, onMissingKey: 'use-position' }, message, message)).status).toBe('processed');
+  }
+});
+
+describe('a key in JSON', () => {
+  const byId = { key: { jsonPointer: '/id' } };
+  const text = '{"id":1234567890123456789}';
+
+  it.each([
+    ['a byte order mark', Buffer.from(`\ufeff${text}`)],
+    ['a byte order mark in text', `\ufeff${text}`],
+    ['UTF-16', Buffer.from(`\ufeff${text}`, 'utf16le')],
+    ['a schema registry frame', framed(text)],
+  ])('is read after %s, and the payload is the same', async (_, value) => {
+    const outcome = await last(byId, { value: text }, { value });
+    expect(outcome).toMatchObject({ status: 'duplicate', key: Buffer.from('1234567890123456789') });
+  });
+
+  it('names the schema registry when the payload is not JSON', async () => {
+    const { error } = (await last(byId, { value: framed('\x02a') })) as { error: Error };
+    expect(error.message).toMatch(/schema registry/);
+  });
+});
+
+describe('payloads under one key', () => {
+  const second = async (first: string, value: string, options = {}) =>
+    last(options, messageOf('k', { value: first }), messageOf('k', { value }));
+
+  it.each([
+    ['{"a":1,"b":[{"y":2,"x":3}]}', '{ "b": [ {"x":3,\r\n"y":2} ], "a": 1 }\n', 'duplicate'],
+    ['{"b":"é/","a":1}', '{"a":1,"b":"\\u00e9\\/"}', 'duplicate'],
+    ['{"a": 1}', '{"a":1}', 'duplicate'],
+    ['{"a":9007199254740992}', '{"a": 9007199254740993}', 'conflict'],
+    ['[1, 2]', '[2, 1]', 'conflict'],
+    ['{"a":"x y"}', '{"a":"xy"}', 'conflict'],
+    ['{"a":1,"a":2}', '{"a":2,"a":1}', 'conflict'],
+    ['{a b}', '{ab}', 'conflict'],
+  ])('%j, then %j: %s', async (first, value, status) => {
+    expect((await second(first, value)).status).toBe(status);
+  });
+
+  it('are stored with the hash of their bytes, which earlier releases compare', async () => {
+    const store = memoryStore();
+    const message = messageOf('k', { value: '{ "b": 1, "a": 2 }' });
+    await last({ store }, message);
+    const request = { key: Buffer.from('payments//k'), fingerprint: null, source: message, note: null };
+    const [answer] = await store.claim('ledger', [request], { leaseMs: 1000, retentionMs: 1000 });
+    expect(answer).toMatchObject({ record: { fingerprint: createFingerprintReader(() => message.value)(message) } });
+  });
+
+  it.each([undefined, 'trace', 'n'.repeat(256)])('keep the note of a hook as it is', async (note) => {
+    const outcome = await second('{ }', '{ }', { hooks: { onMessage: () => ({ note }) } });
+    expect(outcome).toMatchObject({ status: 'duplicate', first: { note: note ?? null } });
+  });
+
+  it('normalized JSON has the same value, whatever its order and spacing', () => {
+    const reversed = (_: string, value: unknown): unknown =>
+      typeof value === 'object' && value !== null && !Array.isArray(value)
+        ? Object.fromEntries(Object.entries(value).reverse())
+        : value;
+    const property = fc.property(fc.jsonValue({ stringUnit: 'binary' }), (value) => {
+      const text = JSON.stringify(value);
+      expect(normalizeJson(JSON.stringify(value, reversed, 2))).toBe(normalizeJson(text));
+      expect(normalizeJson(JSON.stringify(value, null, '\t'), 'as-written')).toBe(text);
+      expect(JSON.parse(normalizeJson(text))).toEqual(JSON.parse(text));
+    });
+    fc.assert(property, { seed: 1 });
+  });
+});
+
+describe('options from an environment file', () => {
+  const resolved = (options: object) => resolveOptions({ store: memoryStore(), namespace: 'ledger', ...options });
+
+  it('are read as their types, and blank ones are not set', () => {
+    const numbers = { retentionMs: '604800000\r', leaseMs: ' 5000', waitMs: '', storeTimeoutMs: '10_000' };
+    const others = { keepResult: 'TRUE', commitOffsets: 'false', onMissingKey: 'USE_POSITION', scope: 'Namespace\r' };
+    expect(resolved({ ...numbers, ...others, legacyKeys: '0' })).toMatchObject({
+      ...{ retentionMs: 604_800_000, leaseMs: 5000, waitMs: 30_000, storeTimeoutMs: 10_000, legacyKeys: false },
+      ...{ keepResult: true, commitOffsets: false, onMissingKey: 'use-position', scope: { scope: 'namespace' } },
+    });
+    const pool = { connect: () => undefined };
+    const postgres = { pool, maxAttempts: '3', isolationLevel: 'REPEATABLE_READ', table: 'ledger\r' };
+    expect(postgresStore(postgres as never).name).toBe('postgres');
+    expect(memoryStore({ maxKeys: '10' } as never).name).toBe('memory');
+  });
+
+  it.each(['7d', '1,000', '1e4', '0x1000'])('the ambiguous number %j is refused as it is written', (retentionMs) => {
+    expect(() => resolved({ retentionMs })).toThrow(`retentionMs: is "${retentionMs}"`);
+  });
+
+  it.each(['false', 'False\r', '0', ''])('allowEviction: %j keeps the guard on', async (allowEviction) => {
+    const client = { callBuffer: () => undefined, call: async () => 'maxmemory_policy:allkeys-lru\r\n' };
+    await expect(redisStore({ client, allowEviction } as never).open()).rejects.toThrow(/allkeys-lru/);
+  });
+
+  it.each([
+    ['ledger\r', /carriage return.*U\+000D/],
+    ['\ufeffledger', /byte order mark/],
+    ['ledger ', /a space/],
+    ['"ledger"', /quotation mark/],
+    ['the ledger', /^$/],
+  ])('the namespace %j gets the warning %s', (namespace, expected) => {
+    let warned = '';
+    createDeduplicator({ store: memoryStore(), namespace, logger: { warn: (line) => (warned += line) } });
+    expect(warned).toMatch(expected);
+  });
+});
+
+describe('a program written against the first release', () => {
+  it('finds its constants', () => {
+    expect([IDEMPOTENCY_KEY_HEADER, MAX_BATCH_MESSAGES, MAX_PLAIN_KEY_BYTES]).toEqual(['idempotency-key', 10_000, 200]);
+  });
+
+  it('keeps its own transaction store, with the keys and offsets in it', async () => {
+    const record = { processedAtMs: 0, source: messageOf('a'), fingerprint: null, note: null, result: '7' };
+    const done = async (): Promise<void> => {};
+    const store: TransactionStore<null> = {
+      kind: 'transaction',
+      name: 'own',
+      open: done,
+      maintain: async () => 'none',
+      offsets: async () => [{ topic: 'payments', partition: 0, nextOffset: 1n }],
+      transaction: (_, work) =>
+        work({
+          ...{ client: null, startedAtMs: 0, attempt: 1, forget: done, keepResults: done, storeOffsets: done },
+          claim: async (requests) => requests.map(({ key }) => (key.toString() === 'a' ? record : 'fresh')),
+          savepoint: (inner) => inner(),
+          wantsRetry: () => false,
+        }),
+    };
+    const dedup = createDeduplicator<DedupStore>({ store, namespace: 'ledger', commitOffsets: true });
+    expect(await dedup.process(messageOf('a'), () => 8)).toMatchObject({ status: 'duplicate', first: { result: 7 } });
+    expect(await dedup.offsets([{ topic: 'payments', topicId: 'id' }])).toEqual([
+      { topic: 'payments', partition: 0, nextOffset: 1n, topicId: null, reader: null },
+    ]);
+  });
+});
