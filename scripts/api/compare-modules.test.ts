@@ -53,7 +53,9 @@ const compatible: readonly string[] = [
   'export function X(): { error: null; n: 1 } | { error: Error; n: null; «→more: 1» }',
   'export class X { #private; static use(x: X): void; «→health(): 1» }',
   'export function X<T extends «{ id: 1 }→{ id?: 1 }»>(a: T, key: keyof T & string): T',
-  'export function X<R>(f: (() => R[]) | (() => void)): R',
+  'export function X<R>(f: ((«→more: 1») => R[]) | ((«→more: 1») => void)): R',
+  'type XOf<S> = S extends 1 ? { a: 1 } : { b: 1 }; export function X<S>(s: S, f: (c: XOf<S>«→ & { more: 1 }») => void): void',
+  'interface XBase { a: 1 } interface XFull extends XBase { b: 1 } export function X(t: «XFull→XBase»): void',
 ];
 
 const cases = [...breaking.map(([source]) => source), ...compatible];

@@ -26,6 +26,7 @@ interface Property {
 }
 
 const opposite = (direction: Direction): Direction => (direction === 'input' ? 'output' : 'input');
+const fewest = (results: Break[][]): Break[] | undefined => results.sort((one, other) => one.length - other.length)[0];
 const isOptional = (member: Declared): boolean => (member.flags & SymbolFlags.Optional) !== 0;
 /** The same for all instantiations of a generic type. */
 const identityOf = (type: Type): Declared | Type => type.getAliasSymbol() ?? type.getSymbol() ?? type;
@@ -110,11 +111,12 @@ export class TypeComparison {
     const breaks: Break[] = [];
     const unmatched: Type[] = [];
     for (const member of membersOf(source)) {
-      const partner = this.#partnerOf(member, target);
-      if (partner !== undefined) {
+      const results = this.#partnersOf(member, target).map((partner) => {
         const [old, now] = direction === 'input' ? [member, partner] : [partner, member];
-        breaks.push(...this.#compareObjects(old, now, direction, at));
-      } else if (!this.#isAssignable(member, target)) unmatched.push(member);
+        return this.#compareObjects(old, now, direction, at);
+      });
+      if (results.length > 0) breaks.push(...fewest(results)!);
+      else if (!this.#isAssignable(member, target)) unmatched.push(member);
     }
     const report = (types: readonly Type[], problem: string): void => {
       if (types.length > 0)
@@ -128,7 +130,7 @@ export class TypeComparison {
       );
       // Programs compare with these names, and no longer compile without them.
       const isGone = (member: Type) =>
-        this.#partnerOf(member, after) === undefined && !this.#isAssignable(member, after);
+        this.#partnersOf(member, after).length === 0 && !this.#isAssignable(member, after);
       report(
         membersOf(before).filter((member) => this.#isVariantOf(member, before) && isGone(member)),
         'is no longer',
@@ -146,13 +148,12 @@ export class TypeComparison {
   #isAssignable(source: Type, target: Type): boolean {
     if (membersOf(target).includes(source)) return true;
     if (source.isLiteralType() && target.isLiteralType()) return source.value === target.value;
-    // The two versions of `keyof T & string` have different type parameters.
-    if (source.isIntersectionType() && this.#show(source) === this.#show(target)) return true;
     return this.#checker.isTypeAssignableTo(source, target);
   }
 
   #constraintOf(type: Type): Type {
-    if (!(type.flags & (TypeFlags.InstantiableNonPrimitive | TypeFlags.Index))) return type;
+    const parts = type.isIntersectionType() ? type.getTypes() : [type];
+    if (!parts.some(({ flags }) => flags & (TypeFlags.InstantiableNonPrimitive | TypeFlags.Index))) return type;
     return this.#checker.getBaseConstraintOfType(type) ?? this.#checker.getUnknownType();
   }
 
@@ -183,23 +184,16 @@ export class TypeComparison {
     );
   }
 
-  /** The member of `union` that is the other version of an object type; undefined where assignability decides. */
-  #partnerOf(member: Type, union: Type): Type | undefined {
-    const checker = this.#checker;
+  /** The members of `union` that may be the other version of an object type; none where assignability decides. */
+  #partnersOf(member: Type, union: Type): Type[] {
     if (member.flags & TypeFlags.InstantiableNonPrimitive)
-      return membersOf(union).find(({ flags }) => flags === member.flags);
-    if (!isObject(member)) return undefined;
+      return membersOf(union).filter(({ flags }) => flags === member.flags);
+    if (!isObject(member)) return [];
     const objects = membersOf(union).filter(isObject);
-    if (isLibraryType(member) || checker.isTupleType(member)) {
-      const alike = objects.filter((other) => this.#isSameGeneric(member, other));
-      const shown = this.#show(member);
-      return alike.find((other) => this.#show(other) === shown) ?? alike[0];
-    }
+    if (isLibraryType(member) || this.#checker.isTupleType(member))
+      return objects.filter((other) => this.#isSameGeneric(member, other));
     const candidates = objects.filter((other) => !isLibraryType(other));
-    if (candidates.length <= 1) return candidates[0];
-    const shown = this.#show(member);
-    const unchanged = candidates.find((other) => this.#show(other) === shown);
-    if (unchanged !== undefined) return unchanged;
+    if (candidates.length <= 1) return candidates;
     const own = this.#propertiesOf(member);
     const tags = this.#tagsOf(member);
     const similarity = (other: Type): number => {
@@ -215,7 +209,7 @@ export class TypeComparison {
     };
     const scores = candidates.map(similarity);
     const best = Math.max(...scores);
-    return Number.isFinite(best) ? candidates[scores.indexOf(best)] : undefined;
+    return candidates.filter((_, index) => Number.isFinite(best) && scores[index] === best);
   }
 
   #isSameGeneric(one: Type, other: Type): boolean {
@@ -257,12 +251,15 @@ export class TypeComparison {
     // Programs get instances of our classes from us, so a new member asks nothing of them.
     const isClass = ((released.getSymbol()?.flags ?? 0) & SymbolFlags.Class) !== 0;
     if (direction === 'input' && isClass && nameOf(released) === nameOf(current)) return [];
+    // An input that became another of our types, such as its base interface, may ask for less.
+    const isWidened = direction === 'input' && nameOf(current) !== undefined && nameOf(released) !== nameOf(current);
     const [before, after] = [this.#propertiesOf(released), this.#propertiesOf(current)];
     const breaks: Break[] = [];
     for (const name of new Set([...before.keys(), ...after.keys()])) {
       const [old, now] = [before.get(name), after.get(name)];
       const member = `${at}.${name.replace(/^__@(\w+)@\d+$/, '[$1]')}`;
       if (isExternal(old?.symbol) && isExternal(now?.symbol)) continue;
+      if (now === undefined && isWidened && !isOptional(old!.symbol)) continue;
       if (now === undefined) breaks.push({ at: member, problem: 'was removed' });
       else if (direction === 'input' && !isOptional(now.symbol) && (old === undefined || isOptional(old.symbol)))
         breaks.push({ at: member, problem: 'is now required' });
@@ -277,8 +274,7 @@ export class TypeComparison {
       const overloads = checker.getSignaturesOfType(current, kind);
       for (const signature of checker.getSignaturesOfType(released, kind)) {
         const results = overloads.map((overload) => this.#compareSignatures(signature, overload, direction, at));
-        const [closest] = results.sort((one, other) => one.length - other.length);
-        breaks.push(...(closest ?? [{ at, problem: 'can no longer be called' }]));
+        breaks.push(...(fewest(results) ?? [{ at, problem: 'can no longer be called' }]));
       }
     }
     return breaks;

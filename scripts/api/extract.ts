@@ -1,8 +1,8 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join, posix, relative } from 'node:path';
-import { Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor';
-import { repositoryRoot, type Workspace } from '../workspaces.ts';
+import { CompilerState, Extractor, ExtractorConfig, ExtractorLogLevel } from '@microsoft/api-extractor';
+import { publishedWorkspaces, repositoryRoot, type Workspace } from '../workspaces.ts';
 
 export interface EntryPoint {
   readonly folder: string;
@@ -27,6 +27,11 @@ export function entryPointsOf({ folder, manifest }: Workspace): EntryPoint[] {
     };
   });
 }
+
+export const entryPoints = (): EntryPoint[] => publishedWorkspaces().flatMap(entryPointsOf);
+
+/** One program for all entry points: loading it takes most of the time. */
+let compilerState: CompilerState | undefined;
 
 /** An entry point's API as a report for reviews, and as one self-contained declaration file. */
 export function extract({ folder, declarations, name }: EntryPoint): { report: string; rollup: string } {
@@ -61,7 +66,7 @@ function runExtractor(folder: string, declarations: string, reportName: string, 
             skipLibCheck: true,
             types: ['node'],
           },
-          files: [declarations],
+          files: entryPoints().map((entry) => entry.declarations),
         },
       },
       apiReport: {
@@ -83,7 +88,9 @@ function runExtractor(folder: string, declarations: string, reportName: string, 
     packageJsonFullPath: join(projectFolder, 'package.json'),
   });
   const errors: string[] = [];
+  compilerState ??= CompilerState.create(config);
   Extractor.invoke(config, {
+    compilerState,
     localBuild: true,
     messageCallback: (message) => {
       message.handled = true;

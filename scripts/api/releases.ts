@@ -4,7 +4,7 @@ import { pathToFileURL } from 'node:url';
 import { type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 import { findBreaks } from './compare-modules.ts';
 import type { Break } from './compare-types.ts';
-import { entryPointsOf, extract } from './extract.ts';
+import { entryPoints, extract } from './extract.ts';
 
 /** One folder a release: a declaration file for each entry point, and `names.json`. Never edited after it is recorded. */
 const releasesFolder = join(repositoryRoot, 'etc/releases');
@@ -12,7 +12,6 @@ const releasesFolder = join(repositoryRoot, 'etc/releases');
 /** What declarations do not show: the names that exist at run time by entry point, commands, and npm scripts. */
 type Names = Readonly<Record<string, readonly string[]>>;
 
-const entryPoints = () => publishedWorkspaces().flatMap(entryPointsOf);
 const baseName = (specifier: string): string => specifier.replace(/^@[^/]+\//, '').replaceAll('/', '.');
 
 async function currentNames(): Promise<Names> {

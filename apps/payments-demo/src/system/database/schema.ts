@@ -1,9 +1,6 @@
 import type { Database, Sql } from './database.ts';
 import { migrations } from './migrations.ts';
 
-/** Migration 1 creates `account-0` to `account-99`. */
-export const accountsCount = 100;
-
 /** Two services that start at the same time would otherwise create the same table at the same time, which Postgres refuses. */
 const schemaLock = 7_065_621;
 
