@@ -1,6 +1,6 @@
 import type { Acks, Transport } from './transport/transport.ts';
 
-/** The settings that decide what is promised. */
+/** The settings that determine the delivery guarantees. */
 export interface DeliverySettings {
   readonly idempotence: boolean;
   readonly acks: Acks;
@@ -11,21 +11,41 @@ export interface DeliverySettings {
   readonly transactionalId?: string | undefined;
 }
 
-/** What the settings in force promise, in words and as values. */
+/** The delivery guarantees of a producer's settings, as values and as text. */
 export interface Guarantees {
   readonly idempotence: boolean;
   readonly acks: string;
   readonly maxInFlight: number;
   readonly deliveryTimeoutMs: number;
   /**
-   * True when an acknowledged record is stored exactly once, in send order, per partition and producer session: with idempotence, and
-   * with brokers that remember the producer for longer than it resends.
+   * Whether an acknowledged record is written exactly once and in order, per partition and producer session. That needs
+   * idempotence, and producer state that outlives the delivery timeout.
    */
   readonly exactlyOncePerSession: boolean;
   readonly ordered: boolean;
-  /** One sentence each, for a person. */
+  /** The guarantees, as human-readable sentences. */
   readonly promises: readonly string[];
+  /** What is not guaranteed, as human-readable sentences. */
   readonly limits: readonly string[];
+}
+
+/** How these settings guarantee less than the defaults. */
+function weaknessesOf(settings: DeliverySettings): string[] {
+  const { idempotence, acks, maxInFlight, deliveryTimeoutMs, producerIdExpirationMs } = settings;
+  const limits: string[] = [];
+  if (!idempotence) {
+    limits.push('idempotence is off: a retry can store a record twice.');
+    if (maxInFlight > 1)
+      limits.push(`maxInFlight is ${maxInFlight} without idempotence: a retry can change the order.`);
+    if (acks === 'leader')
+      limits.push("acks is 'leader': a record can be lost with its leader after it was acknowledged.");
+    if (acks === 'none') limits.push("acks is 'none': a record can be lost at any time without an error.");
+  } else if (producerIdExpirationMs <= deliveryTimeoutMs) {
+    limits.push(
+      `producerIdExpirationMs (${producerIdExpirationMs} ms) is not above deliveryTimeoutMs (${deliveryTimeoutMs} ms): the producer state may expire while a record is retried, so that it is stored twice. Raise the broker's producer.id.expiration.ms, or lower deliveryTimeoutMs.`,
+    );
+  }
+  return limits;
 }
 
 export function guaranteesOf(settings: DeliverySettings): Guarantees {
@@ -33,45 +53,36 @@ export function guaranteesOf(settings: DeliverySettings): Guarantees {
     settings;
   const exactlyOncePerSession = idempotence && producerIdExpirationMs > deliveryTimeoutMs;
   const promises: string[] = [];
-  const limits: string[] = [];
+  const limits = weaknessesOf(settings);
   if (idempotence) {
     if (exactlyOncePerSession) {
       promises.push(
         'An acknowledged record is stored exactly once, in send order, per partition and producer session.',
-        'A failed record is stored at most once; its error says whether it is certainly not stored, or unknown.',
+        'A failed record is stored at most once; its error says whether it may have been stored.',
       );
     } else {
       promises.push('An acknowledged record is stored at least once.');
-      limits.push(
-        `producerIdExpirationMs (${producerIdExpirationMs} ms) is not above deliveryTimeoutMs (${deliveryTimeoutMs} ms): the broker may forget the producer while a record is sent again, and store it twice. Raise the broker's producer.id.expiration.ms, or lower deliveryTimeoutMs.`,
-      );
     }
     limits.push(
-      'A producer restart or a resend by the application is a new session: deduplicate those by a business key.',
-      `The broker forgets a producer whose last record in a partition is dated more than producerIdExpirationMs (${producerIdExpirationMs} ms) ago. What arrives again after that is stored twice: a retry of an old record, or a request that was held back for so long.`,
-      'An unclean leader election can lose acknowledged records; the event data-loss-suspected says so when it shows.',
+      'Duplicates from a producer restart (a new session) or from a resend by the application are not detected: deduplicate those by a business key.',
+      `The broker expires producer state when the producer's last record in a partition has a timestamp older than producerIdExpirationMs (${producerIdExpirationMs} ms). A duplicate that arrives later, as a retry of an old record or a delayed request, is stored twice.`,
+      'An unclean leader election can lose acknowledged records; the data-loss-suspected event reports it when it is detected.',
     );
   } else {
     promises.push(
       acks === 'none'
-        ? 'Records are handed to the connection; nobody says whether they are stored.'
+        ? 'Records are written to the connection without acknowledgement.'
         : `An acknowledged record is stored at least once (acks: '${acks}').`,
     );
-    limits.push('idempotence is off: a retry can store a record twice.');
-    if (maxInFlight > 1)
-      limits.push(`maxInFlight is ${maxInFlight} without idempotence: a retry can change the order.`);
-    if (acks === 'leader')
-      limits.push("acks is 'leader': a record can be lost with its leader after it was acknowledged.");
-    if (acks === 'none') limits.push("acks is 'none': a record can be lost at any time without an error.");
   }
   if (acks === 'all') {
     limits.push(
-      "Brokers acknowledge a record before it is on a disk. With min.insync.replicas=1, Kafka's default, it can be lost with a single broker; with 2, when all replicas in sync lose power at once.",
+      "Brokers acknowledge a record before it is flushed to disk. With min.insync.replicas=1, Kafka's default, it can be lost with a single broker; with 2, when all in-sync replicas lose power at once.",
     );
   }
   if (transactionalId !== undefined) {
     promises.push(
-      'Who reads committed records sees a transaction whole or not at all, with the offsets that it consumed.',
+      "A transaction's records and consumed offsets are committed atomically: read_committed consumers see all of it or none.",
     );
     limits.push(
       'Nothing outside Kafka takes part in a transaction: deduplicate effects in a database by a business key.',
@@ -79,7 +90,7 @@ export function guaranteesOf(settings: DeliverySettings): Guarantees {
   }
   limits.push(...(transport.limits ?? []));
   promises.push(
-    `Every send settles: after deliveryTimeoutMs (${deliveryTimeoutMs} ms) at the latest once it is in a batch.`,
+    `Every send succeeds or fails within deliveryTimeoutMs (${deliveryTimeoutMs} ms) once it is in a batch.`,
   );
   return {
     idempotence,
@@ -93,13 +104,12 @@ export function guaranteesOf(settings: DeliverySettings): Guarantees {
   };
 }
 
-/** The startup report, one line. */
-export function startupReport(
-  clientId: string,
-  { idempotence, acks, maxInFlight, promises, limits }: Guarantees,
-): string {
-  return (
-    `sendonce producer ${clientId}: idempotence ${idempotence ? 'on' : 'OFF'}, acks ${acks}, maxInFlight ${maxInFlight}. ` +
-    `Promised: ${promises.join(' ')} Not promised: ${limits.join(' ')}`
-  );
+/** The start-up log line. It names only risks that the settings add; `producer.guarantees` has the full list. */
+export function startupReport(settings: DeliverySettings & { readonly clientId: string }): string {
+  const { clientId, idempotence, acks, maxInFlight, transport } = settings;
+  return [
+    `sendonce producer ${clientId}: idempotence ${idempotence ? 'on' : 'OFF'}, acks ${acks}, maxInFlight ${maxInFlight}.`,
+    ...weaknessesOf(settings),
+    ...(transport.limits ?? []),
+  ].join(' ');
 }

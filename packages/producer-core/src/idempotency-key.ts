@@ -2,10 +2,10 @@ import { ConfigError } from './errors.ts';
 import { kindOf, type ProducerRecord } from './record.ts';
 import { headerPairs } from './record-batch/record-size.ts';
 
-/** Where consumers look for a record's business key unless told otherwise (rule D1). */
+/** The header in which consumers look for a record's business key by default (rule D1). */
 const headerName = 'idempotency-key';
 
-/** Reads a record's business key; `undefined` when it has none. Called once a record, synchronously. */
+/** Reads a record's business key; `undefined` when it has none. Called synchronously, once per record. */
 export type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
 
 /**
@@ -51,7 +51,7 @@ function readKey(record: ProducerRecord, read: IdempotencyKeyReader): string | U
   }
   if (isBlank(key)) {
     const what = key.length === 0 ? 'an empty key' : 'a blank key (only white space)';
-    throw wrongKey(`returned ${what}`, 'Every record that has it would be taken for the same one.');
+    throw wrongKey(`returned ${what}`, 'Return a unique key, or consumers would treat all such records as duplicates.');
   }
   // UTF-8 would turn a lone surrogate into U+FFFD, and two different keys into one.
   if (typeof key === 'string' && !key.isWellFormed()) {
@@ -62,7 +62,7 @@ function readKey(record: ProducerRecord, read: IdempotencyKeyReader): string | U
 
 function wrongKey(what: string, advice: string, options?: ErrorOptions): ConfigError {
   return new ConfigError(
-    `Option idempotencyKey ${what}. ${advice} Nothing of the record was kept.`,
+    `Option idempotencyKey ${what}. ${advice} The record was not sent.`,
     ['idempotencyKey'],
     options,
   );

@@ -1,4 +1,4 @@
-/** How the packages around the producer read their options, so that wrong ones are told in the same words everywhere (rule C15). */
+/** Option validation shared by all packages, so that invalid options are reported consistently (rule C15). */
 
 import { ConfigError } from './errors.ts';
 import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromText, unquoted } from './option-text.ts';
@@ -7,17 +7,17 @@ import { longestTimerMs, platformRuntime, type Runtime } from './runtime.ts';
 
 export { flagFromText, listFromText, longestTimerMs, numberFromText, unquoted };
 
-/** Turns what the caller gave for one field, undefined included, into its value, or throws a ConfigError that names the field. */
+/** Validates one option, which may be `undefined`, and returns its value. Throws a ConfigError that names the field. */
 export type FieldReader<T> = (given: unknown, field: string) => T;
 
-/** Options as they are in force: none is absent. */
+/** Options with all defaults applied. */
 export type Resolved<T> = { readonly [K in keyof T]-?: Exclude<T[K], undefined> };
 
 export type FieldReaders<T> = { readonly [K in keyof T]-?: FieldReader<T[K]> };
 
 /**
  * Reads the options of `what` field by field. One that is absent or `undefined` takes its default.
- * @throws {ConfigError} on a wrong type or value, and on a field that nobody knows.
+ * @throws {ConfigError} on a wrong type or value, and on an unknown field.
  */
 export function readOptions<T>(what: string, given: unknown, readers: FieldReaders<T>): T {
   checkFields(what, given, Object.keys(readers));
@@ -29,7 +29,7 @@ export function readOptions<T>(what: string, given: unknown, readers: FieldReade
   return Object.fromEntries(values) as T;
 }
 
-/** @throws {ConfigError} for what is no object with fields, and for a field that nobody knows: mostly a typing mistake. */
+/** @throws {ConfigError} if the options are not a plain object, or have an unknown field (usually a typo). */
 export function checkFields(what: string, given: unknown, known: readonly string[]): void {
   // A list or a Map holds its entries elsewhere: it would be taken for an object without any.
   if (typeof given !== 'object' || given === null || Symbol.iterator in given) {
@@ -79,7 +79,7 @@ interface NumberBounds {
   readonly max?: number | undefined;
 }
 
-/** `byDefault` undefined: there is none. */
+/** With `byDefault` undefined, the option is required. */
 export function wholeNumber(
   byDefault: number | undefined,
   { min = 0, max = Number.MAX_SAFE_INTEGER }: NumberBounds = {},
@@ -107,7 +107,7 @@ export function number(
   return numeric(byDefault, `a number from ${min} to ${max}`, (value) => value >= min && value <= max);
 }
 
-/** An array of what `readItem` takes; the message names the first that is wrong. */
+/** An array whose items `readItem` validates. The error names the first invalid one. */
 export function arrayOf<T>(
   what: string,
   readItem: FieldReader<T>,
@@ -173,7 +173,7 @@ export function duration(
   return numeric(byDefault, `milliseconds, ${range}`, (value) => value >= minMs && value <= maxMs);
 }
 
-/** An object of somebody else's, known by its methods. */
+/** An object from another library, recognised by its methods. */
 export function withMethods<T>(...methods: readonly (keyof T & string)[]): FieldReader<T> {
   return (given, field) => {
     const missing = methods.filter(
@@ -184,7 +184,7 @@ export function withMethods<T>(...methods: readonly (keyof T & string)[]): Field
   };
 }
 
-/** `what` says for a reader of the message what the function is given, and what it returns. */
+/** A function. `what` describes its arguments and result in the error message. */
 export function callback<T>(what: string): FieldReader<T> {
   return (given, field) => (typeof given === 'function' ? (given as T) : fail(field, `a function ${what}`, given));
 }
@@ -237,7 +237,7 @@ function readPem(given: unknown): unknown {
   return pem === text ? given : pem;
 }
 
-/** What was given, for messages. */
+/** Describes a value for an error message. */
 export function describe(given: unknown): string {
   if (typeof given === 'string') return JSON.stringify(given);
   if (Array.isArray(given)) return given.length === 0 ? 'an empty array' : 'an array';

@@ -161,11 +161,11 @@ describe('guarantees', () => {
     expect(guarantees.limits.join(' ')).toContain('new session');
     expect(guarantees.limits.join(' ')).toContain('producerIdExpirationMs');
     expect(guarantees.limits.join(' ')).toMatch(/min\.insync\.replicas=1.*lost/);
-    expect(startupReport('payments', guarantees)).toContain('payments: idempotence on, acks all');
-    const open = Object.assign(Object.create(transport), { limits: ['Anybody can read this.'] });
-    expect(startupReport('payments', guaranteesOf(resolveOptions({ transport: open })))).toContain(
-      'Anybody can read this.',
+    expect(startupReport(resolveOptions({ transport, clientId: 'payments' }))).toBe(
+      'sendonce producer payments: idempotence on, acks all, maxInFlight 5.',
     );
+    const open = Object.assign(Object.create(transport), { limits: ['Anybody can read this.'] });
+    expect(startupReport(resolveOptions({ transport: open }))).toContain('Anybody can read this.');
   });
 
   test('C19: a broker that may forget the producer while it resends is a weaker promise', () => {
@@ -182,6 +182,8 @@ describe('guarantees', () => {
     const guarantees = guaranteesOf(resolveOptions({ transport, idempotence: false, acks: 'none', maxInFlight: 5 }));
     expect(guarantees).toMatchObject({ exactlyOncePerSession: false, ordered: false });
     expect(guarantees.limits.join(' ')).toMatch(/twice.*order.*lost/);
-    expect(startupReport('x', guarantees)).toContain('idempotence OFF');
+    expect(startupReport(resolveOptions({ transport, idempotence: false, acks: 'leader' }))).toMatch(
+      /idempotence OFF.*twice.*order.*lost/,
+    );
   });
 });

@@ -26,77 +26,143 @@ import type { CompressionCodec, CompressionName } from './record-batch/index.ts'
 import type { Runtime } from './runtime.ts';
 import type { Acks, ProtocolTransport, Transport } from './transport/transport.ts';
 
-/** Picks a partition from 0 to `partitionCount - 1`. Called once a record, synchronously. */
+/** Picks a partition from 0 to `partitionCount - 1`. Called synchronously, once per record. */
 export type Partitioner = (record: ProducerRecord, partitionCount: number) => number;
 
-/** Options of `createProducer`. Durations are milliseconds, sizes bytes. */
+/** Options of `createProducer`. Durations are in milliseconds and sizes in bytes. */
 export interface ProducerOptions {
-  /** The way to the cluster; the producer connects and closes it. */
+  /** The transport to the cluster. The producer connects and closes it. */
   readonly transport: Transport;
-  /** Names this producer in messages and telemetry. Default `'sendonce'`. */
+  /**
+   * Identifies this producer in logs and telemetry.
+   * @defaultValue `'sendonce'`
+   */
   readonly clientId?: string | undefined;
-  /** Whether the broker recognises repeats. Default true; off only when written here (rule C15). */
+  /**
+   * Whether the broker deduplicates retries by producer ID and sequence number. Never turned off implicitly (rule C15).
+   * @defaultValue `true`
+   */
   readonly idempotence?: boolean | undefined;
-  /** `'all'` (default; idempotence needs it), `'leader'` or `'none'`, or Kafka's numbers for them: -1, 1 and 0. */
+  /**
+   * Which replicas must have a batch before it is acknowledged: `'all'` (-1), `'leader'` (1) or `'none'` (0). Idempotence
+   * requires `'all'`.
+   * @defaultValue `'all'`
+   */
   readonly acks?: Acks | -1 | 0 | 1 | undefined;
-  /** Produce requests without an answer, per broker. Default 5, which is also the most that idempotence allows (rule C5). */
+  /**
+   * The maximum number of unacknowledged produce requests per broker. At most 5 with idempotence (rule C5).
+   * @defaultValue `5`
+   */
   readonly maxInFlight?: number | undefined;
   /**
-   * The longest a record waits for others to share its request while its broker works on another one. A bound, not a wait (rule C18);
-   * when a broker answers later than it could, as much is added, a second at most. 0: never wait. Default 5.
+   * The longest that a record waits for others to share its request, and only while its broker is busy with another request (rule
+   * C18). If the broker is responding slowly, its backlog is added, up to one second. 0 never waits.
+   * @defaultValue `5`
    */
   readonly lingerMs?: number | undefined;
-  /** A batch's size before compression at which it is full. Default 262,144. */
+  /**
+   * The uncompressed size at which a batch is full.
+   * @defaultValue `262144`, or `maxRequestSize` if that is smaller
+   */
   readonly batchSize?: number | undefined;
-  /** Largest produce request, and so largest record. Default 1,048,576. */
+  /**
+   * The maximum size of a produce request, and therefore of a record.
+   * @defaultValue `1048576`
+   */
   readonly maxRequestSize?: number | undefined;
-  /** Memory for records that are not settled. Default 33,554,432 (rule C14). */
+  /**
+   * The memory available for buffering unacknowledged records (rule C14).
+   * @defaultValue `33554432`
+   */
   readonly bufferMemory?: number | undefined;
-  /** The longest `send` waits for memory or for the topic's metadata, and `createProducer` for its producer id. Default 60,000. */
+  /**
+   * How long `send` waits for buffer memory or topic metadata, and `createProducer` for a producer ID.
+   * @defaultValue `60000`
+   */
   readonly maxBlockMs?: number | undefined;
   /**
-   * How long `createProducer` waits for brokers that can't be reached yet, as when a whole system starts. Default 0: it rejects at once.
+   * How long `createProducer` retries unreachable brokers, for example while a whole system starts. With 0 it rejects after the
+   * first attempt.
+   * @defaultValue `0`
    */
   readonly waitForBrokersMs?: number | undefined;
-  /** The longest a request waits for its answer. Default 30,000. */
+  /**
+   * How long to wait for the response to a request.
+   * @defaultValue `30000`
+   */
   readonly requestTimeoutMs?: number | undefined;
-  /** One budget per batch, from its creation: waiting, attempts and pauses (rule C8). Default 120,000. */
+  /**
+   * The total time to deliver a batch from its creation, including queueing, retries and backoff (rule C8).
+   * @defaultValue `120000`
+   */
   readonly deliveryTimeoutMs?: number | undefined;
-  /** Pause before the first retry; doubles up to `retryBackoffMaxMs`, ±20 %. Default 100. */
+  /**
+   * The delay before the first retry. It grows by exponential backoff up to `retryBackoffMaxMs`, with ±20% jitter.
+   * @defaultValue `100`
+   */
   readonly retryBackoffMs?: number | undefined;
-  /** Default 1,000. */
+  /**
+   * The maximum delay between retries.
+   * @defaultValue `1000`
+   */
   readonly retryBackoffMaxMs?: number | undefined;
-  /** Age at which metadata is asked for again. A topic that nothing was sent to for that long is forgotten instead. Default 300,000. */
+  /**
+   * The age at which metadata is refreshed. A topic that was idle for that long is dropped from the cache instead.
+   * @defaultValue `300000`
+   */
   readonly metadataMaxAgeMs?: number | undefined;
-  /** What the broker's `producer.id.expiration.ms` is; `Infinity` if producer ids never expire. Default 86,400,000 (rule C19). */
+  /**
+   * The brokers' `producer.id.expiration.ms`, or `Infinity` if producer state never expires (rule C19).
+   * @defaultValue `86400000`
+   */
   readonly producerIdExpirationMs?: number | undefined;
-  /** `'none'` (default), `'gzip'`, `'zstd'`, `'snappy'` (needs the package snappy), `'lz4'` (needs lz4-napi), in any letter case, or a codec of your own. */
+  /**
+   * `'none'`, `'gzip'`, `'zstd'`, `'snappy'` (needs the package `snappy`) or `'lz4'` (needs `lz4-napi`), in any letter case, or a
+   * custom codec.
+   * @defaultValue `'none'`
+   */
   readonly compression?: CompressionName | Uppercase<CompressionName> | CompressionCodec | undefined;
-  /** Default: explicit partition, else the key's hash as Java's client computes it, else a partition that changes as batches fill. */
+  /**
+   * Chooses the partition of records that do not name one.
+   * @defaultValue murmur2 hash of the key, as in Java; sticky partitioning without a key
+   */
   readonly partitioner?: Partitioner | undefined;
   /**
-   * Sets the header `idempotency-key`, by which consumers recognise a record that was sent again (rule D1): the
-   * payment's id, say. Absent, no header is set. A record that has the header, in any letter case, keeps its own unless that is blank; one for which `undefined` is returned gets none.
-   * When it throws or returns a blank key or anything but text or bytes, that record is refused with a {@link ConfigError}.
+   * Returns a record's business key, such as a payment ID, for the `idempotency-key` header by which consumers deduplicate (rule
+   * D1). A record that already has a non-blank header of that name, in any letter case, keeps it. Returning `undefined` sets no
+   * header. If the function throws, or returns a blank key or anything but text or bytes, the record is rejected with a {@link
+   * ConfigError}.
+   * @defaultValue none
    */
   readonly idempotencyKey?: IdempotencyKeyReader | undefined;
+  /**
+   * Callbacks for telemetry and events.
+   * @defaultValue none
+   */
   readonly hooks?: ProducerHooks | undefined;
-  /** Without one, warnings go to `process.emitWarning` and the startup report to nobody. */
+  /**
+   * Receives log messages. Without one, warnings go to `process.emitWarning` and the start-up line is not logged.
+   * @defaultValue none
+   */
   readonly logger?: ProducerLogger | undefined;
-  /** Clock, timers and randomness; the platform's by default (rule C17). */
+  /**
+   * The clock, timers and randomness (rule C17).
+   * @defaultValue `platformRuntime`
+   */
   readonly runtime?: Runtime | undefined;
 }
 
-/** Options of a producer whose records go through transactions. */
+/** Options of a transactional producer. */
 export interface TransactionalProducerOptions extends ProducerOptions {
   /**
-   * Names the producer beyond its process: who starts with the same id takes over from whoever had it. So each of those that run at the same
-   * time needs one of its own, and a restart the same one again.
+   * The transactional ID. A new producer with the same ID fences the previous one, so it must be unique among concurrently
+   * running producers and stable across restarts.
    */
   readonly transactionalId: string;
   /**
-   * The longest a transaction may be open, in milliseconds. It is aborted then. Brokers allow 900,000 by default (`transaction.max.timeout.ms`).
-   * Default 60,000.
+   * How long a transaction may stay open before it is aborted. Brokers cap it at `transaction.max.timeout.ms` (900,000 unless
+   * configured).
+   * @defaultValue `60000`
    */
   readonly transactionTimeoutMs?: number | undefined;
 }
@@ -140,7 +206,7 @@ const readHooks: FieldReader<ProducerHooks> = (given = {}, field) => {
   checkFields(field, given, hookNames);
   const hooks = given as ProducerHooks;
   for (const name of hookNames) {
-    if (hooks[name] !== undefined) callback('that hears what happens')(hooks[name], `${field}.${name}`);
+    if (hooks[name] !== undefined) callback('to use as a hook')(hooks[name], `${field}.${name}`);
   }
   return hooks;
 };
@@ -179,7 +245,7 @@ const readers: FieldReaders<ResolvedOptions> = {
   transactionTimeoutMs: wholeNumber(60_000, { min: 1, max: longestTimerMs }),
 };
 
-/** Two options that do not go together (rule C15): says both, and the way out. */
+/** Rejects conflicting options (rule C15), naming both and the fix. */
 function checkTogether(options: ResolvedOptions): void {
   const conflict = (setting: string, other: string, why: string, fix: string): never => {
     throw new ConfigError(
@@ -191,24 +257,24 @@ function checkTogether(options: ResolvedOptions): void {
     conflict(
       `acks: '${options.acks}'`,
       'idempotence: true',
-      'the broker recognises repeats only of what every in-sync replica has.',
-      "Write acks: 'all', or give up the promise with idempotence: false.",
+      'the broker can only deduplicate batches that all in-sync replicas have.',
+      "Write acks: 'all', or accept duplicates with idempotence: false.",
     );
   }
   if (options.idempotence && options.maxInFlight > 5) {
     conflict(
       `maxInFlight: ${options.maxInFlight}`,
       'idempotence: true',
-      'a broker remembers five batches per producer and partition, so a sixth could not be recognised as a repeat.',
-      'Write maxInFlight: 5 or less, or give up the promise with idempotence: false.',
+      'a broker keeps the last five batches per producer and partition, so a retry of an older one would not be recognised as a duplicate.',
+      'Write maxInFlight: 5 or less, or accept duplicates with idempotence: false.',
     );
   }
   if (options.transactionalId !== undefined && !options.idempotence) {
     conflict(
       'transactionalId',
       'idempotence: false',
-      'a transaction whose retries are stored twice is not what was committed.',
-      'Leave idempotence out, or give up transactions.',
+      'transactions require idempotence, or retries could commit duplicates.',
+      'Remove one of the two options.',
     );
   }
   if (
@@ -218,15 +284,15 @@ function checkTogether(options: ResolvedOptions): void {
     conflict(
       'transactionalId',
       'transport',
-      'this transport carries no requests to coordinators.',
-      'Pass createKafkaTransport(…) or a memory cluster’s transport(), in their present versions.',
+      'this transport cannot send coordinator requests.',
+      'Pass createKafkaTransport(…) or a memory cluster’s transport(), in a current version.',
     );
   }
   if (options.deliveryTimeoutMs < options.requestTimeoutMs + options.lingerMs) {
     conflict(
       `deliveryTimeoutMs: ${options.deliveryTimeoutMs}`,
       `requestTimeoutMs: ${options.requestTimeoutMs}`,
-      'the time for one request and lingerMs must fit into the time for all of them.',
+      'deliveryTimeoutMs must be at least requestTimeoutMs + lingerMs.',
       'Raise deliveryTimeoutMs or lower requestTimeoutMs.',
     );
   }
@@ -234,7 +300,7 @@ function checkTogether(options: ResolvedOptions): void {
     conflict(
       `retryBackoffMaxMs: ${options.retryBackoffMaxMs}`,
       `retryBackoffMs: ${options.retryBackoffMs}`,
-      'the largest pause is below the first.',
+      'the maximum backoff is below the initial one.',
       'Raise retryBackoffMaxMs.',
     );
   }

@@ -23,15 +23,16 @@ import { type ProducerState, type ProducerStats, statsBeforeStart } from './stat
 import { DeadlineQueue } from './time/deadline-queue.ts';
 import { within } from './time/within.ts';
 
-/** However often a pool is asked for its health, it tries no more often to make a producer for that. */
+/** The minimum interval between attempts to create a producer that health checks trigger. */
 const makeForHealthEveryMs = 5_000;
 
 export interface ProducerPoolOptions {
-  /** Makes one producer. Called when one is first needed, and again in place of one that stopped for good. */
+  /** Creates the producer. Called on first use, and again to replace one that has stopped permanently. */
   readonly create: () => Promise<Producer>;
   /**
-   * The longest a call waits for a producer to be made, in milliseconds. What it then waits for inside the producer is bounded by that
-   * one's `maxBlockMs`. `Infinity`: no limit. Default 60,000.
+   * How long a call waits for the producer to be created, in milliseconds, or `Infinity`. After that, the producer's own
+   * `maxBlockMs` applies.
+   * @defaultValue `60000`
    */
   readonly maxBlockMs?: number | undefined;
   /**
@@ -39,29 +40,35 @@ export interface ProducerPoolOptions {
    * @deprecated Has no effect: a pool has one producer, which serves all partitions concurrently.
    */
   readonly size?: number | undefined;
-  /** Clock and timers; the platform's by default (rule C17). */
+  /**
+   * The clock and timers (rule C17).
+   * @defaultValue `platformRuntime`
+   */
   readonly runtime?: Runtime | undefined;
 }
 
 /**
- * A long-lived producer that a whole process shares (rule C16): made when it is first needed, and made anew when it was fenced. Use it
- * wherever a {@link Producer} is wanted.
+ * A long-lived producer for a whole process to share (rule C16). It is created on first use and recreated after being fenced. Use
+ * it wherever a {@link Producer} is expected.
  *
- * While no producer is up, `send` and `sendBatch` wait for it, in the order of the calls, and fail with `NO_PRODUCER` when it can't be
- * made; `enqueue`, which waits for nothing, throws a `BufferFullError`.
+ * While no producer is ready, `send` and `sendBatch` wait in call order, and fail with `NO_PRODUCER` if it cannot be created.
+ * `enqueue` never waits, and throws a `BufferFullError`.
  */
 export interface ProducerPool extends Producer {
-  /** Makes the producer now, not at the first send: a service that can't reach its cluster should say so at its start. Rejects as `create` does. */
+  /**
+   * Creates the producer now instead of at the first send, so that a service fails at start-up if it cannot reach its cluster.
+   * Rejects with the error from `create`.
+   */
   start(): Promise<void>;
 }
 
 /**
- * Makes a {@link ProducerPool}. Nothing is connected before the first call that needs it, or asks for its health.
- * @throws {ConfigError} naming the option that is wrong.
+ * Creates a {@link ProducerPool}. Nothing is connected until the first call that needs a producer, or the first health check.
+ * @throws {ConfigError} naming the invalid option.
  */
 export function createProducerPool(options: ProducerPoolOptions): ProducerPool {
   const { create, maxBlockMs, runtime } = readOptions<Resolved<ProducerPoolOptions>>('createProducerPool', options, {
-    create: callback('that makes a producer: { create: () => createProducer(…) }'),
+    create: callback('that creates a producer: { create: () => createProducer(…) }'),
     maxBlockMs: duration(60_000, { maxMs: Number.POSITIVE_INFINITY }),
     size: wholeNumber(1, { min: 1, max: 64 }),
     runtime: readRuntime,
@@ -103,10 +110,13 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
 
   get guarantees(): Guarantees {
     if (this.#made !== null) return this.#made.guarantees;
-    throw new SendonceError('No producer has been made yet, and its settings decide: await start() first.', {
-      code: 'NOT_STARTED',
-      retriable: true,
-    });
+    throw new SendonceError(
+      'The guarantees depend on the producer, which has not been created yet. Await start() first.',
+      {
+        code: 'NOT_STARTED',
+        retriable: true,
+      },
+    );
   }
 
   async start(): Promise<void> {
@@ -146,7 +156,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     const ready = this.#ready;
     if (ready !== null) return ready.enqueue(record, onSettled);
     throw new BufferFullError(
-      'No producer is up, and enqueue does not wait for one. The record was not kept: await ready() first.',
+      'No producer is ready and enqueue does not block, so the record was not sent. Await ready() first.',
     );
   }
 
@@ -187,12 +197,12 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     if (!this.#closing.hasBegun) this.#makeForHealth();
     const reason = this.#closing.hasBegun
       ? `The pool is ${state}.`
-      : (this.#lastProblem ?? 'A producer is being made.');
+      : (this.#lastProblem ?? 'A producer is being created.');
     const since = this.#made?.health().since ?? this.#createdAt;
     return { state, canSend: false, since, reason, pendingRecords: this.#waiting.size, blocked: [] };
   }
 
-  /** A service that is not ready gets no requests, and so makes no call that would need a producer: the question has to do. */
+  /** A service that is not ready gets no traffic, so the health check itself must trigger creating the producer. */
   #makeForHealth(): void {
     const nowMs = this.#runtime.monotonicMs();
     if (this.#making !== null || nowMs - this.#madeForHealthAtMs < makeForHealthEveryMs) return;
@@ -211,7 +221,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   }
 
   #checkOpen(): void {
-    if (this.#closing.hasBegun) throw new ProducerClosedError('The pool is closed. The record was not kept.');
+    if (this.#closing.hasBegun) throw new ProducerClosedError('The pool is closed. The record was not sent.');
   }
 
   /** Makes the producer when there is none that takes records. Rejects as `create` does; the next call tries again. */
@@ -229,7 +239,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
       },
       (error: unknown) => {
         this.#making = null;
-        const problem = `No producer could be made: ${error instanceof Error ? error.message : kindOf(error)}`;
+        const problem = `Could not create a producer: ${error instanceof Error ? error.message : kindOf(error)}`;
         this.#lastProblem = problem;
         const retriable = !(error instanceof SendonceError) || error.retriable;
         for (const call of this.#waiting) {
@@ -248,7 +258,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
     const isProducer = typeof (producer as Producer | null | undefined)?.sendBatch === 'function';
     if (isProducer && (producer as Producer).state === 'ready') return producer as Producer;
     const given = isProducer ? `one that is ${(producer as Producer).state}` : kindOf(producer);
-    throw new ConfigError(`Option create must resolve with a new producer of createProducer, not with ${given}.`, [
+    throw new ConfigError(`Option create must resolve with a new producer from createProducer, not with ${given}.`, [
       'create',
     ]);
   }
@@ -277,7 +287,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
 
   onWaitedTooLong(call: WaitingCall): void {
     call.fail(
-      notSent(call.record, `No producer could be made within maxBlockMs (${this.#maxBlockMs} ms).`, {
+      notSent(call.record, `Could not create a producer within maxBlockMs (${this.#maxBlockMs} ms).`, {
         code: 'NO_PRODUCER',
         retriable: true,
       }),

@@ -156,7 +156,7 @@ export class SessionProducer extends Producer {
 
   /** @internal */
   async start(signal: AbortSignal | undefined): Promise<void> {
-    const { transport, maxBlockMs, idempotence, clientId } = this.#options;
+    const { transport, maxBlockMs, idempotence } = this.#options;
     const starting = AbortSignal.any(signal === undefined ? [this.#lifetime.signal] : [this.#lifetime.signal, signal]);
     try {
       starting.throwIfAborted();
@@ -170,7 +170,7 @@ export class SessionProducer extends Producer {
       throw error;
     }
     this.#moveTo('ready');
-    const report = startupReport(clientId, this.guarantees);
+    const report = startupReport(this.#options);
     if (this.guarantees.exactlyOncePerSession) this.#observer.info(report);
     else this.#observer.warn(report, 'SENDONCE_WEAK_GUARANTEES');
     this.#observer.producerStarted();

@@ -94,7 +94,7 @@ async function makeProducer(
     return producer as TransactionalProducer;
   }
   throw new ConfigError(
-    `Option create must resolve with a new producer of createProducer({ transactionalId }), not with ${kindOf(producer)}.`,
+    `Option create must resolve with a new producer from createProducer({ transactionalId }), not with ${kindOf(producer)}.`,
     ['create'],
   );
 }

@@ -446,7 +446,7 @@ test('hooks hear of each transaction: how it ended, and why', async () => {
   await run(bench, (tx) => tx.send(payment('a')));
   await failureOf(bench, () => Promise.reject(new Error('no such account')));
   expect(heard).toEqual(['billing-1 began', 'committed: no error', 'billing-1 began', 'aborted: no such account']);
-  expect(bench.producer.guarantees.promises.join(' ')).toContain('whole or not at all');
+  expect(bench.producer.guarantees.promises.join(' ')).toContain('all of it or none');
 });
 
 test('a right that was taken away is told as what it is, not as too old a transaction', async () => {
