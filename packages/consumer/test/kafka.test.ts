@@ -138,7 +138,7 @@ test('X7: on a real Kafka each order has one invoice, although its consumer is k
   for (const api of ['InitProducerId', 'JoinGroup', 'OffsetFetch', 'Produce', 'TxnOffsetCommit', 'EndTxn']) {
     for (const when of ['before', 'after'] as const) {
       const mortal = new MortalProcess({ api, when });
-      live(() => mortal.transport(transport()));
+      void live(() => mortal.transport(transport()));
       await mortal.death;
     }
   }

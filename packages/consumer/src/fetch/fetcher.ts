@@ -143,11 +143,11 @@ export class Fetcher {
     }
     // The broker fills its answer in the order in which it was asked: who got something last comes last.
     for (const [brokerId, partitions] of wanting)
-      this.#fetch(
+      void this.#fetch(
         brokerId,
         partitions.toSorted((one, other) => one.filledAt - other.filledAt),
       );
-    if (this.#unsure.size > 0) this.#findLeaders();
+    if (this.#unsure.size > 0) void this.#findLeaders();
   }
 
   /** An answer of a broker that leads it no more needs not be waited for. */
@@ -182,7 +182,7 @@ export class Fetcher {
     const askedAtMs = this.#runtime.monotonicMs();
     const maxWaitMs = this.#isEverythingOf(brokerId, partitions) ? longPollMs : shortPollMs;
     const doubt = (): void => {
-      this.#refresh();
+      void this.#refresh();
       lateTimer = this.#runtime.schedule(lateAfterMs, doubt);
     };
     let lateTimer = this.#runtime.schedule(maxWaitMs + lateAfterMs, doubt);

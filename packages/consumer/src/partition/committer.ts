@@ -75,7 +75,7 @@ export class Committer {
 
   /** There may be something to commit. Called for each message, so it costs nothing while a commit is planned. */
   schedule(): void {
-    if (!this.#isScheduled && this.#intervalMs !== null) this.#commitSoon(this.#intervalMs);
+    if (!this.#isScheduled && this.#intervalMs !== null) void this.#commitSoon(this.#intervalMs);
   }
 
   /** Commits what is handled of these now. Resolves with what the group said of it. Never rejects. */
@@ -114,7 +114,7 @@ export class Committer {
     const partitions = [...this.#partitions.values()];
     if (partitions.some(({ isDirty }) => isDirty)) this.schedule();
     else if (!this.#isScheduled && partitions.some((partition) => this.#mayBeMovedBack(partition)))
-      this.#commitSoon(Math.max(intervalMs, repeatMs));
+      void this.#commitSoon(Math.max(intervalMs, repeatMs));
   }
 
   /** Where handlers run their own transactions, plain commits cannot be avoided. What a late one may overwrite is committed repeatedly. */

@@ -39,7 +39,7 @@ export class StoreWatch {
       await this.#alarm.wait(checkEveryMs);
       if (this.#isClosed) return;
       // An outage is reported by the messages that wait for the database.
-      this.check([...this.#partitions.values()])
+      void this.check([...this.#partitions.values()])
         .catch(() => {})
         .then(() => this.#alarm.ring());
       // A database that does not respond delays neither close() nor, for long, the next check.

@@ -117,7 +117,7 @@ export class ByKey implements Handling {
   #runReady(): void {
     while (this.#running < this.#concurrency && this.#ready.length > 0) {
       this.#running++;
-      this.#run(this.#ready.shift()!);
+      void this.#run(this.#ready.shift()!);
     }
   }
 

@@ -84,7 +84,7 @@ export class OpenTransaction {
       return true;
     }
     this.#pendingPartitions.add(partition);
-    if (!this.#isAdding) this.#addPendingPartitions();
+    if (!this.#isAdding) void this.#addPendingPartitions();
     return false;
   }
 

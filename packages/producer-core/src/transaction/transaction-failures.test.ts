@@ -49,7 +49,7 @@ describe('calls that can’t be part of a transaction', () => {
   test('commit twice: the second says that it is committed', async () => {
     const { producer, runtime, transport } = await transactionBench(2);
     const tx = await producer.begin();
-    tx.send(payment('a'));
+    void tx.send(payment('a'));
     await runtime.runUntilSettled(tx.commit());
     await expect(tx.commit()).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'committed' });
     await expect(tx.abort()).rejects.toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'committed' });
@@ -62,7 +62,7 @@ describe('calls that can’t be part of a transaction', () => {
     const answer = Promise.withResolvers<void>();
     transport.next('commit', answer.promise);
     const tx = await producer.begin();
-    tx.send(payment('a'));
+    void tx.send(payment('a'));
     const first = watch(tx.commit());
     const others = [watch(tx.commit()), watch(tx.abort())];
     await runtime.advance(1_000);
@@ -190,7 +190,7 @@ describe('transactions that don’t do much', () => {
     const forgotten = await producer.begin();
     await runtime.advance(1_100);
     const next = await producer.begin();
-    next.send(payment('b'));
+    void next.send(payment('b'));
     await forgotten.abort();
     await runtime.runUntilSettled(next.commit());
     expect(transport.said()).toEqual(['Produce', 'commit']);
@@ -362,7 +362,7 @@ test('who listens to the signal may abort, and it is aborted once', async () => 
   const bench = await transactionBench(2, { transactionTimeoutMs: 20_000 });
   const tx = await bench.producer.begin();
   const aborted = watch(new Promise((resolve) => tx.signal.addEventListener('abort', () => resolve(tx.abort()))));
-  tx.send(payment('a'));
+  void tx.send(payment('a'));
   await bench.runtime.advance(21_000);
   expect(aborted.error).toBeUndefined();
   expect(bench.transport.said()).toEqual(['Produce', 'abort']);

@@ -279,7 +279,7 @@ export class TransactionManager implements TransactionRules {
     const open = this.#open;
     if (open === null) return;
     open.cutOff(error);
-    this.abort(open, error);
+    void this.abort(open, error);
   }
 
   /** Waits for a commit in progress, and aborts an open transaction. */

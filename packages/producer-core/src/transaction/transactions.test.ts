@@ -345,7 +345,7 @@ describe('X7: offsets of what was consumed', () => {
   test.each([1, 2] as const)('version %i: are committed with the rest, behind the last record', async (version) => {
     const bench = await transactionBench(version);
     await run(bench, (tx) => {
-      tx.send(payment('a'));
+      void tx.send(payment('a'));
       tx.consumed(group, [
         { topic: 'orders', partition: 0, offset: 41n },
         { topic: 'orders', partition: 0, offset: '40' },

@@ -39,7 +39,7 @@ class Scene {
     const topics = { payments: { partitions: 2 }, orders: {} };
     this.cluster = createMemoryCluster({ topics, runtime: this.runtime, transactionVersion, ...options });
     this.#group = this.cluster.transport();
-    this.#read();
+    void this.#read();
   }
 
   async #read(): Promise<void> {

@@ -34,7 +34,7 @@ export class TransactionFaults {
   start(): void {
     for (const fault of transactionFaults) {
       const gapMs = this.#world.plan.faultGapsMs[fault];
-      if (gapMs !== undefined) this.#strikeAgainAndAgain(fault, gapMs);
+      if (gapMs !== undefined) void this.#strikeAgainAndAgain(fault, gapMs);
     }
   }
 

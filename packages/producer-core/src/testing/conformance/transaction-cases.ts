@@ -146,7 +146,7 @@ export const transactionCases: readonly ConformanceCase[] = [
       const group = { groupId: topic, memberId: '', generationId: -1 };
       for (const offset of [0n, 1n]) {
         await producer.transaction((tx) => {
-          tx.send({ topic, value: `output ${offset}` });
+          void tx.send({ topic, value: `output ${offset}` });
           tx.consumed(group, [{ topic, partition: 0, offset }]);
         });
       }
@@ -220,7 +220,7 @@ export const transactionCases: readonly ConformanceCase[] = [
       const stranger = { groupId: topic, memberId: 'stranger', generationId: 3 };
       const { code } = await failureOf(
         producer.transaction((tx) => {
-          tx.send({ topic, value: 'of a stranger' });
+          void tx.send({ topic, value: 'of a stranger' });
           tx.consumed(stranger, [{ topic, partition: 0, offset: 0n }]);
         }),
       );
