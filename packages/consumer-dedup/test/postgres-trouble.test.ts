@@ -61,20 +61,6 @@ describe('a handler that is careless with its client', () => {
       await single.end();
     }
   });
-
-  it('D3: a statement whose error it swallows is the handler’s failure, with commitOffsets too', async () => {
-    for (const commitOffsets of [false, true]) {
-      const dedup = createDeduplicator({
-        store: postgresStore({ pool }),
-        namespace: uniqueName('swallowed'),
-        commitOffsets,
-      });
-      const outcome = await dedup.process(messageOf('a', { offset: 1n }), async (_, { client }) => {
-        await client.query('SELECT 1 / 0').catch(() => undefined);
-      });
-      expect(outcome).toMatchObject({ status: 'failed', reason: 'handler', error: { code: 'TRANSACTION_ENDED' } });
-    }
-  });
 });
 
 describe('when the database goes away', () => {
@@ -107,8 +93,8 @@ describe('when the database goes away', () => {
       await service.stop('immediate');
       await client.query('SELECT 1');
     });
-    expect(outcome.status).toBe('failed');
     await service.start();
+    expect(outcome).toMatchObject({ status: 'failed', reason: 'store', error: { commit: 'not-done' } });
     expect(await effects(name)).toBe(0);
     const retry = await dedup.process(messageOf('a'), (_, { client }) =>
       client.query('INSERT INTO effects VALUES ($1)', [name]),
@@ -123,11 +109,13 @@ describe('when the database goes away', () => {
     const apply = async (_: unknown, { client }: { client: pg.PoolClient }) => {
       await client.query('INSERT INTO effects VALUES ($1)', [name]);
     };
+    await pool.query(`CREATE TABLE fatal ();
+      CREATE FUNCTION die() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(10); RETURN NULL; END $$;
+      CREATE CONSTRAINT TRIGGER at_commit AFTER INSERT ON fatal INITIALLY DEFERRED FOR EACH ROW EXECUTE FUNCTION die()`);
     const outcome = await dedup.process(messageOf('a'), async (message, context) => {
       await apply(message, context);
-      await service.stop('immediate');
+      await context.client.query('INSERT INTO fatal DEFAULT VALUES');
     });
-    await service.start();
     const { error } = outcome as Extract<Outcome, { status: 'failed' }>;
     expect(error).toBeInstanceOf(StoreUnavailableError);
     expect((error as StoreUnavailableError).commit).toBe('unknown');
@@ -168,6 +156,88 @@ describe('when the database goes away', () => {
     const dedup = createDeduplicator({ store, namespace });
     expect(reasonOf(await dedup.process(messageOf('a'), () => undefined))).toBe('processed');
     await small.end();
+  });
+});
+
+describe('a pool that handlers use too', () => {
+  /** Each handler queries the pool. Resolves to the outcomes, and to how many handlers ran at once. */
+  async function crowd(max: number, options: { reservedConnections?: number }, expected: number) {
+    const shared = new pg.Pool({ connectionString: service.url, max });
+    const dedups = [1, 2].map(() =>
+      createDeduplicator({ store: postgresStore({ pool: shared, ...options }), namespace: uniqueName('crowd') }),
+    );
+    const full = latch();
+    let [running, most] = [0, 0];
+    const outcomes = await Promise.all(
+      Array.from({ length: 30 }, (_, index) =>
+        dedups[index % 2]!.process(messageOf(`k${index}`), async () => {
+          most = Math.max(most, ++running);
+          if (running === expected) full.open();
+          await full.opened;
+          await shared.query('SELECT 1');
+          running--;
+        }),
+      ),
+    );
+    await Promise.all(dedups.map((dedup) => dedup.close()));
+    await shared.end();
+    return [new Set(outcomes.map(reasonOf)), most];
+  }
+
+  it.each([
+    [10, {}, 8],
+    [3, {}, 2],
+    [2, {}, 1],
+    [10, { reservedConnections: 6 }, 4],
+  ])('D6: two stores on a pool of %i with %j run %i handlers at once, and all finish', async (max, options, most) => {
+    expect(await crowd(max, options, most)).toEqual([new Set(['processed']), most]);
+  });
+
+  it('D6: waiting for a turn is no store timeout', async () => {
+    const small = new pg.Pool({ connectionString: service.url, max: 2 });
+    const dedup = createDeduplicator({
+      store: postgresStore({ pool: small }),
+      namespace: uniqueName('turn'),
+      leaseMs: 3_600_000,
+    });
+    const [inHandler, finish] = [latch(), latch()];
+    const first = dedup.process(messageOf('a'), () => {
+      inHandler.open();
+      return finish.opened;
+    });
+    await inHandler.opened;
+    vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+    const second = dedup.process(messageOf('b'), () => undefined);
+    await vi.advanceTimersByTimeAsync(600_000).finally(() => vi.useRealTimers());
+    finish.open();
+    expect([reasonOf(await first), reasonOf(await second)]).toEqual(['processed', 'processed']);
+    await dedup.close();
+    await small.end();
+  });
+
+  it('D6: a handler that calls another deduplicator does not wait for its own turn', async () => {
+    const small = new pg.Pool({ connectionString: service.url, max: 2 });
+    const [outer, inner] = [1, 2].map(() =>
+      createDeduplicator({ store: postgresStore({ pool: small }), namespace: uniqueName('inside') }),
+    );
+    const outcomes = await Promise.all(
+      ['a', 'b', 'c'].map((key) =>
+        outer!.process(messageOf(key), (message) => inner!.process(message, () => undefined)),
+      ),
+    );
+    expect(outcomes).toMatchObject(Array(3).fill({ status: 'processed', result: { status: 'processed' } }));
+    await Promise.all([outer!.close(), inner!.close()]);
+    await small.end();
+  });
+
+  it('a pool of one gets a warning, and a reserve that leaves no connection is refused', async () => {
+    const single = new pg.Pool({ connectionString: service.url, max: 1 });
+    expect(await postgresStore({ pool: single }).open(60_000)).toEqual([expect.stringMatching(/has one connection/)]);
+    expect(await postgresStore({ pool: single, reservedConnections: 0 }).open(60_000)).toEqual([]);
+    for (const reservedConnections of [1, -1, 0.5]) {
+      expect(() => postgresStore({ pool: single, reservedConnections })).toThrow(DedupConfigError);
+    }
+    await single.end();
   });
 });
 
@@ -214,7 +284,7 @@ describe('when the database hears nothing of a consumer', () => {
       await delay(afterMs);
       await client.query('SELECT 1');
     });
-    expect(outcome).toMatchObject({ status: 'failed', reason: 'lease-lost' });
+    expect(outcome).toMatchObject({ status: 'failed', reason: 'store' });
   });
 
   it('D3: a handler that takes many times leaseMs, and asks the database nothing, is let finish', async () => {
@@ -262,15 +332,6 @@ describe('when the database hears nothing of a consumer', () => {
 });
 
 describe('transactions', () => {
-  it('D7: a handler that swallows a failed statement is not taken for processed', async () => {
-    const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: uniqueName('swallowed') });
-    const outcome = await dedup.process(messageOf('a'), async (_, { client }) => {
-      await client.query('SELECT 1/0').catch(() => undefined);
-    });
-    expect(outcome).toMatchObject({ status: 'failed', reason: 'handler', error: { code: 'TRANSACTION_ENDED' } });
-    expect(reasonOf(await dedup.process(messageOf('a'), () => undefined))).toBe('processed');
-  });
-
   it('D7: a constraint checked at COMMIT fails the message as its handler’s fault', async () => {
     await pool.query('CREATE TABLE deferred (id int UNIQUE DEFERRABLE INITIALLY DEFERRED)');
     const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: uniqueName('deferred') });

@@ -34,7 +34,8 @@ function happened(what: string): void {
 class WatchedClient extends pg.Client {
   override query(...given: unknown[]): never {
     const answer = (super.query as (...same: unknown[]) => unknown).apply(this, given);
-    happened(`sent ${String(given[0]).slice(0, 20)}`);
+    const sql = (given[0] as pg.QueryConfig).text ?? String(given[0]);
+    happened(`sent ${sql.endsWith('COMMIT') ? 'COMMIT' : sql.slice(0, 20)}`);
     return answer as never;
   }
 }

@@ -160,6 +160,11 @@ export interface DedupTransaction<Client> {
    * claimed one of them; after `waitMs` rejects with {@link InProgressError}, and the transaction is over.
    */
   claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
+  /**
+   * Called when a handler has returned. Ends its use of the client, and rejects if its work must not commit. The next handler call reads
+   * `client` again.
+   */
+  endHandler?(): Promise<void>;
   /** Gives up claims of this transaction. */
   forget(keys: readonly Buffer[]): Promise<void>;
   keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void>;

@@ -4,23 +4,41 @@ import { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from 
 import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './store.ts';
 
 export type { IsolationLevel } from './database.ts';
+export {
+  type PrismaTransactions,
+  prismaPool,
+  type TransactionPool,
+  type TypeormDataSource,
+  transactionPool,
+  typeormManager,
+  withPrisma,
+} from './orm.ts';
 export type { ClientOf, PostgresClient, PostgresPool } from './pg-database.ts';
 export type { PGliteDatabaseLike, PGliteTransaction } from './pglite-database.ts';
 export type { PostgresStore, PostgresStoreOptions } from './store.ts';
 
+export interface PostgresPoolOptions {
+  /**
+   * How many of the pool's connections deduplication transactions leave free, for handlers and other code that query the pool. Messages
+   * wait for their turn, without a timeout. Stores on one pool share the limit, and the largest reserve applies. Default: a fifth of
+   * the pool's `max`, rounded up (2 of 10); 0 for a pool of one.
+   */
+  readonly reservedConnections?: number | undefined;
+}
+
 /**
  * Keys in PostgreSQL 13 or later, with the effect in the same transaction. `pool` is `pg`'s, and stays the caller's to
  * end; PgBouncer in transaction mode may stand between. The handler's `client` is the pool's client, inside the
- * transaction: it must not end that itself.
+ * transaction. Transactions that the handler starts on it become savepoints.
  */
 export function postgresStore<Pool extends PostgresPool>(
-  options: PostgresStoreOptions & { readonly pool: Pool },
+  options: PostgresStoreOptions & PostgresPoolOptions & { readonly pool: Pool },
 ): PostgresStore<ClientOf<Pool>> {
-  const { pool, ...rest } = options;
+  const { pool, reservedConnections, ...rest } = options;
   if (typeof pool?.connect !== 'function') throw new DedupConfigError("pool: must be pg's Pool", ['pool']);
   // The type of `connect` says so; a generic pool can't be followed that far.
   const connectable = pool as PostgresPool as PostgresPool<PostgresClient & ClientOf<Pool>>;
-  return new DatabaseStore(new PgDatabase<ClientOf<Pool>>(connectable), rest);
+  return new DatabaseStore(new PgDatabase<ClientOf<Pool>>(connectable, reservedConnections), rest);
 }
 
 /**

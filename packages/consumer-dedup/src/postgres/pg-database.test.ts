@@ -45,14 +45,14 @@ describe('D3: with pg-native', () => {
   beforeEach(() => void vi.useFakeTimers());
   afterEach(() => void vi.useRealTimers());
 
-  it('a database that vanished while the handler did something else is noticed after leaseMs', async () => {
+  it('a database that vanished while the handler did something else is an outage after leaseMs', async () => {
     const client = new NativeClient();
     const open = await begin(client);
     await vi.advanceTimersByTimeAsync(leaseMs + 1);
-    expect([open.isLeaseLost, client.questions]).toEqual([false, 3]);
+    expect([open.outage, client.questions]).toEqual([null, 3]);
     client.isGone = true;
     await vi.advanceTimersByTimeAsync(2 * leaseMs);
-    expect([open.isLeaseLost, client.released]).toEqual([true, true]);
+    expect([open.outage?.code, client.released]).toEqual(['STORE_UNAVAILABLE', true]);
     expect(client.questions, 'one question at a time').toBe(4);
   });
 
@@ -60,11 +60,11 @@ describe('D3: with pg-native', () => {
     const client = new NativeClient();
     const open = await begin(client);
     const done = client.work();
-    const statement = open.client.query('SELECT pg_sleep(10)');
+    const statement = open.lend().client.query('SELECT pg_sleep(10)');
     await vi.advanceTimersByTimeAsync(3 * leaseMs + 1);
     done();
     await statement;
     await vi.advanceTimersByTimeAsync(leaseMs + 1);
-    expect([open.isLeaseLost, client.questions]).toEqual([false, 3]);
+    expect([open.outage, client.questions]).toEqual([null, 3]);
   });
 });

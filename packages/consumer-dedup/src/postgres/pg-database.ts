@@ -1,16 +1,29 @@
-import { DedupError, StoreUnavailableError } from '../model/errors.ts';
+import { EventEmitter } from 'node:events';
+import { type DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
 import { renewalsPerLease } from '../run/lease-keeper.ts';
 import { withTimeout } from '../run/timeout.ts';
 import { ArrayParameter } from './array-parameter.ts';
-import type { BeginOptions, Begun, Database, OpenTransaction, Row } from './database.ts';
-import { isLeaseLost } from './sql-state.ts';
+import { closeGuard, declareGuard, endedByHandler, isGuardRefusal } from './commit-guard.ts';
+import type { BeginOptions, Begun, Database, IsolationLevel, Loan, OpenTransaction, Row } from './database.ts';
+import { HandlerSession } from './handler-session.ts';
+import { pgHandlerClient } from './pg-handler-client.ts';
+import { PoolTurns } from './pool-turns.ts';
+import { resultParsers } from './result-parsers.ts';
+import { isLeaseLost, sqlState } from './sql-state.ts';
 
 interface QueryResult {
   readonly command: string;
   readonly rows: Row[];
 }
 
-/** The part of `pg`'s pool client that is used; the handler gets the client itself. */
+/** What `pg`'s JavaScript client has beyond {@link PostgresClient}. `pg-native` and users' wrappers may lack it. */
+interface JavaScriptClient {
+  readonly connection: EventEmitter;
+  getTypeParser(oid: number, format: string): unknown;
+  query(config: { text: string; values: unknown[] | undefined; types: object }): Promise<unknown>;
+}
+
+/** The part of `pg`'s pool client that is used; the handler gets a client of the pool's own type. */
 export interface PostgresClient {
   query(sql: string, parameters?: unknown[]): Promise<unknown>;
   release(destroy?: boolean | Error): void;
@@ -34,20 +47,40 @@ export type ClientOf<Pool extends PostgresPool> = Pool['connect'] extends {
 /** `pg`: one pooled connection for each transaction. */
 export class PgDatabase<Client extends PostgresClient> implements Database<Client> {
   readonly name = 'postgres';
+  readonly warnings: readonly string[];
   readonly #pool: PostgresPool<Client>;
+  readonly #turns: PoolTurns;
 
-  constructor(pool: PostgresPool<Client>) {
+  constructor(pool: PostgresPool<Client>, reservedConnections?: number) {
+    const max = Number((pool as { readonly options?: { readonly max?: unknown } }).options?.max);
     this.#pool = pool;
+    this.#turns = PoolTurns.of(pool, Number.isFinite(max) && max >= 1 ? max : null, reservedConnections);
+    this.warnings = max === 1 && reservedConnections === undefined ? [singleConnection] : [];
   }
 
-  async begin({ isolationLevel, preamble, timeoutMs, answerMs, leaseMs }: BeginOptions): Promise<Begun<Client>> {
-    const open = new PgTransaction(await this.#connect(timeoutMs));
+  inTurn<T>(work: () => Promise<T>): Promise<T> {
+    return this.#turns.run(work);
+  }
+
+  async begin({
+    isolationLevel,
+    preamble,
+    guarded = false,
+    timeoutMs,
+    answerMs,
+    leaseMs,
+  }: BeginOptions): Promise<Begun<Client>> {
+    const open = new PgTransaction(await this.#connect(timeoutMs), isolationLevel);
     // The claim is as good as a lock, and a host that vanishes closes no connection: only the database can end it then.
     const begin = `BEGIN ISOLATION LEVEL ${isolationLevel}; SET LOCAL idle_in_transaction_session_timeout = ${leaseMs}`;
     try {
-      const results = await open.script(`${begin}; ${preamble}`, answerMs ?? timeoutMs);
+      const results = await open.script(
+        `${begin}; ${preamble}${guarded ? `\n; ${declareGuard}` : ''}`,
+        answerMs ?? timeoutMs,
+      );
+      if (guarded) open.guard();
       open.keepAlive(leaseMs);
-      return { open, preamble: results.slice(2).map(({ rows }) => rows) };
+      return { open, preamble: results.slice(2, guarded ? -1 : undefined).map(({ rows }) => rows) };
     } catch (error) {
       await open.rollback();
       throw error;
@@ -70,29 +103,62 @@ export class PgDatabase<Client extends PostgresClient> implements Database<Clien
 }
 
 class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Client> {
-  /** What the handler gets. */
-  readonly client: Client;
   readonly #own: Client;
+  readonly #javaScript: JavaScriptClient | null;
+  readonly #isolationLevel: IsolationLevel;
+  #session: HandlerSession | null = null;
+  #guarded = false;
+  /** Whether something other than the store has ended the transaction. */
+  #ended = false;
   #broken = false;
   #released = false;
   #isLeaseLost = false;
+  #outage: StoreUnavailableError | null = null;
   #renewals: NodeJS.Timeout | null = null;
-  /** Statements of the handler that are under way, where the client doesn't say. */
-  #statements = 0;
 
-  constructor(client: Client) {
+  constructor(client: Client, isolationLevel: IsolationLevel) {
     this.#own = client;
-    this.client = whileOpen(
-      client,
-      () => this.#released,
-      (result) => this.#noted(result),
-    );
+    this.#javaScript = isJavaScriptClient(client) ? client : null;
+    this.#isolationLevel = isolationLevel;
     // A pool listens to idle clients only: without this, a connection that breaks while it is ours would end the process.
     client.on('error', this.#onError);
   }
 
+  get outage(): DedupError | null {
+    return this.#outage;
+  }
+
+  get fault(): DedupError | null {
+    return this.#outage ?? (this.#ended || this.#released ? endedByHandler() : null);
+  }
+
   get isLeaseLost(): boolean {
     return this.#isLeaseLost;
+  }
+
+  /** To be called once the guard is declared. */
+  guard(): void {
+    this.#guarded = true;
+    this.#javaScript?.connection.on('readyForQuery', this.#onReady);
+  }
+
+  lend(): Loan<Client> {
+    const session = new HandlerSession(this, this.#isolationLevel);
+    this.#session = session;
+    return { session, client: pgHandlerClient(this.#own, session) };
+  }
+
+  async exec(sql: string): Promise<readonly Row[]> {
+    return resultsOf(await this.#request(sql, undefined)).at(-1)!.rows;
+  }
+
+  async verify(): Promise<void> {
+    if (this.fault !== null) return;
+    // `pg` reports a statement's error before it learns that the connection or the transaction went with it. An empty query also
+    // works in an aborted transaction.
+    await this.#own.query(';').catch(this.#onCleanupError);
+    const { getTransactionStatus } = this.#own as { readonly getTransactionStatus?: () => unknown };
+    this.#onReady({ status: getTransactionStatus?.call(this.#own) });
   }
 
   /**
@@ -105,7 +171,7 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
       if (this.#released) return;
       if (unansweredSinceMs !== null) {
         if (performance.now() - unansweredSinceMs < leaseMs) return;
-        this.#isLeaseLost = true;
+        this.#onError(new StoreUnavailableError(`no response within ${leaseMs} ms`));
         this.#release(true);
         return;
       }
@@ -114,7 +180,7 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
       unansweredSinceMs = performance.now();
       const answered = (error: unknown): void => {
         unansweredSinceMs = null;
-        this.#isLeaseLost ||= isLeaseLost(error);
+        if (isLeaseLost(error)) this.#onError(error);
       };
       // Any answer will do, also that the transaction has failed.
       this.#own.query('SELECT 1').then(() => answered(null), answered);
@@ -127,56 +193,60 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
 
   /** Whether the database works on a statement of the handler. `pg` says so, and `pg-native` doesn't. */
   get #isWorking(): boolean {
-    return 'readyForQuery' in this.#own ? !this.#own.readyForQuery : this.#statements > 0;
-  }
-
-  #noted(result: unknown): unknown {
-    if ('readyForQuery' in this.#own || !(result instanceof Promise)) return result;
-    this.#statements++;
-    return result.finally(() => {
-      this.#statements--;
-    });
+    return 'readyForQuery' in this.#own ? !this.#own.readyForQuery : this.#session?.busy === true;
   }
 
   async query(sql: string, parameters: readonly unknown[], timeoutMs: number): Promise<readonly Row[]> {
-    const result = await this.#send(sql, parameters, timeoutMs);
+    if (this.fault !== null) throw this.fault;
+    const result = await this.#send(this.#request(sql, this.#sendable(parameters)), timeoutMs);
     return (result as QueryResult).rows;
   }
 
   /** Several statements in one request. */
   async script(sql: string, timeoutMs: number): Promise<readonly QueryResult[]> {
-    const results = await this.#send(sql, undefined, timeoutMs);
-    return (Array.isArray(results) ? results : [results]) as readonly QueryResult[];
+    return resultsOf(await this.#send(this.#request(sql, undefined), timeoutMs));
   }
 
   async commit(timeoutMs: number): Promise<'committed' | 'ended'> {
-    let command: string;
+    let results: unknown;
     try {
-      ({ command } = (await this.#send('COMMIT', undefined, timeoutMs)) as QueryResult);
+      results = await this.#send(this.#own.query(this.#guarded ? `${closeGuard}; COMMIT` : 'COMMIT'), timeoutMs);
     } catch (error) {
+      if (isGuardRefusal(error)) {
+        await this.rollback();
+        return 'ended';
+      }
       // Whatever it was, the transaction is over, or the connection is.
       this.#release(true);
       throw error;
     }
     this.#release(false);
-    return command === 'COMMIT' ? 'committed' : 'ended';
+    return resultsOf(results).at(-1)!.command === 'COMMIT' ? 'committed' : 'ended';
   }
 
   async rollback(): Promise<void> {
     if (this.#released) return;
     let failed = this.#broken;
     if (!failed) {
-      await this.#send('ROLLBACK', undefined, rollbackTimeoutMs).catch(() => {
+      await this.#send(this.#own.query('ROLLBACK'), rollbackTimeoutMs).catch((error: unknown) => {
         failed = true;
+        this.#onCleanupError(error);
       });
     }
     this.#release(failed);
   }
 
-  async #send(sql: string, parameters: readonly unknown[] | undefined, timeoutMs: number): Promise<unknown> {
+  /** Sends a statement whose rows are read by the store's parsers, and not by the application's. */
+  #request(text: string, values: unknown[] | undefined): Promise<unknown> {
+    const client = this.#javaScript;
+    if (client === null) return values === undefined ? this.#own.query(text) : this.#own.query(text, values);
+    const getTypeParser = (oid: number, format: string): unknown =>
+      (format === 'binary' ? undefined : resultParsers[oid]) ?? client.getTypeParser(oid, format);
+    return client.query({ text, values, types: { getTypeParser } });
+  }
+
+  async #send(request: Promise<unknown>, timeoutMs: number): Promise<unknown> {
     try {
-      const request =
-        parameters === undefined ? this.#own.query(sql) : this.#own.query(sql, this.#sendable(parameters));
       return await withTimeout(request, timeoutMs, 'a statement');
     } catch (error) {
       // What is still running on the connection must not be followed by anything else.
@@ -194,9 +264,23 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
     });
   }
 
-  readonly #onError = (error: unknown): void => {
+  readonly #onError = (cause: unknown): void => {
     this.#broken = true;
-    this.#isLeaseLost ||= isLeaseLost(error);
+    this.#isLeaseLost ||= isLeaseLost(cause);
+    this.#outage ??= new StoreUnavailableError(
+      `the connection to the database was lost during the transaction${networkCode(cause)}; nothing was committed`,
+      { cause },
+    );
+  };
+
+  /** For a statement that the server rejects only when it closes the connection. */
+  readonly #onCleanupError = (error: unknown): void => {
+    if (sqlState(error) !== null) this.#onError(error);
+  };
+
+  /** `I`: the connection is in no transaction. */
+  readonly #onReady = ({ status }: { readonly status: unknown }): void => {
+    this.#ended ||= status === 'I';
   };
 
   #release(destroy: boolean): void {
@@ -204,36 +288,22 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
     this.#released = true;
     if (this.#renewals !== null) clearInterval(this.#renewals);
     this.#own.removeListener('error', this.#onError);
+    this.#javaScript?.connection.removeListener('readyForQuery', this.#onReady);
     this.#own.release(destroy || this.#broken);
   }
 }
 
-/**
- * The client, until its transaction is over. A pool gives the same client to the next message, in whose transaction a query that comes
- * late (a forgotten `await`) would otherwise take part.
- */
-function whileOpen<Client extends PostgresClient>(
-  client: Client,
-  isOver: () => boolean,
-  noted: (result: unknown) => unknown,
-): Client {
-  const query = (...args: [string, unknown[]?]): unknown => {
-    if (isOver()) {
-      throw new DedupError(
-        'the transaction of this client is over: await every query in the handler, and keep no client beyond it',
-        { code: 'TRANSACTION_CLOSED' },
-      );
-    }
-    return noted(client.query(...args));
-  };
-  return new Proxy(client, {
-    get(target, name) {
-      if (name === 'query') return query;
-      const value: unknown = Reflect.get(target, name, target);
-      return typeof value === 'function' ? value.bind(target) : value;
-    },
-  });
+function isJavaScriptClient(client: object): client is JavaScriptClient {
+  const { connection, getTypeParser } = client as Partial<JavaScriptClient>;
+  return connection instanceof EventEmitter && typeof getTypeParser === 'function';
 }
+
+function resultsOf(results: unknown): readonly QueryResult[] {
+  return Array.isArray(results) ? results : [results as QueryResult];
+}
+
+const singleConnection =
+  'The pool has one connection, and the deduplication transaction holds it while a handler runs: a handler that queries the pool instead of its client waits for ever. Raise max to 2 or more, or set reservedConnections to 0 if no handler does that.';
 
 /** A connection that can't even roll back in this time is closed instead. */
 const rollbackTimeoutMs = 5_000;

@@ -1,6 +1,7 @@
 /** PostgreSQL's error codes that something here depends on. */
 const retryStates = new Set(['40001', '40P01']);
 const lockNotAvailable = '55P03';
+export const transactionAborted = '25P02';
 const idleInTransactionTimeout = '25P03';
 /** Undefined table, function, schema or column, insufficient privilege: nothing that waiting would change. */
 const setupStates = new Set(['42P01', '42883', '3F000', '42703', '42501']);
@@ -14,7 +15,9 @@ export const ownRefusal = 'SDUP1';
 export function sqlState(error: unknown): string | null {
   if (typeof error !== 'object' || error === null || !('code' in error)) return null;
   const { code } = error;
-  return typeof code === 'string' && /^[0-9A-Z]{5}$/.test(code) ? code : null;
+  if (typeof code !== 'string' || !/^[0-9A-Z]{5}$/.test(code)) return null;
+  // EPIPE, EPERM and other system errors have the same form. No class of PostgreSQL's own starts with E.
+  return code.startsWith('E') && !('severity' in error) ? null : code;
 }
 
 /** Whether the database asks for a fresh transaction, in the error itself or, where a library wraps it, in a cause. */

@@ -1,6 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOptions } from '../call-checks.ts';
-import { DedupError, StoreUnavailableError } from '../model/errors.ts';
+import { StoreUnavailableError } from '../model/errors.ts';
 import { choice, given, wholeNumber } from '../model/option-values.ts';
 import type {
   DedupTransaction,
@@ -11,22 +11,23 @@ import type {
   TransactionSettings,
   TransactionStore,
 } from '../model/store.ts';
-import { type Begun, type Database, type IsolationLevel, ownLeaseMs } from './database.ts';
+import { type Begun, type Database, type IsolationLevel, isolationLevels, ownLeaseMs } from './database.ts';
 import { lockOf } from './generations.ts';
+import { IsolationLevelRequired } from './inner-transactions.ts';
 import { findLegacyKeys } from './legacy-keys.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
 import { promise, putInForce, readClocks } from './retention.ts';
 import { schemaSql, schemaVersion } from './schema.ts';
 import { checkSetup, notMigrated, selectInstallation, selectSetup, selectVersion } from './setup.ts';
-import { isLeaseLost, isRefusal, wantsRetry } from './sql-state.ts';
+import { wantsRetry } from './sql-state.ts';
 import { type ClaimStatements, claimStatements, type OffsetStatements, offsetStatements } from './statements.ts';
-import { explain, leaseLost, PostgresTransaction, StaleEpoch } from './transaction.ts';
+import { explain, PostgresTransaction, StaleEpoch } from './transaction.ts';
 
 export interface PostgresStoreOptions {
   /** `name` or `schema.name`: what the names of all tables begin with; the schema is `public` if it is not named. `sendonce_dedup` by default. */
   readonly table?: string | undefined;
-  /** Of the handler's transaction. `read committed` by default; with the others, serialization failures run the handler again. */
+  /** Of the handler's transaction. `read committed` by default; with the others, serialization failures run the handler again. A handler that asks for a stricter level runs again in a new transaction at that level. */
   readonly isolationLevel?: IsolationLevel | undefined;
   /** How often a transaction is begun, at most, when the database ends it by a deadlock or a serialization failure. 10 by default. */
   readonly maxAttempts?: number | undefined;
@@ -40,7 +41,6 @@ export interface PostgresStore<Client> extends TransactionStore<Client> {
   offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
 }
 
-const isolationLevels: readonly IsolationLevel[] = ['read committed', 'repeatable read', 'serializable'];
 const setupTimeoutMs = 30_000;
 const retryBackoffMs = 5;
 const retryBackoffMaxMs = 500;
@@ -117,7 +117,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
       await open.query(promise(this.#names, retentionMs, clocks), [], setupTimeoutMs);
       await open.query(putInForce(this.#names, clocks), [], setupTimeoutMs);
       this.#retentionMs = Math.max(this.#retentionMs ?? 0, retentionMs);
-      return warnings;
+      return [...warnings, ...this.#database.warnings];
     });
   }
 
@@ -130,13 +130,23 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     settings: TransactionSettings,
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
   ): Promise<T> {
+    let level = this.#isolationLevel;
     for (let attempt = 1, staleEpochs = 0; ; ) {
       try {
-        return await this.#once(settings, attempt, work);
+        return await this.#database.inTurn(() => this.#next(settings, attempt, level).run(work));
       } catch (error) {
         if (error instanceof StaleEpoch) {
+          this.#moveTo(error.epoch);
           if (++staleEpochs < maxStaleEpochs) continue;
           throw new StoreUnavailableError('the epoch of the tables changed again and again; nothing was committed');
+        }
+        if (
+          error instanceof IsolationLevelRequired &&
+          isolationLevels.indexOf(error.level) > isolationLevels.indexOf(level)
+        ) {
+          level = error.level;
+          settings.onRetry(attempt++, error);
+          continue;
         }
         if (!wantsRetry(error) || attempt >= this.#maxAttempts) throw error;
         settings.onRetry(attempt, error);
@@ -148,51 +158,16 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     }
   }
 
-  async #once<T>(
-    settings: TransactionSettings,
-    attempt: number,
-    work: (transaction: DedupTransaction<Client>) => Promise<T>,
-  ): Promise<T> {
+  #next(settings: TransactionSettings, attempt: number, level: IsolationLevel): PostgresTransaction<Client> {
     const { epoch, statements } = this.#epochInUse;
-    const transaction = new PostgresTransaction<Client>(
-      (first, answerMs) => this.#begin(settings, epoch, first, answerMs),
+    return new PostgresTransaction<Client>(
+      (first, answerMs) => this.#begin(settings, level, epoch, first, answerMs),
       attempt,
       settings,
       epoch,
       statements,
       this.#offsetStatements,
     );
-    let result: T;
-    try {
-      result = await work(transaction);
-    } catch (error) {
-      const { open } = transaction;
-      await open?.rollback();
-      if (error instanceof StaleEpoch) this.#moveTo(error.epoch);
-      // What the handler makes of it is a consequence.
-      throw open?.isLeaseLost || isLeaseLost(error) ? leaseLost(error) : error;
-    }
-    // Nothing was claimed, so there is nothing to commit.
-    if (transaction.open === null) return result;
-    let end: 'committed' | 'ended';
-    try {
-      end = await transaction.open.commit(settings.storeTimeoutMs);
-    } catch (cause) {
-      if (wantsRetry(cause)) throw cause;
-      if (transaction.open.isLeaseLost || isLeaseLost(cause)) throw leaseLost(cause);
-      if (isRefusal(cause))
-        throw transactionEnded(`the database refused to commit: ${(cause as Error).message}`, cause);
-      throw new StoreUnavailableError(
-        'the answer to COMMIT was lost; process the message again: if it was committed, it is a duplicate then',
-        { commit: 'unknown', cause },
-      );
-    }
-    if (end === 'ended') {
-      throw transactionEnded(
-        'a statement of the handler failed and the handler went on; the database had ended the transaction, so nothing was committed',
-      );
-    }
-    return result;
   }
 
   /**
@@ -201,6 +176,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
    */
   async #begin(
     { waitMs, storeTimeoutMs, leaseMs }: TransactionSettings,
+    isolationLevel: IsolationLevel,
     epoch: number,
     first: string | null,
     answerMs: number,
@@ -208,7 +184,8 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     const lock = `LOCK TABLE ${this.#names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
     try {
       return await this.#database.begin({
-        isolationLevel: this.#isolationLevel,
+        isolationLevel,
+        guarded: true,
         preamble: first === null ? lock : `${lock}; ${first}`,
         timeoutMs: storeTimeoutMs,
         answerMs,
@@ -260,8 +237,4 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
       throw explain(error);
     }
   }
-}
-
-function transactionEnded(message: string, cause?: unknown): DedupError {
-  return new DedupError(message, { code: 'TRANSACTION_ENDED', cause });
 }

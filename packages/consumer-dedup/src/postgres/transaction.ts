@@ -11,8 +11,18 @@ import type { ClaimRequest, DedupTransaction, NextOffset, StoredRecord, Transact
 import { ArrayParameter } from './array-parameter.ts';
 import type { ClaimAnswer, RefusedKey } from './claim-function.ts';
 import { claimLiterals } from './claim-literals.ts';
-import type { Begun, OpenTransaction, Row } from './database.ts';
-import { isLeaseLost, isLockTimeout, isSetupProblem, ownRefusal, sqlState, wantsRetry } from './sql-state.ts';
+import type { Begun, Loan, OpenTransaction, Row } from './database.ts';
+import { IsolationLevelRequired } from './inner-transactions.ts';
+import {
+  isLeaseLost,
+  isLockTimeout,
+  isRefusal,
+  isSetupProblem,
+  ownRefusal,
+  sqlState,
+  transactionAborted,
+  wantsRetry,
+} from './sql-state.ts';
 import type { ClaimStatements, OffsetStatements } from './statements.ts';
 
 /** The tables have moved on to another epoch: nothing was claimed, and a fresh transaction must hold that epoch's lock. */
@@ -38,6 +48,9 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly #statements: ClaimStatements;
   readonly #offsets: OffsetStatements;
   #startedAtMs = Number.NaN;
+  /** Of the handler call that is running. */
+  #loan: Loan<Client> | null = null;
+  #retryCause: unknown = null;
 
   constructor(
     begin: Begin<Client>,
@@ -55,13 +68,63 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     this.#offsets = offsets;
   }
 
-  /** `null` until it has begun. */
-  get open(): OpenTransaction<Client> | null {
-    return this.#begun;
+  /** Runs `work` and commits, or rolls back. */
+  async run<T>(work: (transaction: DedupTransaction<Client>) => Promise<T>): Promise<T> {
+    try {
+      const result = await work(this);
+      await this.endHandler();
+      // Without a claim there is nothing to commit.
+      if (this.#begun !== null) await this.#commit(this.#begun);
+      return result;
+    } catch (error) {
+      await this.#endLoan();
+      await this.#begun?.rollback();
+      throw this.#rootCauseOf(error);
+    }
+  }
+
+  async #commit(open: OpenTransaction<Client>): Promise<void> {
+    if (open.fault !== null) throw open.fault;
+    let end: 'committed' | 'ended';
+    try {
+      end = await open.commit(this.#settings.storeTimeoutMs);
+    } catch (cause) {
+      if (wantsRetry(cause)) throw cause;
+      if (isRefusal(cause))
+        throw transactionEnded(`the database refused to commit: ${(cause as Error).message}`, cause);
+      throw new StoreUnavailableError(
+        'the response to COMMIT was lost; process the message again: if it was committed, it is a duplicate then',
+        { commit: 'unknown', cause },
+      );
+    }
+    if (end === 'ended') throw transactionEnded(endedEarly);
+  }
+
+  /** What the handler or its ORM threw may only be a consequence of what happened to the connection. */
+  #rootCauseOf(error: unknown): unknown {
+    if (this.#begun?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
+    if (error instanceof StoreUnavailableError) return error;
+    return this.#begun?.outage ?? this.#retryCause ?? error;
   }
 
   get client(): Client {
-    return this.#opened().client;
+    this.#loan ??= this.#opened().lend();
+    return this.#loan.client;
+  }
+
+  async endHandler(): Promise<void> {
+    const failure = await this.#endLoan();
+    if (failure !== null) throw failure;
+  }
+
+  /** Resolves to why the handler's work must not commit, or `null`. */
+  async #endLoan(): Promise<unknown> {
+    if (this.#loan === null) return null;
+    const { session } = this.#loan;
+    this.#loan = null;
+    await session.close(this.#settings.storeTimeoutMs);
+    this.#retryCause = session.retryCause;
+    return session.failure;
   }
 
   get startedAtMs(): number {
@@ -144,20 +207,22 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
 
   async savepoint<T>(work: () => Promise<T>): Promise<T> {
     await this.#command('SAVEPOINT sendonce');
-    let result: T;
     try {
-      result = await work();
-    } catch (error) {
-      // A transaction that is to be begun anew need not be repaired.
-      if (!wantsRetry(error)) await this.#command('ROLLBACK TO SAVEPOINT sendonce');
+      const result = await work();
+      // Fails if the handler caught the error of a statement and went on.
+      await this.#command('RELEASE SAVEPOINT sendonce');
+      return result;
+    } catch (caught) {
+      await this.#endLoan();
+      const error = this.#retryCause ?? caught;
+      // A transaction that will start again need not be repaired.
+      if (!this.wantsRetry(error)) await this.#command('ROLLBACK TO SAVEPOINT sendonce');
       throw error;
     }
-    await this.#command('RELEASE SAVEPOINT sendonce');
-    return result;
   }
 
   wantsRetry(error: unknown): boolean {
-    return wantsRetry(error);
+    return error instanceof IsolationLevelRequired || wantsRetry(error);
   }
 
   #query(sql: string, parameters: readonly unknown[]): Promise<readonly Row[]> {
@@ -177,8 +242,6 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 }
 
-const transactionAborted = '25P02';
-
 /** Turns what a statement of the store's own failed with into this package's errors; what asks for a retry stays as it is. */
 export function explain(cause: unknown): unknown {
   if (cause instanceof DedupError || wantsRetry(cause)) return cause;
@@ -194,19 +257,21 @@ export function explain(cause: unknown): unknown {
     );
   }
   const state = sqlState(cause);
-  if (state === transactionAborted) {
-    return new DedupError(
-      'a statement in the handler failed, and its error was not passed on; the database has ended the transaction, and nothing was committed',
-      { code: 'TRANSACTION_ENDED', cause },
-    );
-  }
+  if (state === transactionAborted) return transactionEnded(endedEarly, cause);
   return new StoreUnavailableError(
     `the database ${state === null ? `can’t be reached${networkCode(cause)}` : `refused (SQLSTATE ${state})`}; nothing was committed`,
     { cause },
   );
 }
 
-export function leaseLost(cause: unknown): LeaseLostError {
+const endedEarly =
+  'the transaction had ended before the handler did, most likely because a statement failed and the handler caught its error; nothing was committed. Pass the error on, or run that statement in an inner transaction';
+
+function transactionEnded(message: string, cause?: unknown): DedupError {
+  return new DedupError(message, { code: 'TRANSACTION_ENDED', cause });
+}
+
+function leaseLost(cause: unknown): LeaseLostError {
   return new LeaseLostError(
     'the database had heard nothing of this process for leaseMs, so it ended the transaction and gave the claim back; nothing was committed. Something kept the event loop from turning, or the connection from carrying',
     { cause },

@@ -98,10 +98,10 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
     found: Found<M, R>,
     savepoint: boolean,
   ): Promise<{ cause: unknown } | null> {
-    const { client, attempt } = transaction;
-    const context: TransactionContext<Client> = { client, attempt };
+    const { attempt } = transaction;
     const handle = async (): Promise<{ results: readonly R[]; kept: (string | null)[] }> => {
-      const results = await job.invoke(groups, context);
+      const results = await job.invoke(groups, { client: transaction.client, attempt });
+      await transaction.endHandler?.();
       return { results, kept: results.map((result) => (this.#settings.keepResult ? encodeResult(result) : null)) };
     };
     let handled: Awaited<ReturnType<typeof handle>>;
@@ -126,8 +126,8 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
   /** No group's effect was committed, or it is not known whether all were. */
   async #notCommitted<M, R>(job: Job<M, R, TransactionContext<Client>>, error: unknown): Promise<Found<M, R>> {
     const waitedInVain = error instanceof InProgressError;
-    if (waitedInVain && job.isolate === 'message' && job.groups.length > 1) {
-      // Which of the keys is held is not known: those that aren't need not wait for it.
+    if ((waitedInVain || reasonOf(error) === 'handler') && job.isolate === 'message' && job.groups.length > 1) {
+      // Which key is held, or which message ended the transaction, is not known: the others need not fail with it.
       const found: Found<M, R> = new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
       const offsetsAfter: typeof job.offsetsAfter = (own) => job.offsetsAfter(new Map([...found, ...own]));
       for (const group of job.groups) {

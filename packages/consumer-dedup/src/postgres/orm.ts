@@ -1,0 +1,141 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { DedupConfigError } from '../model/errors.ts';
+import { isolationLevels } from './database.ts';
+import type { PostgresClient, PostgresPool } from './pg-database.ts';
+import { siblingsOf } from './pg-handler-client.ts';
+
+/** A pool whose connections are all in one deduplication transaction. It can also be queried, as `pg`'s pool can. */
+export type TransactionPool<Client> = { connect(): Promise<Client>; end(): Promise<void>; options: object } & Client;
+
+/** Drizzle recognises a pool by the word in its class name. */
+class HandlerPool<Client> {
+  readonly options = {};
+  readonly connect: () => Promise<Client>;
+
+  constructor(sibling: () => Client) {
+    this.connect = async () => sibling();
+  }
+}
+
+/**
+ * The handler's client as a pool, for Drizzle, Kysely and other libraries that take `pg`'s pool. Whatever they send commits with the
+ * key, and their transactions become savepoints.
+ *
+ * ```ts
+ * const db = drizzle(transactionPool(client));
+ * const db = new Kysely<Tables>({ dialect: new PostgresDialect({ pool: transactionPool(client) }) });
+ * ```
+ */
+export function transactionPool<Client extends PostgresClient>(client: Client): TransactionPool<Client> {
+  const pool = new Proxy(new HandlerPool(siblingsOf(client)), {
+    get: (target, name) => Reflect.get(name in target ? target : client, name),
+  });
+  return pool as TransactionPool<Client>;
+}
+
+/** The part of TypeORM's `DataSource` that is used. */
+export interface TypeormDataSource<Manager> {
+  createQueryRunner(): { readonly manager: Manager; connect(): Promise<unknown> };
+}
+
+/**
+ * An `EntityManager` of the data source that works in the deduplication transaction. It needs no release.
+ *
+ * ```ts
+ * await typeormManager(dataSource, client).save(entry);
+ * ```
+ */
+export function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, client: PostgresClient): Manager {
+  const connection = siblingsOf(client)();
+  const runner = dataSource.createQueryRunner();
+  runner.connect = async () => connection;
+  return runner.manager;
+}
+
+/** The connection for the Prisma transaction that is starting; `null` once it has been taken. */
+const starting = new AsyncLocalStorage<{ connection: PostgresClient | null }>();
+
+/**
+ * The pool for Prisma's driver adapter, so that {@link withPrisma} works. All other queries of that Prisma client use `pool` as usual.
+ *
+ * ```ts
+ * const prisma = new PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) });
+ * ```
+ */
+export function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool {
+  const connect = (...args: []): Promise<PostgresClient> => {
+    const start = starting.getStore();
+    if (!start?.connection) return pool.connect(...args);
+    const { connection } = start;
+    start.connection = null;
+    return Promise.resolve(connection);
+  };
+  return new Proxy(pool, {
+    get(target, name) {
+      if (name === 'connect') return connect;
+      const value: unknown = Reflect.get(target, name);
+      return typeof value === 'function' && name !== 'constructor' ? value.bind(target) : value;
+    },
+  });
+}
+
+/** The part of `PrismaClient` that is used. */
+export interface PrismaTransactions<Transaction> {
+  $transaction<T>(
+    work: (transaction: Transaction) => Promise<T>,
+    options: { maxWait: number; timeout: number },
+  ): Promise<T>;
+}
+
+/** The longest delay that a timer can have: the deduplicator limits the transaction, and Prisma need not. */
+const noTimeouts = { maxWait: 2 ** 31 - 1, timeout: 2 ** 31 - 1 };
+
+/**
+ * Runs `work` with a Prisma transaction client that works in the deduplication transaction. The adapter of `prisma` must have been
+ * given a {@link prismaPool}. As in any Prisma transaction, queries on `prisma` itself are outside of it.
+ *
+ * ```ts
+ * await withPrisma(prisma, client, (tx) => tx.entry.create({ data }));
+ * ```
+ */
+export async function withPrisma<Transaction, T>(
+  prisma: PrismaTransactions<Transaction>,
+  client: PostgresClient,
+  work: (transaction: Transaction) => Promise<T>,
+): Promise<T> {
+  // An interactive transaction is bound to its connection. Routing single queries by async context would not be safe, since Prisma
+  // batches the queries of different callers.
+  const connection = siblingsOf(client)();
+  const start: { connection: PostgresClient | null } = { connection };
+  const checked = async (transaction: Transaction): Promise<T> => {
+    if (start.connection === null) return work(confined(transaction as Transaction & object, connection));
+    throw new DedupConfigError(
+      'prisma: its writes would not commit with the key; create it with new PrismaPg(prismaPool(pool))',
+      ['prisma'],
+    );
+  };
+  return starting.run(start, async () => prisma.$transaction(checked, noTimeouts));
+}
+
+type NestedWork = ((transaction: object) => Promise<unknown>) | readonly PromiseLike<unknown>[];
+
+/**
+ * Inside a transaction, Prisma runs `$transaction([…])` on another connection, where it would commit without the key, and it ignores
+ * `isolationLevel`. This makes the first a nested transaction and applies the second.
+ */
+function confined<Transaction extends object>(transaction: Transaction, connection: PostgresClient): Transaction {
+  const $transaction = async (work: NestedWork, options?: { readonly isolationLevel?: string }): Promise<unknown> => {
+    const level = isolationLevels.find((known) => known.replace(' ', '') === options?.isolationLevel?.toLowerCase());
+    if (level !== undefined) await connection.query(`SET TRANSACTION ISOLATION LEVEL ${level}`);
+    const nested = async (inner: object): Promise<unknown> => {
+      if (typeof work === 'function') return work(confined(inner, connection));
+      const results: unknown[] = [];
+      for (const operation of work) results.push(await operation);
+      return results;
+    };
+    return (transaction as PrismaTransactions<object>).$transaction(nested, noTimeouts);
+  };
+  return new Proxy(transaction, {
+    get: (target, name) => (name === '$transaction' ? $transaction : Reflect.get(target, name)),
+  });
+}

@@ -1,0 +1,113 @@
+import { DedupConfigError } from '../model/errors.ts';
+import type { HandlerSession } from './handler-session.ts';
+import type { Sender } from './inner-transactions.ts';
+
+/** The forms of `query` that `pg` has beyond text and values. */
+interface Queryable {
+  query(query: unknown, values?: unknown): unknown;
+}
+
+interface QueryConfig {
+  readonly text?: unknown;
+  readonly callback?: unknown;
+}
+
+/** A cursor, a stream or a `Query`. */
+interface Submittable extends QueryConfig {
+  readonly cursor?: QueryConfig;
+  submit(connection: unknown): unknown;
+  handleError(error: unknown): void;
+}
+
+const siblings = new WeakMap<object, () => object>();
+
+/** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
+export function pgHandlerClient<Client extends object>(client: Client, session: HandlerSession): Client {
+  const own: Readonly<Record<PropertyKey, unknown>> = {
+    __proto__: null,
+    query: (...args: unknown[]): unknown => query(client as Queryable, session, proxy, args),
+    release: (): void => {},
+    end: async (callback?: () => void): Promise<void> => callback?.(),
+  };
+  const proxy: Client = new Proxy(client, {
+    get(target, name) {
+      const value: unknown = own[name] ?? Reflect.get(target, name, target);
+      if (name in own || name === 'constructor' || typeof value !== 'function') return value;
+      return (...args: unknown[]): unknown => {
+        const result: unknown = value.apply(target, args);
+        return result === target ? proxy : result;
+      };
+    },
+  });
+  siblings.set(proxy, () => pgHandlerClient(client, session));
+  return proxy;
+}
+
+/** Gives further clients for the same handler call, whose inner transactions are told apart from each other. */
+export function siblingsOf<Client extends object>(client: Client): () => Client {
+  const sibling = siblings.get(client);
+  if (sibling !== undefined) return sibling as () => Client;
+  throw new DedupConfigError('client: must be the client that a handler gets from postgresStore()', ['client']);
+}
+
+function query(client: Queryable, session: HandlerSession, sender: Sender, args: readonly unknown[]): unknown {
+  const [given, second, third] = args;
+  if (given === null || given === undefined) return client.query(given);
+  if (isSubmittable(given)) return submit(client, session, sender, given, third ?? second);
+  const config: QueryConfig | null = typeof given === 'string' ? null : given;
+  const callback = [third, second, config?.callback].find((each) => typeof each === 'function');
+  const values = typeof second === 'function' ? undefined : second;
+  const whole = config?.callback === undefined ? given : { ...config, callback: undefined };
+  const sql = config === null ? given : config.text;
+  const send = async (statement?: string): Promise<unknown> => {
+    if (statement === undefined) return client.query(whole, values);
+    const { rowMode, types } = (config ?? {}) as Readonly<Record<string, unknown>>;
+    return client.query(config === null ? statement : { text: statement, rowMode, types });
+  };
+  const result =
+    typeof sql === 'string'
+      ? session.run(sender, { sql, send, emulate, combine })
+      : (async () => session.runOpaque(sender, '', send))();
+  if (callback === undefined) return result.catch(withCallerStack);
+  // Outside the promise, so that what the callback throws is an uncaught exception, as with `pg`.
+  result.then(
+    (value) => process.nextTick(callback, null, value),
+    (error: unknown) => process.nextTick(callback, error),
+  );
+  return undefined;
+}
+
+function submit(
+  client: Queryable,
+  session: HandlerSession,
+  sender: Sender,
+  given: Submittable,
+  callback: unknown,
+): Submittable {
+  const sql = given.text ?? given.cursor?.text;
+  session
+    .runOpaque(sender, typeof sql === 'string' ? sql : '', async () => void client.query(given, callback))
+    .catch((error: unknown) => {
+      if (typeof callback === 'function') process.nextTick(callback, error);
+      else process.nextTick(() => given.handleError(error));
+    });
+  return given;
+}
+
+function isSubmittable(given: unknown): given is Submittable {
+  return typeof (given as Partial<Submittable>).submit === 'function';
+}
+
+function emulate(command: string): unknown {
+  return { command, rowCount: null, oid: null, rows: [], fields: [] };
+}
+
+function combine(results: readonly unknown[]): unknown {
+  return results.length === 1 ? results[0] : results;
+}
+
+/** As `pg` does: the stack leads to the code that awaits the query, and not to the queue. */
+function withCallerStack(error: unknown): never {
+  if (error instanceof Error) Error.captureStackTrace(error);
+  throw error;
+}

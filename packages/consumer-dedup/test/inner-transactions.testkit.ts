@@ -1,0 +1,247 @@
+import { describe, expect, it } from 'vitest';
+import { createDeduplicator, type Outcome, type TransactionStore } from '../src/index.ts';
+import { messageOf, uniqueName } from '../src/testing/messages.ts';
+
+export interface Client {
+  query(sql: string, parameters?: unknown[]): Promise<{ rows: unknown[] }>;
+  /** PGlite's way to send several statements. */
+  exec?(sql: string): Promise<unknown>;
+}
+
+export interface Ledger<C extends Client = Client> {
+  readonly store: TransactionStore<C>;
+  /** Outside the deduplication transaction. */
+  readonly database: Client;
+}
+
+export const createLegs = 'CREATE TABLE IF NOT EXISTS legs (run text NOT NULL, leg text NOT NULL)';
+
+export interface Tools<C> {
+  readonly client: C;
+  readonly run: string;
+  /** Sends SQL in which `+debit` stands for the statement that books a leg of that name. */
+  send(sql: string): Promise<unknown>;
+}
+
+export interface Booked {
+  /** `processed`, or the reason and the error's code. */
+  readonly outcome: string;
+  readonly legs: readonly string[];
+  readonly keyStored: boolean;
+  readonly offsetStored: boolean;
+}
+
+export function summaryOf(outcome: Outcome<unknown>): string {
+  if (outcome.status !== 'failed') return outcome.status;
+  const { code, message } = outcome.error as { code?: string; message: string };
+  return `${outcome.reason}: ${code ?? message}`;
+}
+
+export const committed = (...legs: string[]): Booked => ({
+  outcome: 'processed',
+  legs,
+  keyStored: true,
+  offsetStored: true,
+});
+export const nothing = (outcome: string): Booked => ({ outcome, legs: [], keyStored: false, offsetStored: false });
+
+function toolsOf<C extends Client>(client: C, run: string): Tools<C> {
+  const send = (text: string): Promise<unknown> => {
+    const sql = text.replace(/\+(\w+)/g, `INSERT INTO legs VALUES ('${run}', '$1')`);
+    return client.exec?.(sql) ?? client.query(sql);
+  };
+  return { client, run, send };
+}
+
+async function legsOf(database: Client, run: string): Promise<string[]> {
+  const { rows } = await database.query('SELECT leg FROM legs WHERE run = $1 ORDER BY leg', [run]);
+  return (rows as { leg: string }[]).map(({ leg }) => leg);
+}
+
+/** Processes one message, and reports what is in the database afterwards. */
+export async function book<C extends Client>(
+  { store, database }: Ledger<C>,
+  handler: (tools: Tools<C>) => unknown,
+): Promise<Booked> {
+  const run = uniqueName('run');
+  const dedup = createDeduplicator({ store, namespace: run, commitOffsets: true, logger: { warn: () => {} } });
+  const message = messageOf('payment', { offset: 0n });
+  const outcome = await dedup.process(message, async (_, { client }) => void (await handler(toolsOf(client, run))));
+  const legs = await legsOf(database, run);
+  const offsetStored = (await dedup.offsets(['payments'])).length > 0;
+  const again = await dedup.process(message, () => undefined);
+  await dedup.close();
+  return { outcome: summaryOf(outcome), legs, keyStored: again.status === 'duplicate', offsetStored };
+}
+
+/** Sends each step in turn. One that starts with `?` may fail. */
+function steps(...script: readonly string[]): (tools: Tools<Client>) => Promise<void> {
+  return async ({ send }) => {
+    for (const step of script) {
+      if (step === 'throw') throw new Error('declined');
+      await (step.startsWith('?') ? send(step.slice(1)).catch(() => undefined) : send(step));
+    }
+  };
+}
+
+const misused = nothing('handler: TRANSACTION_MISUSED');
+const ended = nothing('handler: TRANSACTION_ENDED');
+
+const spellings = [
+  ['BEGIN', 'COMMIT', 'ROLLBACK'],
+  ['start transaction', 'end', 'abort'],
+  ['/* a /* nested */ ; */ Begin Work;', '-- done\n\tCOMMIT TRANSACTION AND NO CHAIN ;;', 'ROLLBACK/**/WORK -- undo'],
+  ['START TRANSACTION ISOLATION LEVEL READ COMMITTED, READ WRITE NOT DEFERRABLE', 'END WORK', 'ABORT TRANSACTION'],
+  ['BEGIN; SET TRANSACTION ISOLATION LEVEL READ UNCOMMITTED', 'SELECT 1; COMMIT', "SELECT ';'; ROLLBACK; SELECT 2"],
+  ['BEGIN ISOLATION LEVEL SERIALIZABLE', 'COMMIT AND CHAIN; COMMIT', 'ROLLBACK AND CHAIN; +chained; ROLLBACK'],
+] as const;
+
+const scripts: Readonly<Record<string, readonly [readonly string[], Booked]>> = {
+  'COMMIT without BEGIN commits nothing early': [['+debit', 'COMMIT', 'throw'], nothing('handler: declined')],
+  'COMMIT without BEGIN is harmless': [
+    ['+debit', 'COMMIT AND CHAIN', '+credit', 'COMMIT'],
+    committed('credit', 'debit'),
+  ],
+  'COMMIT followed by BEGIN leaves a transaction open': [['+debit', 'COMMIT', 'BEGIN', '+credit'], misused],
+  'ROLLBACK without BEGIN fails the message': [['+debit', 'ROLLBACK'], ended],
+  'nothing is written after such a ROLLBACK': [['+debit', '?ROLLBACK; +credit; BEGIN', '?+fee'], ended],
+  'such a ROLLBACK does not hide the handler’s error': [['+debit', 'ROLLBACK', 'throw'], nothing('handler: declined')],
+  'a ROLLBACK right after COMMIT has nothing to undo': [['BEGIN', '+debit', 'COMMIT', 'ROLLBACK'], committed('debit')],
+  'a failed statement can be rolled back': [
+    ['+debit', 'BEGIN', '?SELECT 1/0', 'ROLLBACK', '+credit'],
+    committed('credit', 'debit'),
+  ],
+  'a failed statement cannot be committed': [['BEGIN', '+debit', '?SELECT 1/0', 'COMMIT'], nothing('handler: 25P02')],
+  'a swallowed error fails the message': [['+debit', '?SELECT 1/0'], ended],
+  'a script stops at its first error': [
+    ['?BEGIN; +debit; SELECT 1/0; COMMIT; +fee', 'ROLLBACK', '+credit'],
+    committed('credit'),
+  ],
+  'nested transactions commit': [
+    ['BEGIN', '+debit', 'BEGIN', '+credit', 'COMMIT', 'COMMIT'],
+    committed('credit', 'debit'),
+  ],
+  'a rollback that may be another transaction’s fails the message': [
+    ['BEGIN', 'BEGIN', '+debit', 'ROLLBACK', '?COMMIT'],
+    misused,
+  ],
+  'the handler’s own savepoints work': [
+    ['BEGIN; +debit; SAVEPOINT a; +fee; ROLLBACK TO a; RELEASE a; COMMIT'],
+    committed('debit'),
+  ],
+  'READ ONLY is enforced until the inner transaction ends': [
+    ['BEGIN READ ONLY', '?+fee', 'ROLLBACK', 'BEGIN', 'SET TRANSACTION READ ONLY', 'COMMIT', '+debit'],
+    committed('debit'),
+  ],
+  'PREPARE TRANSACTION is refused': [['+debit', "?PREPARE TRANSACTION 'a'"], misused],
+  'CLOSE ALL is refused': [['+debit', '?CLOSE ALL'], misused],
+  'a procedure cannot commit': [['+debit', 'DO $$ BEGIN COMMIT; END $$'], nothing('handler: 2D000')],
+  'constraints can be checked early': [['+debit', 'SET CONSTRAINTS ALL IMMEDIATE'], committed('debit')],
+  'text that only looks like transaction control is left alone': [
+    [
+      String.raw`SELECT '; ROLLBACK', $a$; ROLLBACK; $$ $a$, E'\'; ROLLBACK; ', 1 AS "; ROLLBACK" -- ; ROLLBACK`,
+      '+debit',
+    ],
+    committed('debit'),
+  ],
+  'backslashes are read as the server reads them': [
+    [
+      'SET LOCAL standard_conforming_strings = off',
+      String.raw`SELECT 'a\'; ROLLBACK; '`,
+      String.raw`BEGIN; +fee; SELECT 'a\''; ROLLBACK; +debit`,
+    ],
+    committed('debit'),
+  ],
+};
+
+/** What holds for every driver. */
+export function testInnerTransactions(name: string, ledger: () => Ledger): void {
+  describe(`D3: inner transactions on ${name}`, () => {
+    it.each(spellings)('%j, %j and %j act on a savepoint', async (begin, commit, rollback) => {
+      expect(await book(ledger(), steps(begin, '+debit', commit, 'throw'))).toEqual(nothing('handler: declined'));
+      expect(await book(ledger(), steps(begin, '+debit', commit, begin, '+fee', rollback, '+credit'))).toEqual(
+        committed('credit', 'debit'),
+      );
+      expect(await book(ledger(), steps(begin, '+debit'))).toEqual(misused);
+    });
+
+    it.each(Object.entries(scripts))('%s', async (_, [script, expected]) => {
+      expect(await book(ledger(), steps(...script))).toEqual(expected);
+    });
+
+    it('a stricter isolation level runs the handler again at that level, for that message only', async () => {
+      const levels: unknown[] = [];
+      const note = async (client: Client) => levels.push(...(await client.query('SHOW transaction_isolation')).rows);
+      const booked = await book(ledger(), async ({ client, send }) => {
+        await note(client);
+        await send('+debit; BEGIN; SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; +credit; COMMIT').catch(() => {});
+      });
+      await book(ledger(), ({ client }) => note(client));
+      expect(booked).toEqual(committed('credit', 'debit'));
+      expect(levels).toEqual(
+        ['read committed', 'repeatable read', 'read committed'].map((level) => ({ transaction_isolation: level })),
+      );
+    });
+
+    it('concurrent transactions commit together, and one cannot roll back the work of another', async () => {
+      const both = (first: string[], second: string[]) =>
+        book(ledger(), (tools) => Promise.allSettled([steps(...first)(tools), steps(...second)(tools)]));
+      const debit = ['BEGIN', '+debit', 'COMMIT'];
+      expect(await both(debit, ['BEGIN', '+credit', 'COMMIT'])).toEqual(committed('credit', 'debit'));
+      expect(await both(debit, ['BEGIN', '+fee', 'ROLLBACK'])).toEqual(misused);
+      expect(await both(['BEGIN', '+fee', 'ROLLBACK'], ['+debit'])).toEqual(misused);
+    });
+
+    it('a query that is not awaited commits with the key, but half of a sequence does not', async () => {
+      const forget = (...script: string[]) => book(ledger(), (tools) => void steps(...script)(tools).catch(() => {}));
+      expect(await forget('+debit')).toEqual(committed('debit'));
+      expect(await forget('+debit', '+credit')).toEqual(nothing('handler: TRANSACTION_CLOSED'));
+      expect(await forget('SELECT 1/0')).toEqual(ended);
+    });
+
+    it.each([
+      ['commits and throws', ['BEGIN', '+b', 'COMMIT', 'throw'], 'handler: declined'],
+      ['leaves a transaction open', ['BEGIN', '+b'], 'handler: TRANSACTION_MISUSED'],
+      ['rolls everything back', ['+b', 'ROLLBACK'], 'handler: TRANSACTION_ENDED'],
+      ['swallows an error', ['+b', '?SELECT 1/0'], 'handler: TRANSACTION_ENDED'],
+    ])('in a batch, a message that %s fails alone or with all, as isolate says', async (_, script, failure) => {
+      const { store, database } = ledger();
+      for (const isolate of ['message', 'batch'] as const) {
+        const run = uniqueName('batch');
+        const dedup = createDeduplicator({ store, namespace: run });
+        const messages = ['a', 'b', 'c'].map((key) => messageOf(key));
+        const outcomes = await dedup.processBatch(
+          messages,
+          async (fresh, { client }) => {
+            const scriptOf = (key: unknown) => (key === 'b' ? script : ['BEGIN', `+${key}`, 'COMMIT']);
+            // The faulty message comes last, so that its fault is what the handler leaves behind.
+            const keys = ['a', 'c', 'b'].filter((key) =>
+              fresh.some(({ headers }) => headers['idempotency-key'] === key),
+            );
+            await steps(...keys.flatMap(scriptOf))(toolsOf(client, run));
+          },
+          { isolate },
+        );
+        const other = isolate === 'message' ? 'processed' : failure;
+        expect(outcomes.map(summaryOf)).toEqual([other, failure, other]);
+        expect(await legsOf(database, run)).toEqual(isolate === 'message' ? ['a', 'c'] : []);
+        expect((await dedup.process(messages[1]!, () => undefined)).status).toBe('processed');
+      }
+    });
+
+    it('the client of an earlier call in the same transaction is closed', async () => {
+      const dedup = createDeduplicator({ store: ledger().store, namespace: uniqueName('kept') });
+      let first: Client | undefined;
+      const outcomes = await dedup.processBatch(
+        [messageOf('a'), messageOf('b')],
+        async (fresh, { client }) => {
+          first ??= client;
+          if (fresh.length > 1) throw new Error('declined');
+          await first.query('SELECT 1');
+        },
+        { isolate: 'message' },
+      );
+      expect(outcomes.map(summaryOf)).toEqual(['handler: TRANSACTION_CLOSED', 'handler: TRANSACTION_CLOSED']);
+    });
+  });
+}

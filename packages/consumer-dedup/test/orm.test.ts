@@ -1,0 +1,274 @@
+import { PGlite, type Transaction } from '@electric-sql/pglite';
+import { PrismaPg } from '@prisma/adapter-pg';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { drizzle } from 'drizzle-orm/node-postgres';
+import { pgTable, text } from 'drizzle-orm/pg-core';
+import { drizzle as drizzlePglite } from 'drizzle-orm/pglite';
+import { Kysely, PostgresDialect, sql } from 'kysely';
+import pg from 'pg';
+import { DataSource, type EntityManager, EntitySchema } from 'typeorm';
+import { afterAll, beforeAll, describe, expect, it } from 'vitest';
+import {
+  pgliteStore,
+  postgresStore,
+  prismaPool,
+  transactionPool,
+  typeormManager,
+  withPrisma,
+} from '../src/postgres/index.ts';
+import { latch } from '../src/testing/latch.ts';
+import { book, committed, createLegs, type Ledger, nothing } from './inner-transactions.testkit.ts';
+import { type GeneratedPrisma, generatePrismaClient, type Prisma } from './prisma-client.testkit.ts';
+
+interface Leg {
+  run: string;
+  leg: string;
+}
+
+const legs = pgTable('legs', { run: text().notNull(), leg: text().notNull() });
+const legEntity = new EntitySchema<Leg>({
+  name: 'legs',
+  columns: { run: { type: 'text', primary: true }, leg: { type: 'text', primary: true } },
+});
+
+let service: PostgresService;
+let pool: pg.Pool;
+let ledger: Ledger<pg.PoolClient>;
+let dataSource: DataSource;
+let generated: GeneratedPrisma;
+let prisma: Prisma;
+
+beforeAll(async () => {
+  [service, generated] = await Promise.all([startPostgres(), generatePrismaClient()]);
+  pool = new pg.Pool({ connectionString: service.url }).on('error', () => {});
+  const store = postgresStore({ pool });
+  await pool.query(createLegs);
+  await store.ensureSchema();
+  ledger = { store, database: pool };
+  dataSource = await new DataSource({ type: 'postgres', url: service.url, entities: [legEntity] }).initialize();
+  prisma = new generated.PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) });
+});
+
+afterAll(async () => {
+  await Promise.all([dataSource.destroy(), pool.end(), generated.remove()]);
+  await service.close();
+});
+
+/** What the tests do with each ORM. */
+interface Orm {
+  write(leg: Leg): Promise<unknown>;
+  raw(statement: string): Promise<unknown>;
+  transaction(work: (inner: Orm) => Promise<unknown>): Promise<unknown>;
+}
+
+function drizzleOrm(db: Pick<ReturnType<typeof drizzle>, 'insert' | 'execute' | 'transaction'>): Orm {
+  return {
+    write: (leg) => db.insert(legs).values(leg).execute(),
+    raw: (statement) => db.execute(statement).execute(),
+    transaction: (work) => db.transaction((tx) => work(drizzleOrm(tx))),
+  };
+}
+
+function kyselyOrm(db: Kysely<{ legs: Leg }>): Orm {
+  return {
+    write: (leg) => db.insertInto('legs').values(leg).execute(),
+    raw: (statement) => sql.raw(statement).execute(db),
+    transaction: (work) => db.transaction().execute((tx) => work(kyselyOrm(tx))),
+  };
+}
+
+function typeormOrm(manager: EntityManager): Orm {
+  return {
+    // Starts and commits a transaction of its own.
+    write: (leg) => manager.save(legEntity, leg),
+    raw: (statement) => manager.query(statement),
+    transaction: (work) => manager.transaction((inner) => work(typeormOrm(inner))),
+  };
+}
+
+function prismaOrm(tx: Prisma): Orm {
+  return {
+    write: async (data) => tx.leg.create({ data }),
+    raw: async (statement) => tx.$queryRawUnsafe(statement),
+    transaction: (work) => tx.$transaction((inner) => work(prismaOrm(inner))),
+  };
+}
+
+function kyselyOf(client: pg.PoolClient): Kysely<{ legs: Leg }> {
+  return new Kysely({ dialect: new PostgresDialect({ pool: transactionPool(client) }) });
+}
+
+type Bridge = (client: pg.PoolClient, work: (orm: Orm) => Promise<unknown>) => Promise<unknown>;
+
+const bridges: Readonly<Record<string, Bridge>> = {
+  Drizzle: (client, work) => work(drizzleOrm(drizzle(transactionPool(client)))),
+  'Drizzle on the bare client': (client, work) => work(drizzleOrm(drizzle(client))),
+  Kysely: (client, work) => work(kyselyOrm(kyselyOf(client))),
+  TypeORM: (client, work) => work(typeormOrm(typeormManager(dataSource, client))),
+  Prisma: (client, work) => withPrisma(prisma, client, (tx) => work(prismaOrm(tx))),
+};
+
+const decline = (): Promise<never> => Promise.reject(new Error('declined'));
+
+describe.each(Object.entries(bridges))('D3: %s', (_, bridge) => {
+  const bookWith = (work: (orm: Orm, leg: (name: string) => Leg) => Promise<unknown>) =>
+    book(ledger, ({ client, run }) => bridge(client, (orm) => work(orm, (leg) => ({ run, leg }))));
+
+  it('a failure between two writes leaves nothing, and without it both commit with the key', async () => {
+    const pay = (between: () => unknown) =>
+      bookWith(async (orm, leg) => {
+        await orm.transaction((tx) => tx.write(leg('debit')));
+        await between();
+        await orm.write(leg('credit'));
+      });
+    expect(await pay(decline)).toEqual(nothing('handler: declined'));
+    expect(await pay(() => undefined)).toEqual(committed('credit', 'debit'));
+  });
+
+  it('a transaction that fails undoes only its own writes', async () => {
+    const booked = await bookWith(async (orm, leg) => {
+      await orm.write(leg('debit'));
+      await expect(orm.transaction((tx) => tx.write(leg('fee')).then(decline))).rejects.toThrow('declined');
+      await expect(orm.transaction((tx) => tx.write(leg('tax')).then(() => tx.raw('SELECT 1/0')))).rejects.toThrow();
+      await orm.write(leg('credit'));
+    });
+    expect(booked).toEqual(committed('credit', 'debit'));
+  });
+
+  it('concurrent writes commit together', async () => {
+    const booked = await bookWith((orm, leg) => Promise.all([orm.write(leg('debit')), orm.write(leg('credit'))]));
+    expect(booked).toEqual(committed('credit', 'debit'));
+  });
+
+  it('concurrent handlers each write in their own transaction', async () => {
+    const bothWrote = latch();
+    let written = 0;
+    const pay = (end: () => unknown) =>
+      bookWith(async (orm, leg) => {
+        await orm.write(leg('debit'));
+        if (++written === 2) bothWrote.open();
+        await bothWrote.opened;
+        await orm.write(leg('credit'));
+        await end();
+      });
+    expect(await Promise.all([pay(decline), pay(() => undefined)])).toEqual([
+      nothing('handler: declined'),
+      committed('credit', 'debit'),
+    ]);
+  });
+
+  it('a connection that dies between two writes is a store outage', async () => {
+    const booked = await bookWith((orm, leg) =>
+      orm.transaction(async (tx) => {
+        await tx.write(leg('debit'));
+        await tx.raw('SELECT pg_terminate_backend(pg_backend_pid())');
+        await tx.write(leg('credit'));
+      }),
+    );
+    expect(booked).toEqual(nothing('store: STORE_UNAVAILABLE'));
+  });
+
+  it('a serialization failure runs the handler again', async () => {
+    let calls = 0;
+    const booked = await bookWith((orm, leg) =>
+      orm.transaction(async (tx) => {
+        await tx.write(leg('debit'));
+        if (++calls === 1) await tx.raw('DO $$ BEGIN RAISE serialization_failure; END $$');
+      }),
+    );
+    expect([booked, calls]).toEqual([committed('debit'), 2]);
+  });
+
+  it('a write after the handler has ended is refused', async () => {
+    const late: (() => Promise<unknown>)[] = [];
+    await bookWith(async (orm, leg) => late.push(() => orm.write(leg('late'))));
+    const error = (await late[0]!().catch((caught: unknown) => caught)) as Error;
+    expect(`${error.message} ${error.cause}`).toMatch(/has ended|already closed/);
+  });
+});
+
+describe('D3: the bridges', () => {
+  it('transactionPool tells nested transactions apart', async () => {
+    const booked = await book(ledger, ({ client, run }) => {
+      const db = kyselyOrm(kyselyOf(client));
+      return db.transaction(async (tx) => {
+        await tx.write({ run, leg: 'debit' });
+        await db.transaction((inner) => inner.write({ run, leg: 'fee' }).then(decline)).catch(() => undefined);
+        await tx.write({ run, leg: 'credit' });
+      });
+    });
+    expect(booked).toEqual(committed('credit', 'debit'));
+  });
+
+  it('transactionPool fails the message when a rollback would undo a write from outside that transaction', async () => {
+    const booked = await book(ledger, async ({ client, run }) => {
+      const db = drizzleOrm(drizzle(transactionPool(client)));
+      await db.transaction(() => db.write({ run, leg: 'debit' }).then(decline)).catch(() => undefined);
+    });
+    expect(booked).toEqual(nothing('handler: TRANSACTION_MISUSED'));
+  });
+
+  it('an ORM’s isolation level is applied', async () => {
+    const levels: unknown[] = [];
+    const show = 'SHOW transaction_isolation';
+    await book(ledger, ({ client }) =>
+      drizzle(transactionPool(client)).transaction(async (tx) => levels.push(...(await tx.execute(show)).rows), {
+        isolationLevel: 'serializable',
+      }),
+    );
+    await book(ledger, ({ client }) =>
+      typeormManager(dataSource, client).transaction('SERIALIZABLE', async (tx) =>
+        levels.push(...(await tx.query(show))),
+      ),
+    );
+    await book(ledger, ({ client }) =>
+      withPrisma(prisma, client, (tx) =>
+        tx.$transaction(async (inner) => levels.push(...(await inner.$queryRawUnsafe(show))), {
+          isolationLevel: 'Serializable',
+        }),
+      ),
+    );
+    expect(levels).toEqual(Array(3).fill({ transaction_isolation: 'serializable' }));
+  });
+
+  it('Prisma’s list of operations joins the transaction, and the client itself stays outside', async () => {
+    const booked = await book(ledger, ({ client, run }) =>
+      withPrisma(prisma, client, async (tx) => {
+        await tx.$transaction(['debit', 'credit'].map((leg) => tx.leg.create({ data: { run, leg } })));
+        const count = (from: Prisma) => from.leg.count({ where: { run } });
+        expect([await count(tx), await count(prisma), await prisma.$transaction(count)]).toEqual([2, 0, 0]);
+        await decline();
+      }),
+    );
+    expect(booked).toEqual(nothing('handler: declined'));
+  });
+
+  it('a Prisma client without prismaPool, and a client that is not the handler’s, are refused', async () => {
+    const plain = new generated.PrismaClient({ adapter: new PrismaPg(pool) });
+    const booked = await book(ledger, ({ client, run }) =>
+      withPrisma(plain, client, (tx) => tx.leg.create({ data: { run, leg: 'debit' } })),
+    );
+    expect(booked).toEqual(nothing('handler: CONFIG'));
+    const outside = await pool.connect();
+    expect(() => transactionPool(outside)).toThrow(/must be the client that a handler gets/);
+    outside.release();
+  });
+
+  it('Drizzle’s transactions work on PGlite', async () => {
+    await using db = await PGlite.create();
+    const store = pgliteStore<Transaction>({ db });
+    await db.exec(createLegs);
+    await store.ensureSchema();
+    const pay = (end: () => unknown) =>
+      book({ store, database: db }, async ({ client, run }) => {
+        const orm = drizzlePglite({ client: client as unknown as PGlite });
+        await orm.transaction((tx) => tx.insert(legs).values({ run, leg: 'debit' }));
+        await orm.transaction((tx) => tx.insert(legs).values({ run, leg: 'fee' }).then(decline)).catch(() => undefined);
+        await end();
+      });
+    expect([await pay(decline), await pay(() => undefined)]).toEqual([
+      nothing('handler: declined'),
+      committed('debit'),
+    ]);
+  });
+});
