@@ -6,6 +6,8 @@ test.each([
   ['calm', 60, false],
   ['rough', 200, false],
   ['calm', 15, true],
+  ['operations', 600, false],
+  ['operations', 40, true],
 ] as const)(
   'H8: each message is handled on known seeds and on fresh ones (%s, %i of each, on the wire: %s)',
   async (mode, seeds, isOnWire) => {

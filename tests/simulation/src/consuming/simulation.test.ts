@@ -30,3 +30,22 @@ test('H8: where processes die and freeze and brokers fail, each message is handl
   for (const event of ['frozen', 'partitions-lost', 'message-skipped'])
     expect(counts.get(`event: ${event}`), event).toBeGreaterThan(0);
 }, 240_000);
+
+test('H8: through redeploys, added partitions, truncation, late commits and failover, each message has one effect', async () => {
+  const { counts } = await expectNoFailure('operations', 0, 60);
+  for (const what of [
+    'operation: static member restarted',
+    'operation: static member redeployed with other topics',
+    'operation: dynamic member redeployed with other topics',
+    'operation: members ended with different subscriptions',
+    "operation: partition added under from: 'latest'",
+    'operation: log truncated',
+    'operation: commit held back with transactions',
+    'operation: commit held back without transactions',
+    'operation: database failover lost effects',
+    'event: log-truncated',
+    'event: store-behind',
+    'event: message-duplicate',
+  ])
+    expect(counts.get(what), what).toBeGreaterThan(0);
+}, 240_000);
