@@ -258,4 +258,30 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       },
     ],
   },
+  {
+    name: "from: 'latest' also applies to partitions that are added later",
+    rule: 'H1',
+    ...operations,
+    patches: [
+      {
+        file: 'consumer/src/partition/start-finder.ts',
+        find: "begin(added, 'earliest')",
+        replace: 'begin(added, from)',
+      },
+    ],
+  },
+  {
+    name: 'with transactions, offsets are also sent in plain commits, which may arrive late',
+    rule: 'X7',
+    ...operations,
+    patches: [
+      { file: 'consumer/src/consumer.ts', find: '      options.transactions,\n', replace: '      undefined,\n' },
+      {
+        file: 'consumer/src/middleware/with-transactions.ts',
+        find: 'if (partition !== undefined) partition.committedTo = Number(last.offset) + 1;',
+        replace: '',
+      },
+      { file: committer, find: 'this.#unansweredIn = generation;', replace: '' },
+    ],
+  },
 ];
