@@ -74,7 +74,7 @@ export class Member {
     const store = plan.effects === 'database' ? database.connect(this.#process) : undefined;
     const options: Options = {
       ...handling,
-      transport: watchCommits(this.#connect(), ledger, this.name),
+      transport: this.#connect(),
       groupId,
       topics,
       from: plan.from,
@@ -132,7 +132,7 @@ export class Member {
       network?.transport(this.#process, { requestTimeoutMs: 5_000 }, report) ??
       cluster.transport({ connectTimeoutMs: 2_000, requestTimeoutMs: 5_000 });
     this.#transports.push(transport);
-    return this.#process.wrapProtocol(transport);
+    return watchCommits(this.#process.wrapProtocol(transport), ledger, this.name);
   }
 
   /** All of the messages or none, as a transaction does it. */

@@ -34,7 +34,7 @@ export class PartitionLedger {
   readonly #report: (violation: Violation) => void;
   /** Newest first. Members may still work on records that they fetched before a truncation. */
   readonly #versions: LogVersion[];
-  /** The highest commit that was acknowledged. */
+  /** The highest commit that was acknowledged or, with transactions, seen in the group. */
   #committed = 0;
   #lastAcknowledged: number | null = null;
   /** The last commit without a response that was seen to arrive after a newer one. */
@@ -116,6 +116,7 @@ export class PartitionLedger {
     const [version] = this.#versions;
     if (committed !== null && version!.requiredFrom === Number.POSITIVE_INFINITY) version!.requiredFrom = committed;
     const offset = committed ?? 0;
+    if (this.#isTransactional) this.#committed = Math.max(offset, this.#committed);
     if (offset >= this.#committed) return;
     if (this.#mayArriveLate(offset)) {
       this.#countUnacknowledged(offset, -1);

@@ -1,4 +1,4 @@
-import { offsetCommit } from '@sendonce/kafka-protocol';
+import { offsetCommit, txnOffsetCommit } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import type { MessageLedger } from './message-ledger.ts';
 import { type ConsumingWorld, groupId } from './world.ts';
@@ -11,10 +11,11 @@ interface CommitRequest {
 }
 type CommitResponse = ReturnType<typeof offsetCommit.decodeResponse>['body'];
 
-/** Reports a member's OffsetCommit requests and their responses to the ledger. */
+/** Reports a member's commit requests, and the responses to plain ones, to the ledger. */
 export function watchCommits(transport: ProtocolTransport, ledger: MessageLedger, member: string): ProtocolTransport {
   const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
-    if (api.key !== offsetCommit.key) return transport.request(brokerId, api, body, options);
+    if (api.key !== offsetCommit.key && api.key !== txnOffsetCommit.key)
+      return transport.request(brokerId, api, body, options);
     const commits = new Map(
       (body as unknown as CommitRequest).topics.flatMap(({ name: topic, partitions }) =>
         partitions.map(
@@ -25,6 +26,8 @@ export function watchCommits(transport: ProtocolTransport, ledger: MessageLedger
     );
     for (const [partition, offset] of commits) partition.commits(member, offset);
     const response = await transport.request(brokerId, api, body, options);
+    // An offset in a transaction counts only once that commits.
+    if (api.key === txnOffsetCommit.key) return response;
     for (const { name: topic, partitions } of (response.body as unknown as CommitResponse).topics) {
       for (const { partitionIndex, errorCode } of partitions) {
         const partition = ledger.partition({ topic, partition: partitionIndex });
