@@ -172,14 +172,17 @@ export function findOffset(
   const end = isReadCommitted ? lastStableOffset : highWatermark;
   const found = { ...nothing, leaderEpoch: member.view.leaderEpoch };
   if (timestampMs === atTheEnd) return { ...found, offset: end };
-  if (timestampMs === atTheBeginning || timestampMs === atTheLocalBeginning)
-    return { ...found, offset: log.logStartOffset };
+  if (timestampMs === atTheBeginning || timestampMs === atTheLocalBeginning) {
+    const [first] = log.batchesFrom(log.logStartOffset);
+    const leaderEpoch = first?.header.partitionLeaderEpoch ?? found.leaderEpoch;
+    return { ...found, leaderEpoch, offset: log.logStartOffset };
+  }
   // There is no tiered storage.
   if (timestampMs === atTheTieredEnd) return nothing;
   let newest: FoundOffset | null = null;
   for (const batch of log.batches()) {
     if (batch.nextOffset > end) break;
-    const { maxTimestampMs } = batch.header;
+    const { maxTimestampMs, partitionLeaderEpoch: leaderEpoch } = batch.header;
     if (
       timestampMs === atTheNewestRecord ? maxTimestampMs <= (newest?.timestampMs ?? -1) : maxTimestampMs < timestampMs
     )
@@ -189,7 +192,7 @@ export function findOffset(
     const atLeast = timestampMs === atTheNewestRecord ? maxTimestampMs : timestampMs;
     const record = records.find(({ timestamp, offset }) => timestamp >= atLeast && offset >= log.logStartOffset);
     if (record === undefined) continue;
-    newest = { ...found, offset: Number(record.offset), timestampMs: record.timestamp };
+    newest = { ...found, leaderEpoch, offset: Number(record.offset), timestampMs: record.timestamp };
     if (timestampMs !== atTheNewestRecord) return newest;
   }
   return newest ?? nothing;
