@@ -43,6 +43,7 @@ export interface SeekTarget extends TopicPartition {
 }
 
 const leaveMaxMs = 2_000;
+const startCommitMaxMs = 2_000;
 /** Beside `drainTimeoutMs`, what a member may need until it joins again: to hear of it, and to commit. */
 const rebalanceGraceMs = 30_000;
 
@@ -171,6 +172,11 @@ export class Consumer implements AsyncDisposable {
       if (this.#closing !== null) throw closedError();
       await this.#changes.wait();
     }
+    // Uncommitted, a start at the end would be lost in a crash; and the commit's transaction would collide with the caller's next one.
+    const uncommitted = this.#holdings.list.filter(
+      ({ committedTo, initialCount }) => committedTo < 0 && (initialCount !== null || this.#options.transactions),
+    );
+    if (uncommitted.length > 0) await within(startCommitMaxMs, this.#committer.commit(uncommitted), this.#runtime);
   }
 
   /** Begins no other message of these partitions until `resume`; without any, of all that it has. Those that run may end. */

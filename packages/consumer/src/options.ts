@@ -65,16 +65,19 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
   /**
    * Runs the handler in a transaction of this producer, which has a `transactionalId`, or of a pool. What the handler writes with `context.tx`, and
    * how far the group got, are committed together or not at all. With `handleBatch` one transaction is enough for many messages. The consumer
-   * doesn't close it.
+   * doesn't close it. Start positions, seeks and skipped records are committed in transactions of it, too.
    */
   readonly transactions?: TransactionRunner<Transaction> | undefined;
   /** What becomes of a message whose handler threw. Default {@link retryForever}: its partition waits, and everybody hears of it (rule H3). */
   readonly onFailure?: FailurePolicy | undefined;
-  /** Where to begin in a partition of which the group committed nothing. Default `'earliest'`. */
+  /**
+   * Where a group starts on a topic for which it has no committed offsets (`auto.offset.reset`). Partitions that are added later, and a topic that
+   * is created after the consumer started, are read from their beginning. Default `'earliest'`.
+   */
   readonly from?: StartPosition | undefined;
   /**
-   * What to do when messages are gone that nobody has handled, since retention removed them: `'go-on'`, the default, with the oldest that is
-   * there, or `'block'` the partition until somebody says where to go on. Either is told.
+   * What to do when retention has removed unhandled records, or the log was truncated. `'go-on'` continues with the oldest record, or rewinds to
+   * where the logs diverge; `'block'` stops the partition until `seek()`. Both are reported. Default `'go-on'`.
    */
   readonly onRemovedMessages?: 'go-on' | 'block' | undefined;
   /** Whether messages of open and aborted transactions are passed over. Default `'read_committed'`. */
@@ -92,7 +95,7 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
   readonly groupProtocol?: 'auto' | 'classic' | 'consumer' | undefined;
   /**
    * Names this process for good, as its place in a StatefulSet does. Closed and started again within `sessionTimeoutMs` it has its partitions back,
-   * and the group notices nothing. Until then nobody works on them. Each consumer of the group needs another one.
+   * without a rebalance unless its topics have changed. Until then nobody works on them. Each consumer of the group needs another one.
    */
   readonly groupInstanceId?: string | undefined;
   /** The group gives the partitions of a member to others when it hears nothing of it for that long. Default 45,000. */

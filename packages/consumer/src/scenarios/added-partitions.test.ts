@@ -101,6 +101,17 @@ describe.each(['plain commits', 'the transactions option', 'the handler’s own 
     return { consumer, stop };
   }
 
+  test('the start positions are committed when ready() resolves', async () => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill('old', [0, 1]);
+      const { consumer, stop } = await start(group);
+      await consumer.ready();
+      expect([group.committed(0), group.committed(1)]).toEqual([1, 1]);
+      await stop();
+    });
+  });
+
   test('partitions that are added while the group is down are read from their start', async () => {
     const group = new Scenario();
     await group.play(async () => {
