@@ -2,8 +2,8 @@ import type { GroupMetadata } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
 
-/** A message whose offset is committed. One that only stands for a position, as after a seek, has `nextOffset` and may have `offset` -1. */
-type ConsumedMessage = Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'leaderEpoch'> & {
+/** A message whose offset is committed. One that only stands for a position, as after a seek, has `nextOffset` and no content, and may have `offset` -1. */
+type ConsumedMessage = ConsumerMessage & {
   readonly nextOffset?: bigint | undefined;
 };
 

@@ -1,7 +1,11 @@
 import type { GroupMetadata } from '../model/handler.ts';
+import { MessageHeaders } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import type { Partition } from './partition.ts';
+
+/** An application's own transaction runner may read any field of a consumed message. */
+const noContent = () => ({ timestamp: -1, key: null, value: null, headers: new MessageHeaders() });
 
 /**
  * Commits the partitions' offsets in a transaction of their own. A plain OffsetCommit that the network delays would overwrite what later
@@ -25,7 +29,9 @@ export async function commitInTransaction(
         const { topic, partition, handledTo, epochs, group } = each;
         const nextOffset = BigInt(handledTo);
         const leaderEpoch = epochs.before(handledTo);
-        tx.consumed({ ...group, ...member }, [{ topic, partition, offset: nextOffset - 1n, nextOffset, leaderEpoch }]);
+        tx.consumed({ ...group, ...member }, [
+          { topic, partition, offset: nextOffset - 1n, nextOffset, leaderEpoch, ...noContent() },
+        ]);
         offsets.set(each, handledTo);
       }
     });
