@@ -1,13 +1,29 @@
+const stats = 'Stats became JSON-serializable: a string or null instead of a bigint.';
+const conflict = 'Security correction: a conflict is not skipped. It blocks its partition, and carries the error.';
+const storeCalls =
+  'Stores written for d08a4e8 rely on this member. Only a program that calls a store itself must add it.';
+const storeResults = 'Stores written for 2f09c81 return less. The built-in stores keep their result types.';
+
 /**
- * By release, the places where two releases contradict each other, so that no API can satisfy both. The later release stands, and the
- * upgrade page lists each entry. Only a security correction justifies a new one.
+ * By release, the lines of the check's output where two releases contradict each other, so that no API can satisfy both, each with its
+ * reason. The upgrade page lists them. Only a security correction justifies a new entry.
  */
 export const acceptedBreaks: Readonly<Record<string, Readonly<Record<string, string>>>> = {
   '2f09c81': {
-    'ProducerStats.producerId': 'A bigint, or -1n, became a string or null so that stats can be serialized as JSON.',
-    'ProducerPool.stats()': 'A pool is a Producer, so it returns one ProducerStats and not an array.',
-    'RecordMetadata.[inspect]': 'It is plain data, which util.inspect shows without a hook.',
-    'Conflict.error': 'Security correction: a conflict is not skipped, and carries the error to throw.',
-    'committable()': 'Security correction: the offset of a conflict is not committable.',
+    'ProducerStats.producerId no longer accepts bigint': stats,
+    'ProducerStats.producerId may now be null | string': stats,
+    'ProducerPool.stats() may now be ProducerStats': 'A pool is a Producer, so it returns one object and not an array.',
+    'RecordMetadata.[inspect] was removed': 'It is plain data, which util.inspect shows without a hook.',
+    'Conflict.error is now required': conflict,
+    'committable() is no longer Conflict': conflict,
+    'TransactionSettings.leaseMs is now required': storeCalls,
+    'StoredOffset.processedFrom is now required': storeCalls,
+    'StoredOffset.topicId is now required': storeCalls,
+    'StoredOffset.reader is now required': storeCalls,
+  },
+  d08a4e8: {
+    'TransactionStore.open() may now be void': storeResults,
+    'StoredOffset.topicId may now be undefined': storeResults,
+    'StoredOffset.reader may now be undefined': storeResults,
   },
 };

@@ -97,8 +97,8 @@ test('removed run-time exports, entry points and scripts are breaks', () => {
 
 test('an accepted break passes, and an entry that is no longer needed is reported', () => {
   const breaks = ['A.a', 'A.b'].map((at) => ({ at, problem: 'was removed' }));
-  expect(unaccepted(breaks, { 'A.a': 'why', 'A.c': 'why' })).toEqual([
+  expect(unaccepted(breaks, { 'A.a was removed': 'why', 'A.b is now required': 'why' })).toEqual([
     'A.b was removed',
-    expect.stringContaining('A.c is compatible again'),
+    expect.stringContaining('"A.b is now required" no longer applies'),
   ]);
 });

@@ -120,7 +120,13 @@ export class TypeComparison {
     }
     const report = (types: readonly Type[], problem: string): void => {
       if (types.length > 0)
-        breaks.push({ at, problem: `${problem} ${types.map((type) => this.#show(type)).join(' | ')}` });
+        breaks.push({
+          at,
+          problem: `${problem} ${types
+            .map((type) => this.#show(type))
+            .sort()
+            .join(' | ')}`,
+        });
     };
     if (direction === 'input') report(unmatched, 'no longer accepts');
     else {

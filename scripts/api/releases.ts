@@ -65,7 +65,10 @@ export function removedNames(released: Names, current: Names): Break[] {
 
 /** A line for each break that is not accepted, and for each accepted one that no longer exists. */
 export function unaccepted(breaks: readonly Break[], accepted: Readonly<Record<string, string>>): string[] {
-  const lines = breaks.filter(({ at }) => !Object.hasOwn(accepted, at)).map(({ at, problem }) => `${at} ${problem}`);
-  const obsolete = Object.keys(accepted).filter((place) => !breaks.some(({ at }) => at === place));
-  return [...new Set(lines), ...obsolete.map((at) => `${at} is compatible again: remove it from accepted-breaks.ts`)];
+  const lines = new Set(breaks.map(({ at, problem }) => `${at} ${problem}`));
+  const obsolete = Object.keys(accepted).filter((line) => !lines.has(line));
+  return [
+    ...[...lines].filter((line) => !Object.hasOwn(accepted, line)),
+    ...obsolete.map((line) => `"${line}" no longer applies: remove it from accepted-breaks.ts`),
+  ];
 }
