@@ -124,7 +124,7 @@ describe.each([
         await send('+debit');
         const hidden = new driver.Query('SELECT 1').on('error', () => {});
         hidden.submit = (connection) => connection.query(sql);
-        client.query(hidden);
+        void client.query(hidden);
         await send('+credit');
       });
       expect(booked).toEqual(ended);

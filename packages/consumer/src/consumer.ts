@@ -101,7 +101,7 @@ export class Consumer implements AsyncDisposable {
     this.#member = groupProtocol === 'auto' ? new ChoosingMember(coordinator, members) : members[groupProtocol];
     // Whatever it was: each of them looks whether it has something to do. What one of them would not hear of might stand still for ever.
     const onChange = (): void => {
-      this.#starts.locate();
+      void this.#starts.locate();
       this.#fetcher.wake();
       this.#committer.schedule();
       this.#changes.ring();
