@@ -218,7 +218,9 @@ export class Consumer implements AsyncDisposable {
     const all = this.#options.topics.flatMap((topic) =>
       Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
     );
-    const offsets = await committedOffsets(this.#coordinator, this.groupId, all);
+    const request = () => committedOffsets(this.#coordinator, this.groupId, all);
+    // It shares its connection with commits, and fails with one that times out.
+    const offsets = await request().catch(request);
     return all.map((partition) => {
       const offset = offsets.get(nameOf(partition))?.offset;
       return { ...partition, committed: offset === undefined ? null : BigInt(offset) };

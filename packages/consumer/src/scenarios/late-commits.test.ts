@@ -134,3 +134,13 @@ test('with a producer that is already closed, health says why nothing is handled
     expect(runtime.monotonicMs() - startMs).toBeLessThan(1_000);
   });
 });
+
+test('committed() survives the connection that a stuck commit takes down', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    const stuck = group.cluster.faults.delay({ api: 'offsetCommit' }, late);
+    const consumer = await group.consume({ handle: () => {} });
+    await group.until(() => stuck.strikes === 1);
+    expect(await consumer.committed()).toMatchObject([partition]);
+  });
+});
