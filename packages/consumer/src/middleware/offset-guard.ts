@@ -3,7 +3,7 @@ import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts
 import type { ConsumerMessage } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { Partition } from '../partition/partition.ts';
-import { namespaceTag, recordStored, type StoredRange } from '../partition/reading.ts';
+import { namespaceTag, recordMoveBack, recordStored, type StoredRange } from '../partition/reading.ts';
 import type { StoreWatch } from '../partition/store-watch.ts';
 
 /** Surrounds the calls of a deduplicator that commits offsets: tracks what its database has stored, and has the partition rewound if that is lost. */
@@ -41,13 +41,14 @@ export class OffsetGuard {
     const current = partition.topicId === topicId ? partition.reading : null;
     if (current === null) return outcomes;
     const range = storedRange(messages, outcomes);
-    if (range !== null) recordStored(current, range, this.#namespace, this.#runtime);
+    if (range !== null) recordStored(current, { ...range, storedBy: reading.ordinal }, this.#namespace, this.#runtime);
     if (current !== reading) {
       current.storedBefore = current.storedTo;
-      current.movedBack = null;
     } else if (outcomes.some(isOutage)) {
       // The transaction may have committed, and moved the offset back.
-      current.storedTo = Math.min(current.storedTo, Number(messages[0]!.offset));
+      const first = Number(messages[0]!.offset);
+      if (first < current.storedTo) recordMoveBack(current, first, current.storedTo, this.#runtime);
+      current.storedTo = Math.min(current.storedTo, first);
     } else if (!outcomes.every(isDone)) {
       // A handler may also fail because an earlier effect is lost. That is no reason to dead-letter its message.
       await this.#watch.check([partition]).catch(() => {});
@@ -66,7 +67,10 @@ function isOutage(outcome: DedupOutcome): boolean {
 }
 
 /** The stored offset stops at the first message that is not done. `null` if no offset was stored for certain. */
-function storedRange(messages: readonly ConsumerMessage[], outcomes: readonly DedupOutcome[]): StoredRange | null {
+function storedRange(
+  messages: readonly ConsumerMessage[],
+  outcomes: readonly DedupOutcome[],
+): Omit<StoredRange, 'storedBy'> | null {
   const refused = outcomes.findIndex((outcome) => !isDone(outcome));
   const count = refused < 0 ? messages.length : refused;
   const processed = outcomes.findIndex(({ status }) => status === 'processed');

@@ -8,8 +8,17 @@ export interface StoredState {
   storedTo: number;
   /** The database got its first offset so recently that a failover may lose the row altogether. */
   created: Creation | null;
-  /** Messages from offset `from` on were processed while the database had the higher offset `to`: losing them raises the stored offset. */
-  movedBack: { readonly from: number; readonly to: number } | null;
+  /** The stored offset has moved back, or will, so recently that a failover may undo that. */
+  movedBack: MoveBack | null;
+}
+
+/** After a log truncation or a seek, effects from offset `from` on follow a stored offset of up to `to`: losing them may raise that offset. */
+export interface MoveBack {
+  readonly from: number;
+  readonly to: number;
+  /** The {@link ordinalOf ordinal} of the last reading that is known to have stored an offset since. An earlier one's offset shows a loss. */
+  readonly storedBy: number;
+  readonly atMs: number;
 }
 
 export interface Creation {
@@ -30,21 +39,60 @@ export interface CommittedReading extends StoredState {
  * group's commit both name it: two offsets of one reading have no message between them that lacks its outcome.
  */
 export interface Reading extends CommittedReading {
+  readonly ordinal: number;
   readonly startOffset: number;
   /** What the database had from earlier readings. */
   storedBefore: number;
 }
 
-export type InheritedState = Pick<StoredState, 'storedTo' | 'created'>;
+/** What a reading takes over from those before it. */
+export interface InheritedState extends StoredState {
+  /** The highest of theirs. */
+  readonly ordinal: number;
+}
+
+/** The place of a reading among those of its partition, from its id or a stored `reader`. 0 where an earlier release made it. */
+export function ordinalOf(idOrReader: string | null): number {
+  return Number(/^[a-z\d]+_(\d{1,15})\b/.exec(idOrReader ?? '')?.[1] ?? 0);
+}
+
+/** For a reading that follows `before` while the database has `stored`. */
+export function inheritFrom(before: CommittedReading | null, stored: EffectOffset | undefined): InheritedState {
+  const storedBy = ordinalOf(stored?.reader ?? null);
+  const ordinal = Math.max(ordinalOf(before?.id ?? null), storedBy);
+  const storedTo = Number(stored?.nextOffset ?? 0);
+  if (before === null || stored === undefined) return { ordinal, storedTo, created: null, movedBack: null };
+  return {
+    ordinal,
+    storedTo,
+    created: before.created,
+    movedBack: before.movedBack && { ...before.movedBack, storedBy },
+  };
+}
 
 export function newReading(startOffset: number, before: InheritedState | null, runtime: Runtime): Reading {
-  const id = Math.floor(runtime.random() * Number.MAX_SAFE_INTEGER).toString(36);
-  const storedTo = before?.storedTo ?? 0;
-  return { id, startOffset, storedTo, storedBefore: storedTo, created: before?.created ?? null, movedBack: null };
+  const { storedTo = 0, created = null, movedBack = null } = before ?? {};
+  const ordinal = (before?.ordinal ?? 0) + 1;
+  const id = `${Math.floor(runtime.random() * Number.MAX_SAFE_INTEGER).toString(36)}_${ordinal}`;
+  return { id, ordinal, startOffset, storedTo, storedBefore: storedTo, created, movedBack };
+}
+
+/** Effects from offset `from` on may be stored although the database has had a higher offset, at least `to`. */
+export function recordMoveBack(state: StoredState, from: number, to: number, runtime: Runtime): void {
+  const { created, movedBack, storedTo } = state;
+  if (created !== null && from < created.offset) state.created = { ...created, offset: from };
+  state.movedBack = {
+    from: Math.min(from, movedBack?.from ?? from),
+    to: Math.max(to, storedTo, movedBack?.to ?? 0),
+    storedBy: movedBack?.storedBy ?? 0,
+    atMs: Math.floor(runtime.wallClockMs()),
+  };
 }
 
 /** A transaction that stored an offset. */
 export interface StoredRange {
+  /** The ordinal of its reading. */
+  readonly storedBy: number;
   readonly firstOffset: number;
   /** The first offset that was not a duplicate. */
   readonly processedFrom: number | null;
@@ -54,14 +102,14 @@ export interface StoredRange {
 /** Follows what the database does with its offset: only a message that is not a duplicate moves it back. */
 export function recordStored(
   state: StoredState,
-  { firstOffset, processedFrom, nextOffset }: StoredRange,
+  { storedBy, firstOffset, processedFrom, nextOffset }: StoredRange,
   namespace: string,
   runtime: Runtime,
 ): void {
-  const { storedTo, movedBack } = state;
+  const { storedTo } = state;
   if (storedTo === 0) state.created ??= { offset: firstOffset, atMs: Math.floor(runtime.wallClockMs()), namespace };
-  if (processedFrom !== null && processedFrom < storedTo)
-    state.movedBack = movedBack ?? { from: processedFrom, to: storedTo };
+  if (processedFrom !== null && processedFrom < storedTo) recordMoveBack(state, processedFrom, storedTo, runtime);
+  if (processedFrom !== null && state.movedBack !== null) state.movedBack = { ...state.movedBack, storedBy };
   state.storedTo = processedFrom === null ? Math.max(storedTo, nextOffset) : nextOffset;
 }
 
@@ -84,22 +132,26 @@ export function metadataOf(reading: CommittedReading | null): string {
   if (reading === null) return '';
   const { id, storedTo, created, movedBack } = reading;
   const creation = created === null ? '' : ` created ${created.offset} ${created.atMs} ${created.namespace}`;
-  const back = movedBack === null ? '' : ` back ${movedBack.from} ${movedBack.to}`;
+  const back =
+    movedBack === null ? '' : ` back ${movedBack.from} ${movedBack.to} ${movedBack.storedBy} ${movedBack.atMs}`;
   return `sendonce reading ${id} stored ${storedTo}${creation}${back}`;
 }
 
 const metadataPattern =
-  /^sendonce reading (\w+) stored (\d{1,16})(?: created (\d{1,16}) (\d{1,16}) (\w+))?(?: back (\d{1,16}) (\d{1,16}))?$/;
+  /^sendonce reading (\w+) stored (\d{1,16})(?: created (\d{1,16}) (\d{1,16}) (\w+))?(?: back (\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,16}))?$/;
 
 /** `null` where somebody else committed: a tool that resets the group, or another client. */
 export function readingIn(metadata: string | null): CommittedReading | null {
   const found = metadataPattern.exec(metadata ?? '');
   if (found === null) return null;
-  const [, id, storedTo, offset, atMs, namespace, from, to] = found;
+  const [, id, storedTo, offset, atMs, namespace, from, to, storedBy, movedAtMs] = found;
   return {
     id: id!,
     storedTo: Number(storedTo),
     created: namespace === undefined ? null : { offset: Number(offset), atMs: Number(atMs), namespace },
-    movedBack: from === undefined ? null : { from: Number(from), to: Number(to) },
+    movedBack:
+      from === undefined
+        ? null
+        : { from: Number(from), to: Number(to), storedBy: Number(storedBy), atMs: Number(movedAtMs) },
   };
 }

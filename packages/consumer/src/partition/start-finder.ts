@@ -14,7 +14,7 @@ import { within } from '../time/within.ts';
 import { initialCountOf } from './initial-count.ts';
 import type { Position } from './leader-epochs.ts';
 import type { Partition } from './partition.ts';
-import { type InheritedState, namespaceTag, newReading } from './reading.ts';
+import { type InheritedState, inheritFrom, namespaceTag, newReading, recordMoveBack } from './reading.ts';
 import { committedOffsets, type GroupOffset, positionsAt, type StartPosition } from './start-offsets.ts';
 import { lostFrom, storedStart } from './stored-start.ts';
 
@@ -145,11 +145,11 @@ export class StartFinder {
 
   /** Reads a running partition again from `offset`, because the database has lost transactions and now has `stored`. */
   rewind(partition: Partition, offset: number, stored: EffectOffset | undefined): void {
-    const { storedTo, created } = partition.reading!;
+    const reading = partition.reading!;
     partition.restart();
     const position = { offset, leaderEpoch: partition.epochs.before(offset) };
-    this.#startAt(partition, position, stored === undefined ? null : { storedTo: Number(stored.nextOffset), created });
-    this.#reportBehind(partition, storedTo, stored, offset);
+    this.#startAt(partition, position, inheritFrom(reading, stored));
+    this.#reportBehind(partition, reading.storedTo, stored, offset);
   }
 
   close(): void {
@@ -246,14 +246,14 @@ export class StartFinder {
     if (stored === undefined) {
       if (ofGroup === undefined) return false;
       const offset = Math.min(created?.offset ?? ofGroup.offset, ofGroup.offset);
-      this.#startAt(partition, verifiable(offset, ofGroup, end), null);
+      this.#startAt(partition, verifiable(offset, ofGroup, end), inheritFrom(reading, stored));
       if (reading !== null && reading.storedTo > 0)
         this.#reportBehind(partition, reading.storedTo, stored, created === null ? null : offset);
       return true;
     }
     const offset = storedStart(stored, ofGroup, end.offset, groupId);
     if (offset === null) return false;
-    this.#startAt(partition, verifiable(offset, ofGroup, end), { storedTo: Number(stored.nextOffset), created });
+    this.#startAt(partition, verifiable(offset, ofGroup, end), { ...inheritFrom(reading, stored), created });
     if (reading !== null && lostFrom(stored, reading, reading.storedTo, groupId) !== null)
       this.#reportBehind(partition, reading.storedTo, stored, offset);
     return true;
@@ -368,6 +368,7 @@ export class StartFinder {
           isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED',
         );
       }
+      if (isTruncated && partition.reading !== null) recordMoveBack(partition.reading, to, from, this.#runtime);
       this.#startAt(partition, position);
     }
   }

@@ -55,3 +55,35 @@ test('a row that is missing at a restart, long after it was created, is reported
   expect(state.processed).toEqual([0n]);
   expect(group.eventsOf('store-behind')).toMatchObject([{ had: 1n, has: null, rewoundTo: null }]);
 });
+
+test.each([
+  ['a seek', 'before'],
+  ['a restart', 'before'],
+  ['a restart', 'after'],
+])('the loss of effects that moved the stored offset back is noticed with %s %s the failover', async (change, when) => {
+  const group = new SimulatedGroup(1);
+  const { state, options } = database();
+  await group.play(async () => {
+    await group.send(['a', 'b', 'c']);
+    const first = await group.consume(options);
+    await group.until(() => group.committed() === 3);
+    const replica = state.row;
+    // As after a truncation, the records below the stored offset are no duplicates. The row ends at the same offset again.
+    await first.seek({ topic: 'payments', partition: 0, to: 1n });
+    await group.pause(6_000);
+    if (change === 'a seek') await first.seek({ topic: 'payments', partition: 0, to: 3n });
+    else await first.close();
+    if (when === 'after') {
+      state.row = replica;
+      await group.consume(options);
+    } else {
+      if (change === 'a restart') await group.consume(options);
+      await group.pause(20_000);
+      expect(group.eventsOf('store-behind')).toEqual([]);
+      state.row = replica;
+    }
+    await group.pause(20_000);
+  });
+  expect(state.processed).toEqual([0n, 1n, 2n, 1n, 2n, 1n, 2n]);
+  expect(group.eventsOf('store-behind')).toMatchObject([{ rewoundTo: 1n }]);
+});

@@ -7,7 +7,7 @@ import { rewindOffset } from './stored-start.ts';
 
 const checkEveryMs = 5_000;
 const timeoutMs = 30_000;
-/** A row that has existed for this long has reached the replicas. If it is missing later, the tables were replaced on purpose. */
+/** A change that is this old has reached the replicas. If a row is missing later, the tables were replaced on purpose. */
 const replicatedAfterMs = 3_600_000;
 
 export interface StoreWatchOptions {
@@ -68,11 +68,17 @@ export class StoreWatch {
       const stored = offsets.find((each) => isOffsetOf(each, partition));
       const offset = rewindOffset(stored, reading, handledTo, groupId);
       if (offset !== null) this.#starts.rewind(partition, offset, stored);
-      else if (reading.created !== null && runtime.wallClockMs() - reading.created.atMs >= replicatedAfterMs) {
-        partition.reading!.created = null;
-        partition.commitAgain();
-      }
+      else forgetReplicated(partition, runtime.wallClockMs());
     }
+  }
+}
+
+function forgetReplicated(partition: Partition, nowMs: number): void {
+  const reading = partition.reading!;
+  for (const change of ['created', 'movedBack'] as const) {
+    if (nowMs - (reading[change]?.atMs ?? nowMs) < replicatedAfterMs) continue;
+    reading[change] = null;
+    partition.commitAgain();
   }
 }
 

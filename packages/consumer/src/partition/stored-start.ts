@@ -1,5 +1,5 @@
 import type { EffectOffset } from '../model/deduplicator.ts';
-import { type CommittedReading, isOfGroup, type Reading, readerOf } from './reading.ts';
+import { type CommittedReading, isOfGroup, ordinalOf, type Reading, readerOf } from './reading.ts';
 import type { GroupOffset } from './start-offsets.ts';
 
 /** Where a partition goes on of which the database has an offset. `end` is that of its log. `null`: as if nothing were known of it. */
@@ -32,9 +32,10 @@ export function lostFrom(
 ): number | null {
   const storedTo = Number(stored.nextOffset);
   const { movedBack } = reading;
-  if (movedBack !== null && storedTo <= movedBack.to && stored.reader !== readerOf(reading, groupId))
-    return Math.min(storedTo, movedBack.from);
-  return storedTo < expected ? storedTo : null;
+  const isBehind = storedTo < expected;
+  if (movedBack === null || storedTo > movedBack.to || stored.reader === readerOf(reading, groupId))
+    return isBehind ? storedTo : null;
+  return isBehind || ordinalOf(stored.reader) < movedBack.storedBy ? Math.min(storedTo, movedBack.from) : null;
 }
 
 /** Where a running partition, handled up to `position`, has to read again from. `null` if the database has lost nothing before `position`. */
