@@ -1,7 +1,7 @@
 /**
  * The service of `service.ts` in a storm: three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed, and
  * while the service and its Postgres die in turn. Clients pay, and ask again until they are told. In the end each payment must be in the books
- * once.
+ * whole and once.
  *
  *   npm run chaos:payments -- [--minutes 2] [--rate 20] [--seed 1]
  */
@@ -26,6 +26,8 @@ const say = (line: string): void =>
 const { faults, ...report } = await runPaymentsStorm({ minutes, rate, seed, say });
 console.table(report);
 console.table(faults);
-const isRight = report.accepted > 0 && report.missing + report.appliedTwice + report.unknown + report.parked === 0;
-console.log(isRight ? 'Each payment was applied once.' : 'FAILED');
+const isRight =
+  report.accepted > 0 &&
+  report.missing + report.appliedTwice + report.halfBooked + report.unknown + report.parked === 0;
+console.log(isRight ? 'Each payment was booked whole and once.' : 'FAILED');
 process.exitCode = isRight ? 0 : 1;

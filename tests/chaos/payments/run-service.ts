@@ -3,6 +3,7 @@ import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { Pool } from 'pg';
+import { bookPayment } from './ledger.ts';
 import { startService } from './service.ts';
 
 const { KAFKA_BROKERS = '', DATABASE_URL, PORT } = process.env;
@@ -13,8 +14,7 @@ await store.ensureSchema();
 const service = await startService({
   transport: () => createKafkaTransport({ brokers: KAFKA_BROKERS.split(',') }),
   dedup: createDeduplicator({ store, namespace: 'ledger' }),
-  apply: ({ key, account, amount }, { client }) =>
-    client.query('INSERT INTO entries (payment, account, amount) VALUES ($1, $2, $3)', [key, account, amount]),
+  apply: (payment, { client }) => bookPayment(payment, client),
   port: Number(PORT),
 });
 // Whoever started it is gone, and the cluster with it.

@@ -7,6 +7,7 @@ import { type PostgresService, startPostgres } from '@sendonce/test-services/dat
 import { Pool } from 'pg';
 import { rates, startStormCluster, stormPartitions } from '../storm.ts';
 import { restartBroker, startDatabase, toldLater } from '../trouble.ts';
+import { createEntries } from './ledger.ts';
 import type { Payment } from './service.ts';
 
 export interface PaymentsStormOptions {
@@ -18,10 +19,12 @@ export interface PaymentsStormOptions {
 }
 
 export interface PaymentsStormReport {
-  /** Payments that their clients were told of. Each must be in the books once. */
+  /** Payments that their clients were told of. Each must be in the books once, with its debit and its credit. */
   readonly accepted: number;
   readonly missing: number;
   readonly appliedTwice: number;
+  /** With a debit and no credit, or the reverse. */
+  readonly halfBooked: number;
   /** In the books, and no client paid it. */
   readonly unknown: number;
   /** Requests, those that were repeated included. */
@@ -34,8 +37,6 @@ export interface PaymentsStormReport {
   readonly faults: Readonly<Record<string, number>>;
 }
 
-/** Without a constraint on `payment`: one that was applied twice must be seen. */
-const entriesTable = 'CREATE TABLE entries (payment text NOT NULL, account text NOT NULL, amount numeric NOT NULL)';
 const accounts = 100;
 const maxDelayMs = 1_000;
 const retryPauseMs = 300;
@@ -183,11 +184,17 @@ async function causeAccidents(
   }
 }
 
+interface Booking {
+  readonly payment: string;
+  readonly debits: number;
+  readonly credits: number;
+}
+
 /** Looks into the books all the time: how long did nothing get into them? */
 class Books {
   readonly #pool: Pool;
   #applied = 0;
-  /** Entries beyond one for each payment. */
+  /** Debits beyond one for each payment. */
   repeated = 0;
   #lastMs = performance.now();
   longestSilenceMs = 0;
@@ -208,7 +215,7 @@ class Books {
   /** `accepted`: what clients were told by now. Nothing can be missing while all of it is there. */
   async look(accepted: number): Promise<void> {
     const [applied, entries] = await this.#pool
-      .query('SELECT count(DISTINCT payment)::int AS applied, count(*)::int AS entries FROM entries')
+      .query('SELECT count(DISTINCT payment)::int AS applied, count(*)::int AS entries FROM entries WHERE amount < 0')
       .then(({ rows }) => [rows[0].applied as number, rows[0].entries as number] as const)
       .catch(() => [this.#applied, this.#applied + this.repeated] as const);
     this.repeated = entries - applied;
@@ -218,9 +225,12 @@ class Books {
     this.#applied = applied;
   }
 
-  async entries(): Promise<Map<string, number>> {
-    const { rows } = await this.#pool.query('SELECT payment, count(*)::int AS count FROM entries GROUP BY payment');
-    return new Map((rows as { payment: string; count: number }[]).map(({ payment, count }) => [payment, count]));
+  async bookings(): Promise<readonly Booking[]> {
+    const { rows } = await this.#pool.query<Booking>(
+      `SELECT payment, count(*) FILTER (WHERE amount < 0)::int AS debits, count(*) FILTER (WHERE amount > 0)::int AS credits
+       FROM entries GROUP BY payment`,
+    );
+    return rows;
   }
 }
 
@@ -245,7 +255,7 @@ export async function runPaymentsStorm({
   const pool = started.adopt(new Pool({ connectionString: postgres.url }), (each) => each.end());
   // It crashes on purpose.
   pool.on('error', () => {});
-  await pool.query(entriesTable);
+  await pool.query(createEntries);
   const [port] = await pickPorts(1);
   const environment = { KAFKA_BROKERS: cluster.bootstrap.join(','), DATABASE_URL: postgres.url, PORT: `${port}` };
   const service = started.adopt(new ServiceProcess(environment), (each) => each.end());
@@ -279,13 +289,15 @@ export async function runPaymentsStorm({
   while (books.applied < clients.accepted.length && books.silenceMs < longestEndMs) await sleep(lookMs);
   isWatched = false;
   await watching;
-  const entries = await books.entries();
+  const bookings = await books.bookings();
+  const booked = new Set(bookings.map(({ payment }) => payment));
   const accepted = new Set(clients.accepted);
   return {
     accepted: accepted.size,
-    missing: [...accepted].filter((key) => !entries.has(key)).length,
-    appliedTwice: [...entries.values()].filter((count) => count > 1).length,
-    unknown: [...entries.keys()].filter((key) => !accepted.has(key)).length,
+    missing: [...accepted].filter((key) => !booked.has(key)).length,
+    appliedTwice: bookings.filter(({ debits, credits }) => debits > 1 || credits > 1).length,
+    halfBooked: bookings.filter(({ debits, credits }) => debits !== credits).length,
+    unknown: [...booked].filter((key) => !accepted.has(key)).length,
     requests: clients.requests,
     stored: (await kafka.readAll('payments')).length,
     parked: (await kafka.readAll('payments.failed')).length,

@@ -1,13 +1,14 @@
 import { expect, test } from 'vitest';
 import { runPaymentsStorm } from '../payments/storm.ts';
 
-test('a service written from the READMEs: two minutes in which everything fails, and each payment is applied once', async () => {
+test('a service written from the READMEs: two minutes in which everything fails, and each payment is booked whole and once', async () => {
   const report = await runPaymentsStorm({ seed: 7, minutes: 2, rate: 20, say: console.log });
-  const { accepted, missing, appliedTwice, unknown, parked } = report;
+  const { accepted, missing, appliedTwice, halfBooked, unknown, parked } = report;
   expect(accepted).toBeGreaterThan(100);
-  expect({ missing, appliedTwice, unknown, parked }, JSON.stringify(report)).toEqual({
+  expect({ missing, appliedTwice, halfBooked, unknown, parked }, JSON.stringify(report)).toEqual({
     missing: 0,
     appliedTwice: 0,
+    halfBooked: 0,
     unknown: 0,
     parked: 0,
   });
