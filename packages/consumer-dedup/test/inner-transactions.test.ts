@@ -37,7 +37,7 @@ describe.each([
   let url: string;
   let pool: pg.Pool;
   let ledger: Ledger<pg.PoolClient>;
-  /** The pool's own clients by backend, to get around the handler's client as an unrecognised statement would. */
+  /** The pool's own clients, to get around the handler's client as an unrecognised statement would. */
   const acquired = new Set<pg.PoolClient>();
   const rawClientOf = (client: pg.PoolClient) =>
     [...acquired].find(({ connection }) => connection === client.connection)!;
@@ -131,6 +131,28 @@ describe.each([
     },
   );
 
+  it('D3: a cursor that is opened after the connection died reports that', async () => {
+    const booked = await book(ledger, async ({ client }) => {
+      await client.query('SELECT pg_terminate_backend(pg_backend_pid())').catch(() => undefined);
+      const cursor = client.query(new Cursor('SELECT 1'));
+      await cursor.read(1).finally(() => cursor.close());
+    });
+    expect(booked).toEqual(nothing('store: STORE_UNAVAILABLE'));
+  });
+
+  it('D7: a message that ends the transaction of a batch fails alone with isolate: message', async () => {
+    const dedup = createDeduplicator({ store: ledger.store, namespace: uniqueName('ended') });
+    const outcomes = await dedup.processBatch(
+      ['a', 'b', 'c'].map((key) => messageOf(key)),
+      async (fresh, { client }) => {
+        if (fresh.some(({ headers }) => headers['idempotency-key'] === 'b'))
+          await rawClientOf(client).query('ROLLBACK');
+      },
+      { isolate: 'message' },
+    );
+    expect(outcomes.map(summaryOf)).toEqual(['processed', 'handler: TRANSACTION_ENDED', 'processed']);
+  });
+
   it('D3: release() and end() are harmless', async () => {
     const booked = await book(ledger, async ({ client, send }) => {
       await send('+debit');
@@ -162,7 +184,7 @@ describe.each([
     }
   });
 
-  it('D7: a connection error on a live connection is the handler’s failure', async () => {
+  it('D7: an error that only looks like a lost connection is the handler’s failure', async () => {
     expect(await book(ledger, ({ client }) => client.query('SELECT $1::int, $2::int', [1]))).toEqual(
       nothing('handler: 08P01'),
     );

@@ -1,6 +1,7 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
+import Cursor from 'pg-cursor';
 import { afterAll, beforeAll, describe, expect, it, vi } from 'vitest';
 import {
   createDeduplicator,
@@ -59,6 +60,25 @@ describe('a handler that is careless with its client', () => {
       expect(await effects(name)).toBe(0);
     } finally {
       await single.end();
+    }
+  });
+
+  it('D7: a cursor that it leaves open is its own failure, and no store outage', async () => {
+    const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: uniqueName('cursor') });
+    for (const isolate of ['batch', 'message'] as const) {
+      const opened = latch();
+      const processing = dedup.processBatch(
+        [messageOf('a')],
+        async (_, { client }) => {
+          await client.query(new Cursor('SELECT generate_series(1, 10)')).read(1);
+          vi.useFakeTimers({ toFake: ['setTimeout', 'clearTimeout'] });
+          opened.open();
+        },
+        { isolate },
+      );
+      await opened.opened;
+      await vi.advanceTimersByTimeAsync(60_000).finally(() => vi.useRealTimers());
+      expect(await processing).toMatchObject([{ reason: 'handler', error: { code: 'TRANSACTION_MISUSED' } }]);
     }
   });
 });

@@ -43,6 +43,8 @@ export interface TransactionConnection {
   exec(sql: string): Promise<readonly Row[]>;
   /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */
   verify(): Promise<void>;
+  /** Gives up a connection that is blocked by the handler. `cause` becomes the {@link fault}. */
+  abandon(cause: DedupError): void;
 }
 
 export interface Loan<Client> {

@@ -103,7 +103,7 @@ export class HandlerSession implements Session {
       // Code that awaited one of them may send the next one now, which shows that the handler's work is incomplete.
       await setImmediate();
     } catch {
-      this.#fail(
+      this.#connection.abandon(
         misuse('a statement was still running after the handler returned', 'Await every query and close every cursor'),
       );
     }

@@ -108,8 +108,8 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
   readonly #isolationLevel: IsolationLevel;
   #session: HandlerSession | null = null;
   #guarded = false;
-  /** Whether something other than the store has ended the transaction. */
-  #ended = false;
+  /** Set when a handler has ended or blocked the transaction. */
+  #ended: DedupError | null = null;
   #broken = false;
   #released = false;
   #isLeaseLost = false;
@@ -129,7 +129,7 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
   }
 
   get fault(): DedupError | null {
-    return this.#outage ?? (this.#ended || this.#released ? endedByHandler() : null);
+    return this.#outage ?? this.#ended ?? (this.#released ? endedByHandler() : null);
   }
 
   get isLeaseLost(): boolean {
@@ -150,6 +150,11 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
 
   async exec(sql: string): Promise<readonly Row[]> {
     return resultsOf(await this.#request(sql, undefined)).at(-1)!.rows;
+  }
+
+  abandon(cause: DedupError): void {
+    this.#ended ??= cause;
+    this.#release(true);
   }
 
   async verify(): Promise<void> {
@@ -280,7 +285,7 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
 
   /** `I`: the connection is in no transaction. */
   readonly #onReady = ({ status }: { readonly status: unknown }): void => {
-    this.#ended ||= status === 'I';
+    if (status === 'I') this.#ended ??= endedByHandler();
   };
 
   #release(destroy: boolean): void {

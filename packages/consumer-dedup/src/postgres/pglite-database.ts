@@ -122,6 +122,10 @@ class PGliteOpenTransaction<Transaction extends PGliteTransaction> implements Op
     return (await this.script(sql)).at(-1) ?? [];
   }
 
+  abandon(cause: DedupError): void {
+    this.#fault ??= cause;
+  }
+
   async verify(): Promise<void> {
     await this.#client.exec(touchGuard).catch((error: unknown) => {
       if (isGuardGone(error)) this.#fault ??= endedByHandler();

@@ -149,7 +149,9 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
   }
 }
 
+const handlerFaults = new Set(['TRANSACTION_ENDED', 'TRANSACTION_MISUSED']);
+
 function reasonOf(error: unknown): FailureReason {
   if (error instanceof LeaseLostError) return 'lease-lost';
-  return error instanceof DedupError && error.code === 'TRANSACTION_ENDED' ? 'handler' : 'store';
+  return error instanceof DedupError && handlerFaults.has(error.code) ? 'handler' : 'store';
 }
