@@ -26,6 +26,8 @@ const place = 'committing';
 const patienceMs = 10_000;
 /** The shortest interval between commits that repeat an offset. */
 const repeatMs = 1_000;
+/** The shortest pause after a failed commit: a transaction can fail without any I/O. */
+const retryMs = 100;
 /** Of a producer that will never begin another transaction. */
 const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
@@ -110,10 +112,12 @@ export class Committer {
     if (waitMs > 0) await this.#alarm.wait(waitMs);
     else await new Promise<void>((resolve) => this.#runtime.endOfTurn(resolve));
     this.#isScheduled = false;
-    await this.commit([...this.#partitions.values()]);
+    const action = await this.commit([...this.#partitions.values()]);
+    if (this.#isScheduled) return;
     const partitions = [...this.#partitions.values()];
-    if (partitions.some(({ isDirty }) => isDirty)) this.schedule();
-    else if (!this.#isScheduled && partitions.some((partition) => this.#mayBeMovedBack(partition)))
+    if (partitions.some(({ isDirty }) => isDirty))
+      void this.#commitSoon(Math.max(this.#intervalMs ?? 0, action === 'fine' ? 0 : retryMs));
+    else if (partitions.some((partition) => this.#mayBeMovedBack(partition)))
       void this.#commitSoon(Math.max(intervalMs, repeatMs));
   }
 

@@ -126,7 +126,7 @@ test('with a producer that is already closed, health says why nothing is handled
     const transactions = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'a' });
     await transactions.close();
     await group.send(['waits']);
-    const consumer = await group.consume({ transactions, handle: () => {} });
+    const consumer = await group.consume({ transactions, commitIntervalMs: 0, handle: () => {} });
     await group.pause(5_000);
     expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('closed') });
     const startMs = runtime.monotonicMs();
