@@ -163,7 +163,7 @@ const curveSizes = [10_000, 100_000, 1_000_000, 10_000_000];
 async function fill(pool: pg.Pool, table: string, from: number, to: number): Promise<void> {
   await pool.query(
     `INSERT INTO ${table} (namespace, key, fingerprint, topic, partition, "offset")
-     SELECT 'bench', convert_to(md5(i::text) || '-${table}', 'UTF8'), sha256('x'), 'payments', 0, i FROM generate_series($1::int, $2::int - 1) i`,
+     SELECT 'bench', convert_to('payments//' || md5(i::text) || '-${table}', 'UTF8'), sha256('x'), 'payments', 0, i FROM generate_series($1::int, $2::int - 1) i`,
     [from, to],
   );
 }

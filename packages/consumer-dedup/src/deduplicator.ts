@@ -227,6 +227,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     await this.ready();
     const ids = new Map(topics.map((each) => (typeof each === 'string' ? [each, null] : [each.topic, each.topicId])));
     const stored = await this.#store.offsets(this.#settings.namespace, [...ids.keys()]);
+    // A store written against the first release has neither topic ids nor readers.
     return stored
       .map(({ topicId = null, reader = null, ...offset }) => ({ ...offset, topicId, reader }))
       .filter(({ topic, topicId }) => topicId === null || topicId === (ids.get(topic) ?? topicId));
@@ -240,8 +241,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
 
   async close(): Promise<void> {
     this.#closed = true;
-    this.#legacy.close();
-    await Promise.allSettled(this.#running);
+    await Promise.allSettled([...this.#running, this.#legacy.close()]);
   }
 
   [Symbol.asyncDispose](): Promise<void> {

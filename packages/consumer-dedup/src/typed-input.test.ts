@@ -4,12 +4,12 @@ import {
   type ConsumedMessage,
   createDeduplicator,
   type DedupStore,
+  type DedupTransaction,
   IDEMPOTENCY_KEY_HEADER,
   MAX_BATCH_MESSAGES,
   MAX_PLAIN_KEY_BYTES,
   memoryStore,
   type Outcome,
-  type TransactionStore,
 } from './index.ts';
 import { createFingerprintReader } from './key/fingerprint.ts';
 import { normalizeJson } from './key/json-text.ts';
@@ -136,6 +136,8 @@ describe('options from an environment file', () => {
     const pool = { connect: () => undefined };
     const postgres = { pool, maxAttempts: '3', isolationLevel: 'REPEATABLE_READ', table: 'ledger\r' };
     expect(postgresStore(postgres as never).name).toBe('postgres');
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger' });
+    expect(dedup.eachBatch(() => undefined, { maxMessages: '100' } as never)).toBeTypeOf('function');
     expect(memoryStore({ maxKeys: '10' } as never).name).toBe('memory');
   });
 
@@ -169,13 +171,13 @@ describe('a program written against the first release', () => {
   it('keeps its own transaction store, with the keys and offsets in it', async () => {
     const record = { processedAtMs: 0, source: messageOf('a'), fingerprint: null, note: null, result: '7' };
     const done = async (): Promise<void> => {};
-    const store: TransactionStore<null> = {
+    const store = {
       kind: 'transaction',
       name: 'own',
       open: done,
       maintain: async () => 'none',
       offsets: async () => [{ topic: 'payments', partition: 0, nextOffset: 1n }],
-      transaction: (_, work) =>
+      transaction: (_: unknown, work: (transaction: DedupTransaction<null>) => unknown) =>
         work({
           ...{ client: null, startedAtMs: 0, attempt: 1, forget: done, keepResults: done, storeOffsets: done },
           claim: async (requests) => requests.map(({ key }) => (key.toString() === 'a' ? record : 'fresh')),
@@ -183,7 +185,11 @@ describe('a program written against the first release', () => {
           wantsRetry: () => false,
         }),
     };
-    const dedup = createDeduplicator<DedupStore>({ store, namespace: 'ledger', commitOffsets: true });
+    const dedup = createDeduplicator({
+      store: store as unknown as DedupStore,
+      namespace: 'ledger',
+      commitOffsets: true,
+    });
     expect(await dedup.process(messageOf('a'), () => 8)).toMatchObject({ status: 'duplicate', first: { result: 7 } });
     expect(await dedup.offsets([{ topic: 'payments', topicId: 'id' }])).toEqual([
       { topic: 'payments', partition: 0, nextOffset: 1n, topicId: null, reader: null },

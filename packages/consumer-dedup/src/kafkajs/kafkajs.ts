@@ -3,6 +3,7 @@ import { DedupConfigError, PartitionBlockedError, StoreBehindError } from '../mo
 import type { Isolation } from '../model/handler.ts';
 import { reasonOf } from '../model/logger.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
+import { wholeNumber } from '../model/option-values.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
 import { type Block, BlockedPartitions } from './blocked-partitions.ts';
 import { StoredOffsets } from './stored-offsets.ts';
@@ -92,14 +93,9 @@ export function createEachBatch<M extends ConsumedMessage>(
   given: EachBatchOptions<M> = {},
 ): EachBatch<M> {
   checkOptions(given, ['onUncommittable', 'seek', 'isolate', 'maxMessages']);
-  const { isolate = 'batch', maxMessages = defaultMaxMessages, ...options } = given;
+  const { isolate = 'batch', maxMessages: most, ...options } = given;
   checkIsolation(isolate);
-  if (!Number.isInteger(maxMessages) || maxMessages < 1 || maxMessages > maxBatchMessages) {
-    throw new DedupConfigError(
-      `maxMessages: is ${String(maxMessages)}; it must be a whole number from 1 to ${maxBatchMessages}`,
-      ['maxMessages'],
-    );
-  }
+  const maxMessages = wholeNumber('maxMessages', most, defaultMaxMessages, 1, maxBatchMessages);
   const settler = new Settler(onBlocked, options);
   return async (payload) => {
     const { topic, topicId, partition, messages } = payload.batch;

@@ -196,7 +196,7 @@ export interface TransactionStore<Client> {
    * Called before the first use, and again after it rejected. Makes sure that keys are kept for at least `retentionMs`. Resolves to what the store can't
    * promise the way it is set up, in sentences for the log. A store that resolves to nothing predates that, and is taken to have format 1 keys.
    */
-  open(retentionMs: number): Promise<readonly string[]> | Promise<void>;
+  open(retentionMs: number): Promise<readonly string[]>;
   /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
   /** Runs `work` in a transaction and commits; rolls back when it throws. Runs it again, in a fresh one, when the database asks for that. */
@@ -204,11 +204,7 @@ export interface TransactionStore<Client> {
     settings: TransactionSettings,
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
   ): Promise<T>;
-  /** A store that keeps no `topicId` or `reader` may leave them out. */
-  offsets(
-    namespace: string,
-    topics: readonly string[],
-  ): Promise<readonly (Omit<StoredOffset, 'topicId' | 'reader'> & Partial<StoredOffset>)[]>;
+  offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
   /** One step of retention, if one is due. Safe to call from every consumer at any time. */
   maintain(): Promise<MaintenanceStep>;
 }

@@ -37,8 +37,6 @@ export interface PostgresStoreOptions {
 export interface PostgresStore<Client> extends TransactionStore<Client> {
   /** Creates or upgrades the tables, as `migrations/postgres.sql` does. Safe to call from many processes at once. */
   ensureSchema(): Promise<void>;
-  open(retentionMs: number): Promise<readonly string[]>;
-  offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
 }
 
 const setupTimeoutMs = 30_000;

@@ -6,7 +6,7 @@ import { withTimeout } from './timeout.ts';
 
 const askEveryMs = 60_000;
 /** A search of a large store goes on beside the messages. */
-const openingWaitMs = 5_000;
+const searchWaitMs = 5_000;
 /** An empty namespace is taken to have no format 1 consumer when none has shown during this many messages. */
 const trialMessages = 1_000;
 
@@ -37,8 +37,7 @@ export class LegacyMode {
   async open(isFormat1Store: boolean): Promise<void> {
     if (isFormat1Store) this.#keys = 'present';
     if (this.#store.findLegacyKeys === undefined) return;
-    const waitMs = Math.min(openingWaitMs, this.#settings.storeTimeoutMs);
-    await withTimeout(this.#ask(), waitMs, 'the search for format 1 keys').catch(() => undefined);
+    await this.#briefly(this.#ask());
   }
 
   /** Counts handled messages, and asks the store again when that is due. */
@@ -47,12 +46,17 @@ export class LegacyMode {
     const endsTrial = this.#messages < trialMessages && this.#messages + messages >= trialMessages;
     this.#messages += messages;
     const isDue = performance.now() - this.#askedMs >= askEveryMs || (endsTrial && this.#keys === 'undecided');
-    if (isDue) void this.#ask();
+    if (isDue && !this.#closing.signal.aborted) void this.#ask();
   }
 
-  /** Does not wait: a search only writes its own result. */
-  close(): void {
+  async close(): Promise<void> {
     this.#closing.abort();
+    if (this.#asking !== null) await this.#briefly(this.#asking);
+  }
+
+  async #briefly(asking: Promise<void>): Promise<void> {
+    const waitMs = Math.min(searchWaitMs, this.#settings.storeTimeoutMs);
+    await withTimeout(asking, waitMs, 'the search for format 1 keys').catch(() => undefined);
   }
 
   #ask(): Promise<void> {
