@@ -35,7 +35,7 @@ function sha256(bytes: Uint8Array | string): Buffer {
  * the end of the claim's note, which every store keeps and no release compares.
  */
 const jsonTag = / ?json:([\w-]{22})$/;
-const jsonDigestBytes = 16;
+const digestLength = 22;
 const maxNoteLength = 256;
 
 /** What is compared of a message. */
@@ -49,7 +49,7 @@ export interface Payload {
 export function withJsonDigest(note: string | null, { value }: ConsumedMessage, fingerprint: Buffer): string | null {
   const text = value === null || value === undefined ? null : jsonDocument(value);
   if (text === null) return note;
-  const digest = digestOf(sha256(normalizeJson(text)));
+  const digest = jsonDigest(normalizeJson(text));
   if (digest === digestOf(fingerprint)) return note;
   const whole = `${note === null ? '' : `${note} `}json:${digest}`;
   return whole.length <= maxNoteLength ? whole : note;
@@ -69,11 +69,15 @@ export function isSamePayload({ message, fingerprint, note }: Payload, record: S
   if (stored === own) return true;
   // Earlier releases stored no digest. Their payload was most likely compact, in the order of this one.
   const text = jsonDocument(message.value ?? '');
-  return text !== null && stored === digestOf(sha256(normalizeJson(text, 'as-written')));
+  return text !== null && stored === jsonDigest(normalizeJson(text, 'as-written'));
 }
 
-function digestOf(fingerprint: Uint8Array): string {
-  return Buffer.from(fingerprint).toString('base64url', 0, jsonDigestBytes);
+function jsonDigest(text: string): string {
+  return hash('sha256', text, 'base64url').slice(0, digestLength);
+}
+
+function digestOf({ buffer, byteOffset, length }: Uint8Array): string {
+  return Buffer.from(buffer, byteOffset, length).toString('base64url').slice(0, digestLength);
 }
 
 /** Two fingerprints tell payloads apart only when both are there. */

@@ -40,7 +40,7 @@ export function jsonDocument(value: Uint8Array | string): string | null {
 interface Container {
   readonly isObject: boolean;
   readonly members: { readonly name: string; readonly value: string }[];
-  /** The name, with its colon, whose value comes next; empty in an array. */
+  /** The name whose value comes next; empty in an array. */
   name: string;
 }
 
@@ -65,19 +65,17 @@ export function normalizeJson(text: string, order: 'sorted' | 'as-written' = 'so
       value = closed(open, order);
       open = outer.pop()!;
     } else if (character === '"') {
-      let hasEscapes = false;
-      for (; text[at] !== '"'; at++) {
-        if (text[at] !== '\\') continue;
-        hasEscapes = true;
-        at++;
+      at = text.indexOf('"', at) + 1;
+      value = text.slice(start, at);
+      if (value.includes('\\')) {
+        for (at = start + 1; text[at] !== '"'; ) at += text[at] === '\\' ? 2 : 1;
+        value = JSON.stringify(JSON.parse(text.slice(start, ++at)));
       }
-      value = text.slice(start, ++at);
-      if (hasEscapes) value = JSON.stringify(JSON.parse(value));
     } else {
       while (at < text.length && text[at]! > ' ' && !',]}'.includes(text[at]!)) at++;
       value = text.slice(start, at);
     }
-    if (open.isObject && open.name === '') open.name = `${value}:`;
+    if (open.isObject && open.name === '') open.name = value;
     else {
       open.members.push({ name: open.name, value });
       open.name = '';
@@ -91,6 +89,6 @@ function closed({ isObject, members }: Container, order: 'sorted' | 'as-written'
   if (isObject && order === 'sorted') members.sort((a, b) => (a.name < b.name ? -1 : a.name > b.name ? 1 : 0));
   // Not `join`, which would copy nested text once for each level.
   let text = '';
-  for (const { name, value } of members) text += text === '' ? name + value : `,${name}${value}`;
+  for (const { name, value } of members) text += `${text === '' ? '' : ','}${isObject ? `${name}:` : ''}${value}`;
   return isObject ? `{${text}}` : `[${text}]`;
 }
