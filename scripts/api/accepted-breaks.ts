@@ -2,7 +2,7 @@ const stats = 'Stats became JSON-serializable: a string or null instead of a big
 const conflict = 'Security correction: a conflict is not skipped. It blocks its partition, and carries the error.';
 const storeCalls =
   'Stores written for d08a4e8 rely on this member. Only a program that calls a store itself must add it.';
-const storeResults = 'Stores written for 2f09c81 return less. The built-in stores keep their result types.';
+const storeResults = 'Callers rely on the warnings. A store that resolves to nothing still works at run time.';
 
 /**
  * By release, the lines of the check's output where two releases contradict each other, so that no API can satisfy both, each with its
@@ -16,14 +16,10 @@ export const acceptedBreaks: Readonly<Record<string, Readonly<Record<string, str
     'RecordMetadata.[inspect] was removed': 'It is plain data, which util.inspect shows without a hook.',
     'Conflict.error is now required': conflict,
     'committable() is no longer Conflict': conflict,
+    'TransactionStore.open() no longer accepts void': storeResults,
     'TransactionSettings.leaseMs is now required': storeCalls,
     'StoredOffset.processedFrom is now required': storeCalls,
     'StoredOffset.topicId is now required': storeCalls,
     'StoredOffset.reader is now required': storeCalls,
-  },
-  d08a4e8: {
-    'TransactionStore.open() may now be void': storeResults,
-    'StoredOffset.topicId may now be undefined': storeResults,
-    'StoredOffset.reader may now be undefined': storeResults,
   },
 };
