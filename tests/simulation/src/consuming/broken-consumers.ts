@@ -234,6 +234,12 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ],
   },
   {
+    name: 'a static member resumes an assignment from the middle of a cooperative rebalance',
+    rule: 'H1',
+    ...operations,
+    patches: [{ file: classicMember, find: ' && isFinal ?', replace: ' ?' }],
+  },
+  {
     name: 'a running consumer does not notice that the database lost its last transactions',
     rule: 'H1',
     ...operations,
