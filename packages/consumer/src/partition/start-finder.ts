@@ -14,7 +14,14 @@ import { within } from '../time/within.ts';
 import { initialCountOf } from './initial-count.ts';
 import type { Position } from './leader-epochs.ts';
 import type { Partition } from './partition.ts';
-import { type InheritedState, inheritFrom, namespaceTag, newReading, recordMoveBack } from './reading.ts';
+import {
+  type Creation,
+  type InheritedState,
+  inheritFrom,
+  namespaceTag,
+  newReading,
+  recordMoveBack,
+} from './reading.ts';
 import { committedOffsets, type GroupOffset, positionsAt, type StartPosition } from './start-offsets.ts';
 import { lostFrom, storedStart } from './stored-start.ts';
 
@@ -253,10 +260,21 @@ export class StartFinder {
     }
     const offset = storedStart(stored, ofGroup, end.offset, groupId);
     if (offset === null) return false;
-    this.#startAt(partition, verifiable(offset, ofGroup, end), { ...inheritFrom(reading, stored), created });
+    this.#startAt(partition, verifiable(offset, ofGroup, end), {
+      ...inheritFrom(reading, stored),
+      created: created ?? this.#uncommittedCreation(partition, ofGroup),
+    });
     if (reading !== null && lostFrom(stored, reading, reading.storedTo, groupId) !== null)
       this.#reportBehind(partition, reading.storedTo, stored, offset);
     return true;
+  }
+
+  /** A row of which the group's commit does not know yet was created by a consumer that died before its next commit. */
+  #uncommittedCreation({ topic }: Partition, ofGroup: GroupOffset | undefined): Creation | null {
+    const isUnknown = ofGroup === undefined ? !this.#maySkip(topic) : ofGroup.reading?.storedTo === 0;
+    if (!isUnknown) return null;
+    const atMs = Math.floor(this.#runtime.wallClockMs());
+    return { offset: ofGroup?.offset ?? 0, atMs, namespace: namespaceTag(this.#options.dedup!.namespace) };
   }
 
   /** `null` where the database doesn't say. The partitions wait then: begun at the group's offsets, they would cover up what it has lost. */

@@ -87,3 +87,25 @@ test.each([
   expect(state.processed).toEqual([0n, 1n, 2n, 1n, 2n, 1n, 2n]);
   expect(group.eventsOf('store-behind')).toMatchObject([{ rewoundTo: 1n }]);
 });
+
+test.each([
+  ['its start position', 2],
+  ['nothing', 1],
+])('a row is recovered although the consumer that created it committed %s', async (_, nth) => {
+  const group = new SimulatedGroup(1);
+  const { state, options } = database();
+  await group.play(async () => {
+    const lost = group.cluster.faults.loseRequest({ api: 'offsetCommit', nth, times: Number.POSITIVE_INFINITY });
+    const first = await group.consume(options);
+    await group.pause(3_000);
+    await group.send(['a', 'b']);
+    await group.until(() => state.processed.length === 2);
+    await first.close({ timeoutMs: 0 });
+    lost.cancel();
+    await group.consume(options);
+    await group.until(() => group.committed() === 2);
+    state.row = null;
+    await group.pause(20_000);
+  });
+  expect(state.processed).toEqual([0n, 1n, 0n, 1n]);
+});
