@@ -10,6 +10,7 @@ import {
 } from './kafkajs/kafkajs.ts';
 import { withAliases } from './key/aliased-leases.ts';
 import { createFingerprintReader, type FingerprintReader, withJsonDigest } from './key/fingerprint.ts';
+import { createFirstPositionReader, type FirstPositionReader } from './key/first-position.ts';
 import { createKeyReader, type KeyReader, positionKey } from './key/key.ts';
 import { createKeyScope, type KeyScope } from './key/key-scope.ts';
 import { createAliasReader, type FormerKey, type Keyed } from './key/legacy-keys.ts';
@@ -126,6 +127,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   readonly #settings: Settings;
   readonly #readKey: KeyReader;
   readonly #scope: KeyScope;
+  readonly #firstPosition: FirstPositionReader;
   readonly #readFingerprint: FingerprintReader;
   readonly #legacy: LegacyMode;
   readonly #runner: Runner<never>;
@@ -141,6 +143,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     this.#settings = settings;
     this.#readKey = createKeyReader(settings.key);
     this.#scope = createKeyScope(settings.scope);
+    this.#firstPosition = createFirstPositionReader(settings.scope.originalTopics);
     this.#readFingerprint = createFingerprintReader(settings.fingerprint);
     this.#legacy = new LegacyMode(store, settings);
     const readAliases = createAliasReader(settings.scope);
@@ -348,7 +351,13 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
           blank ?? (source.topic === null || source.partition === null || source.offset === null ? null : position());
         if (key !== null) formerKey = { key, isBlank: blank !== null };
       };
-      const businessKey = this.#readKey(message, onFormer) ?? position();
+      let businessKey = this.#readKey(message, onFormer);
+      if (businessKey === null && onMissingKey === 'use-position') {
+        const first = this.#firstPosition(message, source, at);
+        businessKey = first === undefined ? position() : positionKey(first, first.topicId);
+        // Earlier releases gave a moved message the key of its new position.
+        if (first !== undefined && formerKey === null) onFormer(null);
+      }
       if (businessKey === null) {
         throw new KeyError(
           "the message has no key, or a blank one, where the option `key` looks; let the producer set it, or set onMissingKey: 'use-position'",

@@ -68,6 +68,7 @@ export {
   type ConsumedMessage,
   type HeaderValue,
   headerValues,
+  type LogPosition,
   type MessageHeaders,
   type MessageSource,
   type OriginalTopic,

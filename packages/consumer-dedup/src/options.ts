@@ -134,7 +134,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
   const { tenant, originalTopics = {} } = options;
   const scope = choice('scope', options.scope, ['topic', 'namespace']);
   checkOriginalTopics(originalTopics);
-  if (scope === 'namespace' && options.originalTopics !== undefined) {
+  if (scope === 'namespace' && options.originalTopics !== undefined && options.onMissingKey !== 'use-position') {
     fail('originalTopics', "has no meaning with scope: 'namespace'; leave one of them out", 'scope');
   }
   const retentionMs = wholeNumber('retentionMs', options.retentionMs, 7 * dayMs, 1000, maxRetentionMs);

@@ -128,8 +128,12 @@ export class Consumer implements AsyncDisposable {
       partitions,
     );
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
-    const work = createWork(withDedup(options, this.#storeWatch), observer, this.#troubles, this.#committer, () =>
-      this.#fetcher.wake(),
+    const work = createWork(
+      withDedup(options, cluster, this.#storeWatch),
+      observer,
+      this.#troubles,
+      this.#committer,
+      () => this.#fetcher.wake(),
     );
     this.#holdings = new Holdings(partitions, this.#committer, runtime, observer, this.#troubles, work, onChange);
     this.#group = new GroupLoop(

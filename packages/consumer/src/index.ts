@@ -2,7 +2,7 @@ export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './
 export { type DelayThenParkOptions, delayThenPark } from './failure/delay-then-park.ts';
 export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-park.ts';
 export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth } from './health.ts';
-export type { DedupOutcome, EffectOffset, MessageDeduplicator, ReadPlace } from './model/deduplicator.ts';
+export type { DedupOutcome, EffectOffset, LogPosition, MessageDeduplicator, ReadPlace } from './model/deduplicator.ts';
 export type { DelayTopic } from './model/delay-topic.ts';
 export {
   type Failure,

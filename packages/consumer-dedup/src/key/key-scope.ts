@@ -1,5 +1,6 @@
 import { DedupConfigError, KeyError } from '../model/errors.ts';
 import { type ConsumedMessage, headerValues, type OriginalTopic } from '../model/message.ts';
+import { topicBefore } from './earlier-positions.ts';
 import { createKeyReader, type KeySource } from './key.ts';
 
 export interface KeyScopeOptions {
@@ -43,7 +44,7 @@ export function createKeyScope({ scope, tenant, originalTopics }: KeyScopeOption
 }
 
 /** A header counts in those topics alone that the caller names: elsewhere, whoever may write to one topic could claim the keys of another. */
-function originalTopicReader(
+export function originalTopicReader(
   originals: Readonly<Record<string, OriginalTopic>>,
 ): (message: ConsumedMessage, topic: string | null, given: OriginalTopic | undefined) => string {
   const byTopic = new Map(Object.entries(originals));
@@ -51,7 +52,18 @@ function originalTopicReader(
     // What came there from a topic that the options name was first written to another one still.
     const from = given === undefined ? topic : named(given, message, topic);
     const original = from === null ? undefined : byTopic.get(from);
-    return original === undefined ? (from ?? '') : named(original, message, from);
+    if (original === undefined) return from ?? '';
+    // A message that comes back from a second dead-letter topic has lost the header that the first one needs.
+    const isUnnamed = typeof original !== 'string' && headerValues(message.headers, original.header)[0] === undefined;
+    let first = (isUnnamed ? topicBefore(message, from!) : undefined) ?? named(original, message, from);
+    // One that was dead-lettered again names the dead-letter topic before, and not its first topic.
+    for (let hops = byTopic.size; hops > 0 && byTopic.has(first); hops--) {
+      const before = topicBefore(message, first);
+      if (before === undefined) break;
+      const rule = byTopic.get(first);
+      first = typeof rule === 'string' ? rule : before;
+    }
+    return first;
   };
 }
 

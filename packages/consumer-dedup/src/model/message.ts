@@ -39,6 +39,14 @@ export interface MessageSource {
  */
 export type OriginalTopic = string | { readonly header: string };
 
+/** Where a message lies or lay, with the id of its topic where that is known. */
+export interface LogPosition {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: bigint;
+  readonly topicId?: string | undefined;
+}
+
 /** For clients whose messages lack topic and partition, such as kafkajs, where they are beside the message. */
 export interface TopicPartition {
   readonly topic: string;
@@ -54,6 +62,8 @@ export interface TopicPartition {
   readonly expectedOffset?: bigint | undefined;
   /** Where the topic holds messages of others, to be tried again: as the option `originalTopics` says it. */
   readonly originalTopic?: OriginalTopic | undefined;
+  /** In such a topic, for `onMissingKey: 'use-position'`: where a message without the header `sendonce-positions` first lay. */
+  originalPosition?(message: ConsumedMessage): LogPosition | null;
 }
 
 /** Where `message` lies; `at` supplies what the message itself does not carry. */

@@ -1,8 +1,10 @@
+import type { LogPosition } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord, ParkingProducer } from '../model/moved-record.ts';
 import { fieldOf, namedMessageOf } from '../model/thrown.ts';
+import { positionsAfter, positionsAgain, positionsBack, positionsHeader, positionsKept } from './earlier-positions.ts';
 
 /**
  * What headers that tell a message's story begin with: where it is parked, and where it waits to be tried again. They have different names, since
@@ -18,6 +20,11 @@ const returnedTimes = 'returned-times';
 export interface Origin {
   readonly topic: string;
   readonly partition: number;
+}
+
+export interface TopicState {
+  readonly partitions: number;
+  readonly topicId: string | undefined;
 }
 
 /** Where a message lies, or first lay. */
@@ -58,15 +65,36 @@ function movedRecord(topic: string, failure: Failure): MovedRecord {
   ];
   if (typeof code === 'string') story.push(['error-code', code]);
   const own = message.headers.filter(
-    ([name]) => !name.startsWith(delayedPrefix) && (isDelayed || !name.startsWith(parkedPrefix)),
+    ([name]) =>
+      name !== positionsHeader && !name.startsWith(delayedPrefix) && (isDelayed || !name.startsWith(parkedPrefix)),
   );
-  const headers = [...own, ...story.map(([name, value]) => [`${prefix}${name}`, value] as const)];
+  const positions = from === message ? positionsAfter(message, failure.topicId) : positionsKept(message);
+  const headers = [...own, ...positions, ...story.map(([name, value]) => [`${prefix}${name}`, value] as const)];
   return { topic, key: message.key, value: message.value, headers };
 }
 
 /** Where a parked message came from; `null` when its headers don't say. */
 export function originOf(message: ConsumerMessage): Origin | null {
   return originIn(message, parkedPrefix);
+}
+
+/** Where a message in a delay topic came from. Its headers have no topic id: `topicIdOf` gives the present one. */
+export function delayedFrom(
+  message: ConsumerMessage,
+  topicIdOf: (topic: string) => string | undefined,
+): LogPosition | null {
+  return positionIn(message, delayedPrefix, topicIdOf);
+}
+
+function positionIn(
+  message: ConsumerMessage,
+  prefix: string,
+  topicIdOf: (topic: string) => string | undefined,
+): LogPosition | null {
+  const origin = originIn(message, prefix);
+  const offset = numberIn(message, `${prefix}offset`);
+  if (origin === null || offset === null || offset < 0) return null;
+  return { ...origin, offset: BigInt(offset), topicId: topicIdOf(origin.topic) };
 }
 
 function originIn(message: ConsumerMessage, prefix: string): Origin | null {
@@ -80,21 +108,31 @@ function numberIn({ headers }: ConsumerMessage, name: string): number | null {
   return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
 }
 
-/** The message as it was before it was parked, but for a count of its returns. */
-export function recordBack({ key, value, headers }: ConsumerMessage, origin: Origin, partitions: number): MovedRecord {
+/** The message as it was before it was parked, but for a count of its returns and its earlier position. */
+export function recordBack(message: ConsumerMessage, origin: Origin, { partitions, topicId }: TopicState): MovedRecord {
+  const { key, value, headers } = message;
+  const positions = positionsBack(
+    message,
+    origin.topic,
+    positionIn(message, parkedPrefix, () => topicId),
+  );
   const times = Number(headers.get(returnedTimes)?.toString() ?? 0);
-  const own = headers.filter(([name]) => !name.startsWith(parkedPrefix) && name !== returnedTimes);
+  const own = headers.filter(
+    ([name]) => !name.startsWith(parkedPrefix) && name !== returnedTimes && name !== positionsHeader,
+  );
   return {
     topic: origin.topic,
     // A topic that was made again may have fewer.
     partition: origin.partition < partitions ? origin.partition : undefined,
     key,
     value,
-    headers: [...own, [returnedTimes, String(Number.isSafeInteger(times) ? times + 1 : 1)]],
+    headers: [...own, ...positions, [returnedTimes, String(Number.isSafeInteger(times) ? times + 1 : 1)]],
   };
 }
 
 /** The same message once more, behind the others of its partition. */
-export function recordAgain({ topic, partition, key, value, headers }: ConsumerMessage): MovedRecord {
-  return { topic, partition, key, value, headers };
+export function recordAgain(message: ConsumerMessage, topicId: string | undefined): MovedRecord {
+  const { topic, partition, key, value, headers } = message;
+  const own = headers.filter(([name]) => name !== positionsHeader);
+  return { topic, partition, key, value, headers: [...own, ...positionsAgain(message, topicId)] };
 }

@@ -1,4 +1,5 @@
-import { delayedPrefix } from '../failure/parked-message.ts';
+import type { ClusterView } from '../cluster/cluster-view.ts';
+import { delayedFrom, delayedPrefix } from '../failure/parked-message.ts';
 import { Waits } from '../failure/waits.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPlace } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
@@ -18,10 +19,10 @@ import { OffsetGuard } from './offset-guard.ts';
  * that has none, is one that can never be processed: the failure policy parks it, or it blocks its partition. While the keys can't be looked up,
  * or another consumer has this one's, the message waits: that is no try, and nothing that a policy may decide.
  */
-export function withDedup(options: ResolvedOptions, storeWatch: StoreWatch): ResolvedOptions {
+export function withDedup(options: ResolvedOptions, cluster: ClusterView, storeWatch: StoreWatch): ResolvedOptions {
   const { dedup, handle, handleBatch, onFailure } = options;
   if (dedup === undefined) return options;
-  const once = new Once(dedup, options, storeWatch);
+  const once = new Once(dedup, options, cluster, storeWatch);
   return {
     ...options,
     handle: handle && ((message, context) => once.handle(message, context, handle)),
@@ -35,6 +36,7 @@ class Once {
   readonly waits: Waits;
   readonly #dedup: MessageDeduplicator<object, object>;
   readonly #guard: OffsetGuard | null;
+  readonly #delayedFrom: NonNullable<ReadPlace['originalPosition']>;
   readonly #groupId: string;
   readonly #observer: Observer;
   readonly #delays: readonly DelayTopic[];
@@ -43,7 +45,13 @@ class Once {
   /** Messages that failed in a handler call of their own. That call is their first attempt: halving their batch does not run the handler again. */
   readonly #failedAlone = new WeakMap<ConsumerMessage, { readonly error: unknown }>();
 
-  constructor(dedup: MessageDeduplicator<object, object>, options: ResolvedOptions, storeWatch: StoreWatch) {
+  constructor(
+    dedup: MessageDeduplicator<object, object>,
+    options: ResolvedOptions,
+    cluster: ClusterView,
+    storeWatch: StoreWatch,
+  ) {
+    this.#delayedFrom = (message) => delayedFrom(message, (topic) => cluster.topicIdOf(topic));
     this.#dedup = dedup;
     this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, storeWatch, options.runtime) : null;
     this.#groupId = options.groupId;
@@ -123,7 +131,8 @@ class Once {
     const originalTopic = isDelayed ? { header: `${delayedPrefix}topic` } : undefined;
     const reader = reading === null ? undefined : readerOf(reading, this.#groupId);
     const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);
-    return { topic, partition, topicId, originalTopic, reader, expectedOffset };
+    const place = { topic, partition, topicId, originalTopic, reader, expectedOffset };
+    return isDelayed ? { ...place, originalPosition: this.#delayedFrom } : place;
   }
 
   /** Whether the message's effect was done, now or before. */

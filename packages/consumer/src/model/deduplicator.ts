@@ -22,12 +22,20 @@ export type DedupOutcome =
       readonly error: unknown;
     };
 
+/** Where a message lies or lay. */
+export interface LogPosition extends TopicPartition {
+  readonly offset: bigint;
+  readonly topicId: string | undefined;
+}
+
 /** Where messages were read. */
 export interface ReadPlace extends TopicPartition {
   /** What tells a topic from a later one of the same name, where the cluster has ids: offsets belong to it. */
   readonly topicId: string | undefined;
   /** In a delay topic: which header names the topic that a message was first written to. Keys are unique in that one. */
   readonly originalTopic: { readonly header: string } | undefined;
+  /** In a delay topic: where a message was before, by the headers that every release writes. */
+  originalPosition?(message: ConsumerMessage): LogPosition | null;
   /** Where the deduplicator commits offsets: to be kept with them. */
   readonly reader: string | undefined;
   /** Where it commits offsets: the offset that it is known to have stored. See `checksOffsets`. */

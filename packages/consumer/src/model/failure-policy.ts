@@ -10,6 +10,8 @@ export interface Failure {
   /** How often it has been tried, this time included, and also before it was moved to a delay topic. */
   readonly attempt: number;
   readonly groupId: string;
+  /** The id of the message's topic, where the cluster has ids. A position key includes it. */
+  readonly topicId?: string | undefined;
   /** Delay topics that the consumer reads. */
   readonly delays: readonly DelayTopic[];
   /** There with the option `transactions`: writes a record elsewhere and commits the message's offset, both or neither. */

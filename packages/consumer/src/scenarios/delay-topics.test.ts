@@ -75,6 +75,7 @@ test('H3: through delay topics a message is tried again when it is due, and park
     const [parked] = await readAll(group, parking);
     expect(headersOf(parked!)).toEqual({
       trace: '1',
+      'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+$/),
       'parked-topic': 'payments',
       'parked-partition': '0',
       'parked-offset': '0',
@@ -92,7 +93,7 @@ test('H3: through delay topics a message is tried again when it is due, and park
     expect((await readAll(group, 'payments')).map(headersOf)).toEqual([
       { trace: '1' },
       {},
-      { trace: '1', 'returned-times': '1' },
+      { trace: '1', 'sendonce-positions': expect.stringMatching(/^payments:0:0:/), 'returned-times': '1' },
     ]);
   });
   expect(tries).toEqual(['payments bad 1', 'payments good 1', 'payments.retry-10s bad 2', 'payments.retry-2min bad 3']);

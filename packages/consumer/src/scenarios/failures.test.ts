@@ -119,6 +119,7 @@ test('H3: a message is parked with its whole story, and its offset moves only wh
   expect([String(key), textOf(parked[0]!)]).toEqual(['k', 'bad']);
   expect(Object.fromEntries(headers.map(([name, value]) => [name, String(value)]))).toEqual({
     trace: '1',
+    'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+$/),
     'parked-topic': 'payments',
     'parked-partition': '0',
     'parked-offset': '0',

@@ -70,7 +70,8 @@ test('H3: parked messages go back to where they came from, as they were, and say
     const all = await readAll(group);
     expect(valuesOf(all)).toEqual([...numbers(3), ...numbers(3), ...numbers(3)]);
     expect(all.every(({ key, partition }) => String(key) === 'k' && partition === 2)).toBe(true);
-    expect(all.map(({ headers }) => headers.map(([name, value]) => `${name} ${value}`).join())).toEqual([
+    const own = all.map(({ headers }) => headers.filter(([name]) => name !== 'sendonce-positions'));
+    expect(own.map((headers) => headers.map(([name, value]) => `${name} ${value}`).join())).toEqual([
       ...Array(3).fill('trace t'),
       ...Array(3).fill('trace t,returned-times 1'),
       ...Array(3).fill('trace t,returned-times 2'),

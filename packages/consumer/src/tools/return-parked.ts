@@ -17,7 +17,7 @@ import {
 } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
-import { originOf, recordAgain, recordBack } from '../failure/parked-message.ts';
+import { originOf, recordAgain, recordBack, type TopicState } from '../failure/parked-message.ts';
 import type { Failure, Verdict } from '../model/failure-policy.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
@@ -93,8 +93,8 @@ const attempts = 3;
 const sessionTimeoutMs = 10_000;
 
 /**
- * Sends parked messages back to the topics and partitions that they came from, in order, with their own keys, values and headers, and the header
- * `returned-times`. Ends with the last message that was parked when it began; the next run goes on there.
+ * Sends parked messages back to the topics and partitions that they came from, in order, with their own keys, values and headers, and the headers
+ * `returned-times` and `sendonce-positions`. Ends with the last message that was parked when it began; the next run goes on there.
  *
  * Each batch is one transaction with the group's offsets: whatever dies, a message is returned once for whoever reads committed messages.
  * Connects and closes `transport`.
@@ -237,19 +237,19 @@ class Return {
 
   /** What is to be written for each message: in its own topic, or here once more, so that the group can go on behind it. */
   async #plan(parked: readonly ConsumerMessage[]): Promise<{ records: MovedRecord[]; counts: ReturnedCounts }> {
-    const partitionCounts = await this.#partitionCounts(parked);
+    const topics = await this.#topicsOf(parked);
     const counts = { returned: 0, left: 0, withoutOrigin: 0 };
     const records: MovedRecord[] = [];
     for (const message of parked) {
       const origin = originOf(message);
-      const partitions = origin === null ? undefined : partitionCounts.get(origin.topic);
+      const target = origin === null ? undefined : topics.get(origin.topic);
       const isWanted = await this.#isWanted(message);
-      if (isWanted && origin !== null && partitions !== undefined) {
+      if (isWanted && origin !== null && target !== undefined) {
         counts.returned++;
-        records.push(recordBack(message, origin, partitions));
+        records.push(recordBack(message, origin, target));
       } else {
         counts[isWanted ? 'withoutOrigin' : 'left']++;
-        records.push(recordAgain(message));
+        records.push(recordAgain(message, topics.get(message.topic)?.topicId));
       }
     }
     return { records, counts };
@@ -264,13 +264,13 @@ class Return {
     }
   }
 
-  /** Of the topics that the messages came from. Those that are gone are missing. */
-  async #partitionCounts(parked: readonly ConsumerMessage[]): Promise<ReadonlyMap<string, number>> {
+  /** The parking topic and those that the messages came from. Those that are gone are missing. */
+  async #topicsOf(parked: readonly ConsumerMessage[]): Promise<ReadonlyMap<string, TopicState>> {
     const topics = new Set(parked.map((message) => originOf(message)?.topic).filter((topic) => topic !== undefined));
-    if (topics.size === 0) return new Map();
+    topics.add(this.#given.topic);
     const metadata = await this.#given.transport.metadata([...topics], { allowAutoTopicCreation: false });
     const there = metadata.topics.filter(({ errorCode }) => !goneCodes.includes(errorCode));
-    return new Map(there.map(({ topic, partitions }) => [topic, partitions.length]));
+    return new Map(there.map(({ topic, partitions, topicId }) => [topic, { partitions: partitions.length, topicId }]));
   }
 }
 

@@ -89,7 +89,7 @@ export class Settler {
   ): Promise<boolean> {
     const { delays, groupId, observer, putAside, runtime } = this.#around;
     const { topic, partition, offset } = message;
-    const { triesBefore } = this.#partition;
+    const { triesBefore, topicId } = this.#partition;
     let error = firstError;
     for (let failures = 1; ; failures++) {
       const attempt = triesBefore + failures;
@@ -98,7 +98,7 @@ export class Settler {
         this.#partition.askAnew();
         return false;
       }
-      const judged = await this.#judge({ message, error, attempt, groupId, delays }, interruptions);
+      const judged = await this.#judge({ message, error, attempt, groupId, topicId, delays }, interruptions);
       if (judged === null) return false;
       const valid = readVerdict(judged.returned);
       const verdict = valid ?? { outcome: 'retry' };
