@@ -129,7 +129,8 @@ export class Consumer implements AsyncDisposable {
     );
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
     const work = createWork(
-      withDedup(options, cluster, this.#storeWatch),
+      // Another group's message is refused before it can claim a key.
+      withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch))),
       observer,
       this.#troubles,
       this.#committer,
@@ -317,5 +318,5 @@ export async function createConsumer<
   const observer = new Observer(hooks, logger);
   for (const warning of paddedIdWarnings(resolved)) observer.warn(warning, 'SENDONCE_PADDED_ID');
   await connect(transport, waitForBrokersMs, runtime, observer);
-  return new Consumer(withTransactions(withDelays(withMarks(withCopies(resolved)))));
+  return new Consumer(withMarks(withCopies(resolved)));
 }
