@@ -3,7 +3,7 @@ import { writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { repositoryRoot } from './workspaces.ts';
 
-// Makes the moving picture of the README: what the demo prints, line by line, as an SVG that any browser plays.
+// Makes the moving picture of the demo's README: what the demo prints, line by line, as an SVG that any browser plays.
 //
 //   node scripts/demo-film.ts
 

@@ -62,7 +62,7 @@ export interface TopicWithId {
   readonly topicId: string;
 }
 
-/** Processes each business event once, as far as its store's guarantee goes (see the README's matrix). */
+/** Processes each business event once, as far as its store's guarantee goes (see the crash table in docs/deduplication.md). */
 export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
   /**
    * Runs `handler` if the message's key is fresh. Never rejects: everything that can go wrong is an outcome, the handler's
