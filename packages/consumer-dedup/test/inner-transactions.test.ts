@@ -19,7 +19,8 @@ import {
   testInnerTransactions,
 } from './inner-transactions.testkit.ts';
 
-const lowestPg = createRequire(import.meta.url)('pg-lowest') as typeof pg;
+const require = createRequire(import.meta.url);
+const lowestPg = require('pg-lowest') as typeof pg;
 const misused = nothing('handler: TRANSACTION_MISUSED');
 const ended = nothing('handler: TRANSACTION_ENDED');
 
