@@ -22,8 +22,8 @@ const fetcher = 'consumer/src/fetch/fetcher.ts';
 const classicMember = 'consumer/src/group/classic-member.ts';
 
 const seedsMax = 100;
-/** Seeds of operations are short, and each fault needs several of them to coincide. */
-const operations = { mode: 'operations', seedsMax: 1_500 } as const;
+/** Seeds of operations are short, and each fault needs several operations to coincide. `seeds.long.test.ts` shows that these pass without patches. */
+const operations = { mode: 'operations', seedsMax: 600 } as const;
 
 /** Ways to lose messages, to pass them over or to handle them twice, most of them seen in real clients. */
 export const brokenConsumers: readonly BrokenConsumer[] = [
