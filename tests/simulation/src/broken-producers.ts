@@ -93,7 +93,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     name: 'a batch that comes back is sent after newer ones',
     rule: 'C4',
     seedsMax: 300,
-    seedsOnWireMax: 300,
+    seedsOnWireMax: 600,
     patches: [
       {
         file: partition,
