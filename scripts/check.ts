@@ -16,6 +16,7 @@ const steps: readonly Step[] = [
   { script: 'unused', fix: 'remove what nobody uses, or list the dependency where it is used' },
   { script: 'boundaries', fix: 'scripts/boundaries/rules.ts says who may import whom' },
   { script: 'examples', fix: 'fix the document at the place named above; docs/rules.md explains the rule numbers' },
+  { script: 'reference', fix: 'add or remove the rows named above, then run "npm run reference -- --update"' },
   {
     script: 'api',
     fix: 'restore what a release offered; for a stale report, run "npm run api -- --update" and commit it',

@@ -87,7 +87,7 @@ export function isTestCode(path: string): boolean {
   return /\.(test|testkit)\.ts$|^(test|examples)\//.test(path);
 }
 
-/** The repository's own tools that work on what packages don't export: decoders are fuzzed one by one. Nothing of it ships. */
+/** The repository's own tools that use what packages don't export: the fuzzer's decoders, the reference's defaults and metrics. None of it ships. */
 export function mayReachInside(path: string): boolean {
-  return path.startsWith('tests/fuzz/');
+  return path.startsWith('tests/fuzz/') || path === 'scripts/reference/evaluated.ts';
 }
