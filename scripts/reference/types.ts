@@ -17,7 +17,7 @@ export interface Member {
   readonly type: TSType | undefined;
 }
 
-export const isOptionsType = (name: string): boolean => /((?<!Error)Options|Config|Match|Rates)$/.test(name);
+export const isOptionsType = (name: string): boolean => /((?<!Error)Options|Config|FaultMatch|FaultRates)$/.test(name);
 
 export const declaredName = (node: Declaration): string | undefined => ('id' in node ? nameOf(node.id) : undefined);
 
@@ -125,7 +125,7 @@ export class Types {
         const declared = this.find(name, file);
         const alias = declared?.node.type === 'TSTypeAliasDeclaration' ? declared.node.typeAnnotation : undefined;
         const expanded = declared === undefined ? constraintOf(name, file) : alias;
-        if (expanded === undefined || expanded.type === 'TSTypeOperator') return [name];
+        if (expanded === undefined || /^TS(TypeOperator|IndexedAccessType)$/.test(expanded.type)) return [name];
         return this.summaryOf(expanded, declared?.file ?? file);
       }
       default:
