@@ -1,15 +1,15 @@
 import { type Api, type Fields, type Given, MalformedMessageError, type ValueOf } from '@sendonce/kafka-protocol';
 import { type ProduceRequest, ProtocolError } from '@sendonce/producer-core/transport';
-import { versionsQuestion } from '../../packages/transport-kafka/src/protocol/api-versions.ts';
+import { apiVersionsRequest } from '../../packages/transport-kafka/src/protocol/api-versions.ts';
 import {
   FrameLengthError,
   FrameReader,
   maxFrameBytes,
 } from '../../packages/transport-kafka/src/protocol/frame-reader.ts';
-import { producerIdQuestion } from '../../packages/transport-kafka/src/protocol/init-producer-id.ts';
-import { metadataQuestion } from '../../packages/transport-kafka/src/protocol/metadata.ts';
-import { produceQuestion } from '../../packages/transport-kafka/src/protocol/produce.ts';
-import type { Question } from '../../packages/transport-kafka/src/protocol/question.ts';
+import { initProducerIdRequest } from '../../packages/transport-kafka/src/protocol/init-producer-id.ts';
+import { metadataRequest } from '../../packages/transport-kafka/src/protocol/metadata.ts';
+import { produceRequest } from '../../packages/transport-kafka/src/protocol/produce.ts';
+import type { RequestSpec } from '../../packages/transport-kafka/src/protocol/request-spec.ts';
 import { SaslError } from '../../packages/transport-kafka/src/sasl/mechanism.ts';
 import {
   maxIterations,
@@ -70,7 +70,7 @@ function soundProduceAnswer(random: RandomInput): Given<ValueOf<Fields>> {
 
 interface ReplyKind<Q extends Fields, R extends Fields, T> {
   readonly name: string;
-  readonly question: Question<Q, R, T>;
+  readonly spec: RequestSpec<Q, R, T>;
   /** Default: any that the table allows. */
   readonly sound?: (random: RandomInput) => Given<ValueOf<Fields>>;
   /** Throws when what was read is out of proportion. */
@@ -79,12 +79,12 @@ interface ReplyKind<Q extends Fields, R extends Fields, T> {
 
 function replyTarget<Q extends Fields, R extends Fields, T>({
   name,
-  question,
+  spec,
   sound,
   check,
 }: ReplyKind<Q, R, T>): FuzzTarget {
-  const api = question.api as unknown as Api;
-  const { min, max } = question.versions;
+  const api = spec.api as unknown as Api;
+  const { min, max } = spec.versions;
   return {
     name,
     generate: (random) => {
@@ -98,7 +98,7 @@ function replyTarget<Q extends Fields, R extends Fields, T>({
     decode: (input) => {
       const version = input[0]!;
       try {
-        check(question.read(question.api.decodeResponse(version, input.subarray(1)).body, version), input.length);
+        check(spec.read(spec.api.decodeResponse(version, input.subarray(1)).body, version), input.length);
         return 'decoded';
       } catch (error) {
         if (error instanceof MalformedMessageError || error instanceof ProtocolError) return error.name;
@@ -111,13 +111,13 @@ function replyTarget<Q extends Fields, R extends Fields, T>({
 const replyTargets: readonly FuzzTarget[] = [
   replyTarget({
     name: 'api-versions-reply',
-    question: versionsQuestion(3),
+    spec: apiVersionsRequest(3),
     check: ({ versions }, bytes) => assertInProportion(versions.size, bytes),
   }),
-  replyTarget({ name: 'init-producer-id-reply', question: producerIdQuestion, check: () => {} }),
+  replyTarget({ name: 'init-producer-id-reply', spec: initProducerIdRequest, check: () => {} }),
   replyTarget({
     name: 'metadata-reply',
-    question: metadataQuestion(['a', 'b', 'c'], false),
+    spec: metadataRequest(['a', 'b', 'c'], false),
     check: ({ brokers, topics }, bytes) => {
       const partitions = topics.reduce((sum, topic) => sum + topic.partitions.length, 0);
       assertInProportion(brokers.length + topics.length + partitions, bytes);
@@ -125,7 +125,7 @@ const replyTargets: readonly FuzzTarget[] = [
   }),
   replyTarget({
     name: 'produce-reply',
-    question: produceQuestion(request, { texts, onHints: () => {} }),
+    spec: produceRequest(request, { texts, onHints: () => {} }),
     sound: soundProduceAnswer,
     check: (results) => {
       if (results.length !== request.partitions.length || results.includes(undefined as never))

@@ -1,6 +1,6 @@
 import { fetch, produce } from '@sendonce/kafka-protocol';
 
-const batch = new Uint8Array(100); // record batches pass as they are: neither copied nor joined
+const batch = new Uint8Array(100); // Record batches are passed through without copying or concatenation.
 const pieces = produce.encodeRequest(
   9,
   { correlationId: 1, clientId: 'billing' },

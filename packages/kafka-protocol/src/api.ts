@@ -28,10 +28,10 @@ interface MessageCodec {
   readonly body: Codec;
 }
 
-/** For one message after the other: a slab of its own for each would take longer than the message. */
+/** Shared by all messages: allocating a slab would cost more than encoding one. */
 const writer = new Writer();
 
-/** One kind of request with its answer: both tables, and what they become on the wire. */
+/** A Kafka API: its request and response schemas, and their wire encoding. */
 export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
   /** Kafka's name, e.g. `InitProducerId`. */
   readonly name: string;
@@ -63,7 +63,7 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
     return version >= this.versions.min && version <= this.versions.max;
   }
 
-  /** The highest version that the table and all of the ranges have; null when there is none. */
+  /** Returns the highest version supported by this schema and all the ranges, or `null` if there is none. */
   commonVersion(...ranges: readonly VersionRange[]): number | null {
     let { min, max } = this.versions;
     for (const range of ranges) {
@@ -77,7 +77,7 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
     return isWithin(version, this.flexible);
   }
 
-  /** A whole frame, its size in front, as pieces to be written one after the other. Batches are among them as they were given. */
+  /** Encodes a size-prefixed frame as buffers to write in order. Record batches are included without copying. */
   encodeRequest(
     version: number,
     header: { readonly correlationId: number; readonly clientId: string | null },
@@ -88,17 +88,20 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
     return this.#encode('request', version, head, body);
   }
 
-  /** @throws {MalformedMessageError} when the bytes don't make sense. Texts are copied, batches are views of `frame`. */
+  /**
+   * Decodes a request frame. Strings are copied; record batches are views of `frame`.
+   * @throws {MalformedMessageError} if the frame is malformed.
+   */
   decodeRequest(version: number, frame: Buffer): { readonly header: RequestHeader; readonly body: ValueOf<Q> } {
     return this.#decode('request', version, frame) as { header: RequestHeader; body: ValueOf<Q> };
   }
 
-  /** As {@link encodeRequest}. */
+  /** Encodes a response, like {@link encodeRequest}. */
   encodeResponse(version: number, correlationId: number, body: Given<ValueOf<R>>): Uint8Array[] {
     return this.#encode('response', version, { correlationId }, body);
   }
 
-  /** As {@link decodeRequest}. */
+  /** Decodes a response, like {@link decodeRequest}. */
   decodeResponse(
     version: number,
     frame: Buffer,
@@ -114,7 +117,7 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
       header.write(writer, head as Values);
       body.write(writer, message as Values);
     } catch (error) {
-      writer.finish(); // or the next message would begin with half of this one
+      writer.finish(); // Otherwise the next message would start with part of this one.
       throw error;
     }
     const size = writer.byteLength - sizeBytes;
@@ -135,7 +138,7 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
     if (known !== undefined) return known;
     if (!this.has(version)) {
       const { min, max } = this.versions;
-      throw new RangeError(`${this.name} has no version ${version}, only ${min} to ${max}`);
+      throw new RangeError(`${this.name} version ${version} is not supported; use a version from ${min} to ${max}`);
     }
     const body = compile(this[kind], version, this.isFlexible(version));
     const codec = { header: this.#header(kind, version), body };
@@ -146,19 +149,22 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
   #header(kind: Kind, version: number): Codec {
     const isFlexible = this.isFlexible(version);
     if (kind === 'request') return compile(requestHeader, isFlexible ? 2 : 1, isFlexible);
-    // Who asks for the versions doesn't know yet what the broker speaks: this answer's header never changes.
+    // The ApiVersions response header is never flexible: the client does not know the broker's versions yet.
     const hasTags = isFlexible && this.key !== apiVersionsKey;
     return compile(responseHeader, hasTags ? 1 : 0, hasTags);
   }
 }
 
-/** A broker that doesn't know the version in which it is asked for its versions says so in the first one, whatever was asked (KIP-511). */
+/**
+ * A broker that does not support the requested ApiVersions version returns UNSUPPORTED_VERSION in a v0 response
+ * (KIP-511).
+ */
 function isRefusal(frame: Buffer): boolean {
   const errorCodeAt = 4;
   return frame.length >= errorCodeAt + 2 && frame.readInt16BE(errorCodeAt) === protocolErrorCodes.UNSUPPORTED_VERSION;
 }
 
-/** What stands at the beginning of every request, whatever comes behind it. Null: the frame is too short for one. */
+/** Reads the header fields common to all request versions. Returns `null` if the frame is too short. */
 export function peekRequest(
   frame: Buffer,
 ): { readonly apiKey: number; readonly version: number; readonly correlationId: number } | null {

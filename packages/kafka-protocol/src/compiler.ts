@@ -3,10 +3,10 @@ import { MalformedMessageError, type Reader, zeroUuid } from './reader.ts';
 import { isWithin } from './versions.ts';
 import { Writer } from './writer.ts';
 
-/** Kafka's own limit, also where the length could say more. */
+/** Kafka's string limit, which also applies to compact strings. */
 const textBytesMax = 32_767;
 
-/** Reads and writes a table in one version. */
+/** Encodes and decodes one version of a schema. */
 export interface Codec {
   read(reader: Reader): Values;
   write(writer: Writer, value: Values): void;
@@ -14,7 +14,7 @@ export interface Codec {
 
 export type Values = Record<string, unknown>;
 
-/** A field as it is on the wire in one version. */
+/** A field's wire layout in one version. */
 interface Column {
   readonly name: string;
   readonly field: Field;
@@ -22,16 +22,16 @@ interface Column {
   readonly isList: boolean;
   readonly isCompact: boolean;
   readonly isNullable: boolean;
-  /** A part that may be null begins with a byte that says whether it is. */
+  /** A nullable struct starts with a presence byte. */
   readonly isPartOrNull: boolean;
-  /** The fewest bytes that one value takes, or one element: so many of them at most can a list have. */
+  /** Minimum encoded size of a value or element, used to bound array lengths. */
   readonly bytesMin: number;
   readonly missing: unknown;
   readonly version: number;
 }
 
 const noBytes = new Uint8Array();
-/** One for all: large answers are full of lists without anything. */
+/** Shared, because large responses contain many empty arrays. */
 const noElements: readonly unknown[] = Object.freeze([]);
 const numberBytes = { bool: 1, int8: 1, int16: 2, int32: 4, int64: 8, uuid: 16 } as const;
 
@@ -44,7 +44,7 @@ export function defaultOf(field: Field): unknown {
   return zeros[field.type];
 }
 
-/** Whether a tagged field needs not be sent. */
+/** A tagged field with its default value is omitted. */
 function isDefault(field: Field, value: unknown): boolean {
   if (value === null || field.default === null) return value === field.default;
   if (field.isList) return (value as readonly unknown[]).length === 0;
@@ -82,13 +82,13 @@ function bytesMinOf(type: PrimitiveName | Table, isCompact: boolean): number {
   return numberBytes[type];
 }
 
-/** Makes the codec of a table in one version: its fields in order, and behind them, in flexible versions, the tagged ones. */
+/** Builds the codec for one version of a schema: regular fields in order, then tagged fields in flexible versions. */
 export function compile(fields: Fields, version: number, isFlexible: boolean): Codec {
   return new Table(fields, version, isFlexible);
 }
 
-// Every message of a busy producer goes through what follows. So it is loops and one `switch`, where an object for each type would read
-// better: a call to one of many functions costs more than what most of them do.
+// Hot path. Loops and one `switch` are used instead of an object per type, because a megamorphic call costs more than
+// encoding most fields.
 
 class Table implements Codec {
   readonly bytesMin: number;
@@ -96,7 +96,7 @@ class Table implements Codec {
   readonly #columns: readonly Column[];
   /** In the order of their tags. */
   readonly #tagged: readonly Column[];
-  /** Those that the version doesn't have, and those that may be left out. */
+  /** Defaults for fields that are absent from this version or optional. */
   readonly #defaults: readonly { readonly name: string; readonly missing: unknown }[];
 
   constructor(fields: Fields, version: number, isFlexible: boolean) {
@@ -132,7 +132,7 @@ class Table implements Codec {
     if (this.#isFlexible) this.#writeTagged(writer, value);
   }
 
-  /** What a later version or somebody else added under other tags is passed over. */
+  /** Unknown tags are skipped. */
   #readTagged(reader: Reader, value: Values): void {
     const count = reader.unsignedVarint();
     for (let i = 0; i < count; i++) {
@@ -165,9 +165,9 @@ function readColumn(reader: Reader, column: Column): unknown {
   const count = reader.length(column.isCompact, 4);
   if (count === -1) return nothing(column);
   if (count < 0 || count * column.bytesMin > reader.remaining)
-    throw new MalformedMessageError(`a list claims ${count} elements, ${reader.remaining} bytes are left`);
+    throw new MalformedMessageError(`an array declares ${count} elements, but only ${reader.remaining} bytes remain`);
   if (count === 0) return noElements;
-  // Made in its size: one that grows takes room for seventeen at its first element, and most have one to three.
+  // Preallocated: a growing array reserves 17 slots on the first push, and most hold one to three elements.
   const elements = new Array<unknown>(count);
   for (let i = 0; i < count; i++) elements[i] = readValue(reader, column);
   return elements;
@@ -192,7 +192,7 @@ function readValue(reader: Reader, column: Column): unknown {
       const bytes = reader.length(isCompact, 2);
       if (bytes === -1) return nothing(column);
       const text = reader.text(bytes);
-      // A byte that is no UTF-8 becomes three.
+      // An invalid UTF-8 byte decodes to a three-byte replacement character.
       if (3 * bytes > textBytesMax && Buffer.byteLength(text) > textBytesMax)
         throw new MalformedMessageError(`${column.name} is longer than ${textBytesMax} bytes`);
       return text;
@@ -219,7 +219,7 @@ function nothing({ name, isNullable, version }: Column): null {
 function writeColumn(writer: Writer, column: Column, value: unknown): void {
   const { isCompact, isList } = column;
   if (value === null) {
-    if (!column.isNullable) throw new TypeError(`${column.name} can't be null in version ${column.version}`);
+    if (!column.isNullable) throw new TypeError(`${column.name} must not be null in version ${column.version}`);
     if (column.isPartOrNull) writer.int8(-1);
     else writer.length(-1, isCompact, column.type === 'string' && !isList ? 2 : 4);
   } else if (isList) {

@@ -5,8 +5,8 @@ import { isWithin, readVersions, type VersionRange, type Versions } from './vers
 import { Writer } from './writer.ts';
 
 /**
- * A message in the bytes of another one, by which clients tell something to one another, or in a record, by which a coordinator tells it to the next
- * one: its version in front, and then its fields.
+ * A version-prefixed message embedded in a bytes field (the consumer protocol) or in a record of a coordinator's
+ * internal topic.
  */
 export class EmbeddedMessage<F extends Fields = Fields> {
   /** Kafka's name. */
@@ -32,8 +32,9 @@ export class EmbeddedMessage<F extends Fields = Fields> {
   }
 
   /**
-   * A version that is newer than the table is read as far as the table goes: later versions only add fields behind the others.
-   * @throws {MalformedMessageError} when the bytes don't make sense.
+   * Decodes a message. For a version newer than the schema, only the known fields are read: later versions only append
+   * fields.
+   * @throws {MalformedMessageError} if the message is malformed.
    */
   decode(bytes: Uint8Array): ValueOf<F> {
     const reader = new Reader(Buffer.from(bytes.buffer, bytes.byteOffset, bytes.byteLength));

@@ -1,41 +1,53 @@
 import type { Versions } from './versions.ts';
 
-/** Kafka's name of each primitive type, and what it is here. */
+/** Maps each Kafka primitive type to its TypeScript type. */
 export interface PrimitiveTypes {
   bool: boolean;
   int8: number;
   int16: number;
   int32: number;
   int64: bigint;
-  /** At most 32,767 bytes of UTF-8 where lengths are not compact. */
+  /** At most 32,767 bytes of UTF-8 in non-compact encoding. */
   string: string;
   /** Kafka's text form of a UUID: base64url, 22 characters. */
   uuid: string;
-  /** A view of the frame when it is decoded. */
+  /** Decoded as a view of the frame. */
   bytes: Uint8Array;
-  /** Record batches. What is decoded is one view of all of them; what is encoded may be many pieces, which are sent as they are. */
+  /** Record batches. Decoded as a single view; encoded from any number of buffers, without copying. */
   records: readonly Uint8Array[];
 }
 
 export type PrimitiveName = keyof PrimitiveTypes;
 
 export interface FieldOptions<T> {
-  /** Versions in which it may be null. */
+  /**
+   * Versions in which the field is nullable.
+   * @defaultValue none
+   */
   readonly nullable?: Versions;
-  /** Where the version doesn't have the field, or the sender said nothing. Without it: 0, false, '' or an empty list. */
+  /**
+   * The value used when the version lacks the field or the sender omits it.
+   * @defaultValue `0`, `false`, `''` or an empty array
+   */
   readonly default?: T | null;
-  /** It is a tagged field, in every version that has it. */
+  /**
+   * The tag of a tagged field, in every version that has the field.
+   * @defaultValue none (a regular field)
+   */
   readonly tag?: number;
-  /** False: its length is never compact, not even in flexible versions. */
+  /**
+   * Set to `false` to use a fixed-size length even in flexible versions.
+   * @defaultValue compact in flexible versions
+   */
   readonly compact?: false;
 }
 
-/** One row of a message's table. */
+/** One field of a message schema. */
 export interface Field<T = unknown> extends FieldOptions<T> {
   readonly versions: Versions;
   readonly type: PrimitiveName | Fields;
   readonly isList: boolean;
-  /** Only for the compiler of types: there is no such property. */
+  /** For type inference only; absent at run time. */
   readonly value?: T;
 }
 
@@ -43,10 +55,10 @@ export interface Fields {
   readonly [name: string]: Field;
 }
 
-/** A message, or a part of one, as it is decoded. */
+/** The decoded type of a message or struct. */
 export type ValueOf<F extends Fields> = { readonly [K in keyof F]: F[K] extends Field<infer T> ? T : never };
 
-/** What an encoder takes: whatever is left out has its default. */
+/** The input type of an encoder: omitted fields take their defaults. */
 export type Given<T> = T extends Uint8Array
   ? T
   : T extends readonly (infer E)[]
@@ -83,7 +95,7 @@ export const uuid = primitive('uuid');
 export const bytes = primitive('bytes');
 export const records = primitive('records');
 
-/** What a part or a list may have beside its fields. */
+/** Options of a struct or array field. */
 interface PartOptions {
   readonly nullable?: Versions;
   readonly default?: null;

@@ -38,8 +38,8 @@ export class FrameSplitter {
     this.#checkSize = (bytes) => {
       if (typeof frameBytesMax === 'function') frameBytesMax(bytes);
       else if (bytes < 0 || bytes > frameBytesMax)
-        throw new MalformedMessageError(`a frame claims ${bytes} bytes, the limit is ${frameBytesMax}`);
-      if (bytes < 0) throw new MalformedMessageError(`a frame claims ${bytes} bytes`);
+        throw new MalformedMessageError(`a frame declares ${bytes} bytes, the limit is ${frameBytesMax}`);
+      if (bytes < 0) throw new MalformedMessageError(`a frame declares ${bytes} bytes`);
     };
   }
 

@@ -1,6 +1,8 @@
 export const zeroUuid = 'AAAAAAAAAAAAAAAAAAAAAA';
 
-/** Bytes that are not what their message and version promise. The connection they came on can't be trusted any more. */
+/**
+ * The bytes do not match the message's schema and version. Close the connection: its stream can no longer be trusted.
+ */
 export class MalformedMessageError extends Error {
   override readonly name = 'MalformedMessageError';
 }
@@ -8,14 +10,14 @@ export class MalformedMessageError extends Error {
 const varintBytesMax = 5;
 const uuidBytes = 16;
 
-/** A view of each message would take longer to make than its numbers to copy. */
+/** Scratch buffer: copying eight bytes is cheaper than creating a DataView per message. */
 const int64Bytes = new Uint8Array(8);
 const int64View = new DataView(int64Bytes.buffer);
 
-/** Answers name the same topic again and again, and to make its text takes 120 ns. */
+/** Caches the last UUID: responses repeat topic IDs, and formatting one takes 120 ns. */
 const lastUuid = { bytes: new Uint8Array(uuidBytes), text: zeroUuid };
 
-/** Reads Kafka's primitive types. Every length is checked against what is left before anything is made of it. */
+/** Reads Kafka's primitive types. Every length is checked against the remaining bytes before it is used. */
 export class Reader {
   readonly #buffer: Buffer;
   #at = 0;
@@ -53,10 +55,10 @@ export class Reader {
       value += (byte & 0x7f) * weight;
       if (byte < 0x80) return value;
     }
-    throw new MalformedMessageError(`a variable-length number is longer than ${varintBytesMax} bytes`);
+    throw new MalformedMessageError(`a varint is longer than ${varintBytesMax} bytes`);
   }
 
-  /** Of a text, a list or bytes; -1 for null. As `Writer.length` writes it. */
+  /** Reads the length of a string, array or bytes field; -1 for null. The inverse of `Writer.length`. */
   length(isCompact: boolean, fixedBytes: 2 | 4): number {
     if (isCompact) return this.unsignedVarint() - 1;
     return fixedBytes === 2 ? this.int16() : this.int32();
@@ -68,7 +70,7 @@ export class Reader {
     return this.#buffer.subarray(at, at + bytes);
   }
 
-  /** A reader of the next bytes alone. */
+  /** Returns a reader limited to the next `bytes` bytes. */
   part(bytes: number): Reader {
     return new Reader(this.view(bytes));
   }
@@ -93,7 +95,7 @@ export class Reader {
   #advance(bytes: number): number {
     const at = this.#at;
     if (bytes < 0 || bytes > this.#buffer.length - at)
-      throw new MalformedMessageError(`${bytes} bytes are expected, ${this.remaining} are left`);
+      throw new MalformedMessageError(`expected ${bytes} bytes, but only ${this.remaining} remain`);
     this.#at = at + bytes;
     return at;
   }

@@ -152,15 +152,19 @@ it('a list that claims more elements than bytes can hold is refused before one i
   // Topics, after the header and acks and time: two thousand million of them.
   const request = Buffer.concat([withoutSize(produce.encodeRequest(3, { correlationId: 1, clientId: null }, {}))]);
   request.writeInt32BE(0x7fffffff, request.length - 4);
-  expect(() => produce.decodeRequest(3, request)).toThrow('a list claims 2147483647 elements, 0 bytes are left');
+  expect(() => produce.decodeRequest(3, request)).toThrow(
+    'an array declares 2147483647 elements, but only 0 bytes remain',
+  );
 });
 
 it('null where the version has none, a version that there is not, and a wrong UUID are errors of the caller', () => {
   const header = { correlationId: 1, clientId: null };
   expect(() => produce.encodeRequest(3, header, { topicData: [{ name: null as never }] })).toThrow(
-    "name can't be null",
+    'name must not be null',
   );
-  expect(() => produce.encodeRequest(14, header, {})).toThrow('Produce has no version 14, only 3 to 13');
+  expect(() => produce.encodeRequest(14, header, {})).toThrow(
+    'Produce version 14 is not supported; use a version from 3 to 13',
+  );
   expect(() => produce.encodeRequest(13, header, { topicData: [{ topicId: 'abc' }] })).toThrow('not a UUID');
 });
 

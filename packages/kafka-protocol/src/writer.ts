@@ -2,17 +2,18 @@ const firstSlabBytes = 512;
 const largestSlabBytes = 64 * 1024;
 const uuidLength = 22;
 const uuidBytes = 16;
-/** Most names are ASCII and no longer than this: a loop writes them sooner than a call that leaves JavaScript. */
+/** Most names are short ASCII strings, which a loop writes faster than a native call. */
 const shortTextLength = 40;
 
-/** By the character's code; -1 for what is in no UUID. */
+/** Base64url values by character code; -1 for invalid characters. */
 const sextets = new Int8Array(128).fill(-1);
 const alphabet = 'ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_';
 for (let i = 0; i < alphabet.length; i++) sextets[alphabet.charCodeAt(i)] = i;
 
 /**
- * Writes Kafka's primitive types into pieces. What is written field by field lies in slabs of our own; a batch becomes a piece by
- * itself, neither copied nor joined. It can write one message after the other, and no byte of a slab twice: a socket may still hold it.
+ * Writes Kafka's primitive types to a list of buffers. Fields go into slabs; each record batch becomes its own buffer,
+ * without copying. A writer can encode many messages, but never reuses slab bytes, since a socket may still reference
+ * them.
  */
 export class Writer {
   #pieces: Uint8Array[] = [];
@@ -27,7 +28,7 @@ export class Writer {
     return this.#cutBytes + this.#at - this.#start;
   }
 
-  /** Everything written since it was called last, in order. */
+  /** Returns everything written since the previous call, in order. */
   finish(): Uint8Array[] {
     this.#cut();
     const pieces = this.#pieces;
@@ -51,9 +52,9 @@ export class Writer {
     this.#slab.writeInt32BE(value, at);
   }
 
-  /** By the view: `writeBigInt64BE` takes ten times as long. */
+  /** Uses a DataView: `writeBigInt64BE` is ten times slower. */
   int64(value: bigint): void {
-    if (BigInt.asIntN(64, value) !== value) throw new RangeError(`${value} has more than 64 bits`);
+    if (BigInt.asIntN(64, value) !== value) throw new RangeError(`${value} does not fit in 64 bits`);
     const at = this.#room(8);
     this.#view.setBigInt64(at, value);
   }
@@ -67,7 +68,10 @@ export class Writer {
     this.#byte(rest);
   }
 
-  /** -1 for null. Compact ones are one more than the length, so that 0 is null; others take two bytes for texts and else four. */
+  /**
+   * Pass -1 for null. A compact length is stored plus one, so 0 is null; a fixed one takes two bytes for strings,
+   * otherwise four.
+   */
   length(value: number, isCompact: boolean, fixedBytes: 2 | 4): void {
     if (isCompact) this.unsignedVarint(value + 1);
     else if (fixedBytes === 2) this.int16(value);
@@ -89,13 +93,15 @@ export class Writer {
       const sextet = sextets[value.charCodeAt(i)] ?? -1;
       if (sextet === -1) isRight = false;
       bits = (bits << 6) | sextet;
-      // Four characters are three bytes; each but the first completes one.
+      // Four characters encode three bytes; each but the first completes a byte.
       if (i % 4 > 0) this.#slab[to++] = bits >> (6 - 2 * (i % 4));
     }
-    if (!isRight) throw new TypeError(`"${value}" is not a UUID in Kafka's form`);
+    if (!isRight) throw new TypeError(`"${value}" is not a UUID in Kafka's format (22 characters of base64url)`);
   }
 
-  /** Takes the bytes as they are, with their length in front: the caller must not change them until they have been sent. */
+  /**
+   * Writes a length prefix and references the buffers without copying. They must not change until they have been sent.
+   */
   pieces(pieces: readonly Uint8Array[], isCompact: boolean): void {
     let bytes = 0;
     for (const piece of pieces) bytes += piece.length;
@@ -110,7 +116,7 @@ export class Writer {
     this.#cutBytes += bytes.length;
   }
 
-  /** Returns false, with nothing written, where the text is not ASCII. */
+  /** Returns false and writes nothing if the string is not ASCII. */
   #ascii(value: string, isCompact: boolean): boolean {
     const { length } = value;
     const lengthBytes = isCompact ? 1 : 2;
@@ -133,7 +139,7 @@ export class Writer {
     this.#slab[at] = value;
   }
 
-  /** Where the next bytes go. It may begin another slab, so it has to be asked before the slab is touched. */
+  /** Reserves bytes and returns their position. It may start a new slab, so call it before reading `#slab`. */
   #room(bytes: number): number {
     if (this.#slab.length - this.#at < bytes) this.#nextSlab(bytes);
     const at = this.#at;

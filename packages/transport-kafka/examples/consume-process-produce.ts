@@ -4,13 +4,14 @@ import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { Kafka } from 'kafkajs';
 
 const brokers = process.env.BROKERS!.split(',');
-// First of all: it ends what this process left open when it died, so that the consumer begins behind it.
+// Create the producer first: it aborts any transaction that a crashed instance left open, before the consumer fetches
+// its offsets.
 const producer = await createProducer({ transport: createKafkaTransport({ brokers }), transactionalId: 'billing-1' });
 
 const consumer = new Kafka({ brokers }).consumer({ groupId: 'billing', sessionTimeout: 6_000, heartbeatInterval: 500 });
 let group: ConsumerGroupMetadata | null = null;
 consumer.on('consumer.group_join', () => {
-  group = null; // kafkajs tells the generation with the first heartbeat, not here
+  group = null; // kafkajs reports the generation on the first heartbeat, not here
 });
 consumer.on('consumer.heartbeat', ({ payload: { groupId, memberId, groupGenerationId } }) => {
   group = { groupId, memberId, generationId: groupGenerationId };

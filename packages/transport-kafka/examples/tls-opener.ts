@@ -3,7 +3,7 @@ import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { TransportError } from '@sendonce/producer-core/transport';
 import type { ConnectionOpener } from '@sendonce/transport-kafka';
 
-/** Opens connections with Node's own TLS and nothing else, certificates of the client included. No SASL. */
+/** Opens TLS connections with Node's own modules, including client certificates (mTLS). No SASL. */
 export function tlsOpener(options: ConnectionOptions): ConnectionOpener {
   return {
     open: ({ host, port }, signal) =>
@@ -20,9 +20,9 @@ export function tlsOpener(options: ConnectionOptions): ConnectionOpener {
             socket.off('error', fail);
             resolve({
               socket,
-              tcpSocket, // the transport resets it when it gives the connection up
+              tcpSocket, // lets the transport reset an abandoned connection
               onData: (listener) => socket.on('data', listener),
-              sessionLifetimeMs: 0, // nothing limits it
+              sessionLifetimeMs: 0, // the session does not expire
             });
           });
           socket.once('error', fail);

@@ -3,10 +3,10 @@ import type { BrokerLink } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 import { maxBrokers } from './protocol/broker-addresses.ts';
 
-/** Connections to brokers that are asked by their id: one for each broker and name. */
+/** Connections to specific brokers: one per broker ID and connection name. */
 export class BrokerLinks {
   readonly #createLink: (address: BrokerAddress) => BrokerLink;
-  /** As metadata and hints told; one entry for each broker of the cluster. */
+  /** One entry per broker, from metadata and leader hints. */
   readonly #addresses = new Map<number, BrokerAddress>();
   /** By broker, then by the connection's name. */
   readonly #links = new Map<number, Map<string, BrokerLink>>();
@@ -19,14 +19,14 @@ export class BrokerLinks {
     return [...this.#addresses.values()];
   }
 
-  /** @throws {TransportError} when nothing told where the broker lives. */
+  /** @throws {TransportError} if the broker's address is unknown. */
   to(brokerId: number, connection: string): BrokerLink {
     const links = this.#links.get(brokerId) ?? new Map<string, BrokerLink>();
     const known = links.get(connection);
     if (known !== undefined) return known;
     const address = this.#addresses.get(brokerId);
     if (!address) {
-      throw new TransportError(`The address of broker ${brokerId} is not known. Ask for metadata first.`, {
+      throw new TransportError(`The address of broker ${brokerId} is unknown. Refresh the metadata first.`, {
         sent: 'no',
         code: 'UNKNOWN_BROKER',
       });
@@ -36,7 +36,7 @@ export class BrokerLinks {
     return link;
   }
 
-  /** These are the cluster's brokers, and there are no others. */
+  /** Replaces the known brokers with the cluster's complete list. */
   learnAll(brokers: readonly BrokerMetadata[]): void {
     const ids = new Set(brokers.map(({ brokerId }) => brokerId));
     for (const brokerId of this.#addresses.keys()) {
@@ -46,14 +46,13 @@ export class BrokerLinks {
     for (const [brokerId, links] of this.#links) {
       if (ids.has(brokerId)) continue;
       for (const [name, link] of links) {
-        if (!link.isConnected)
-          drop(links, name, `Broker ${brokerId} is not in the cluster any more.`, 'UNKNOWN_BROKER');
+        if (!link.isConnected) drop(links, name, `Broker ${brokerId} is no longer in the cluster.`, 'UNKNOWN_BROKER');
       }
       if (links.size === 0) this.#links.delete(brokerId);
     }
   }
 
-  /** A broker told where others live. Metadata knows better about those that it already listed. */
+  /** Adds brokers from another response's endpoints. Addresses from metadata take precedence. */
   learnHints(brokers: readonly BrokerMetadata[]): void {
     for (const { brokerId, host, port } of brokers) {
       if (!this.#addresses.has(brokerId) && this.#addresses.size < maxBrokers) this.#learn(brokerId, { host, port });
@@ -71,7 +70,7 @@ export class BrokerLinks {
     const links = this.#links.get(brokerId);
     if (links === undefined) return;
     for (const [name, link] of links) {
-      // Requests under way to the old place may never be answered.
+      // Requests in flight to the old address may never get a response.
       if (link.address !== to)
         drop(links, name, `Broker ${brokerId} moved from ${link.address} to ${to}.`, 'CONNECTION_LOST');
     }

@@ -2,18 +2,18 @@ import { type Runtime, type TimerHandle, TransportError } from '@sendonce/produc
 import { type BrokerLink, closedError } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 
-/** Where the addresses come from: what metadata told last, and the list to start from. */
+/** Broker addresses from the latest metadata and from the bootstrap list. */
 export interface AddressBook {
   known(): readonly BrokerAddress[];
   bootstrap(): Promise<readonly BrokerAddress[]>;
 }
 
-/** Metadata may name thousands. The next search begins with others. */
+/** Metadata may list thousands of brokers. The next search starts with different ones. */
 const knownPerSearch = 20;
 
 /**
- * How long an address is tried alone. Then the next one is tried beside it: a silent broker must not cost its whole time limit. With
- * credentials it is longer, so that wrong ones are refused by one broker before the next counts a failed login.
+ * Delay before the next address is tried in parallel, so that an unresponsive broker does not cost a full timeout. It
+ * is longer with SASL, so that invalid credentials are rejected before a second broker records a failed login.
  */
 const headStartMs = 250;
 const headStartWithCredentialsMs = 1_000;
@@ -21,8 +21,8 @@ const headStartWithCredentialsMs = 1_000;
 const endsSearch = new Set(['AUTHENTICATION_FAILED', 'TRANSPORT_CLOSED']);
 
 /**
- * Connections for everything but produce requests, so that neither holds up the other. Any broker can answer these requests:
- * the one that served last is asked again, until it fails.
+ * Connections for requests that any broker can serve, separate from Produce connections to avoid head-of-line blocking.
+ * The last working broker is reused until it fails.
  */
 export class ControlLinks {
   readonly #book: AddressBook;
@@ -30,11 +30,11 @@ export class ControlLinks {
   readonly #runtime: Runtime;
   readonly #headStartMs: number;
   readonly #links = new Map<string, BrokerLink>();
-  /** As the last search got it. The caller's function may fail or hang, and only a search has to wait for it. */
+  /** Cached from the last search: the `brokers` function may fail or hang, so only a search waits for it. */
   #bootstrap: readonly BrokerAddress[] = [];
-  /** The link that served last. */
+  /** The last link that worked. */
   #preferred: BrokerLink | null = null;
-  /** For everybody who asks meanwhile. */
+  /** Shared by concurrent callers. */
   #search: Promise<BrokerLink> | null = null;
   #endSearch: ((error: TransportError) => void) | null = null;
 
@@ -50,7 +50,7 @@ export class ControlLinks {
     this.#headStartMs = hasCredentials ? headStartWithCredentialsMs : headStartMs;
   }
 
-  /** A connected link: the preferred one, else the first of all addresses that lets itself be opened. */
+  /** Returns the preferred link if it is connected, otherwise the first candidate that connects. */
   async connected(signal?: AbortSignal): Promise<BrokerLink> {
     signal?.throwIfAborted();
     if (this.#preferred?.isConnected) return this.#preferred;
@@ -60,7 +60,7 @@ export class ControlLinks {
     return await this.#search;
   }
 
-  /** Wrong credentials end the search at once, since every broker would count another failed login. */
+  /** An authentication failure ends the search, since every broker would record another failed login. */
   async #find(): Promise<BrokerLink> {
     const startedMs = this.#runtime.monotonicMs();
     const candidates = await this.#candidates();
@@ -101,14 +101,14 @@ export class ControlLinks {
       this.#preferred = link;
       return link;
     } finally {
-      // Those that are still silent come last next time. One that opens late is a spare.
+      // Addresses still connecting go last next time. One that connects late is kept as a spare.
       candidates.length = 0;
       if (timer !== null) this.#runtime.cancel(timer);
       for (const link of opening) this.avoid(link);
     }
   }
 
-  /** A request on this link failed: the next one goes to another broker if there is one. */
+  /** Deprioritizes a failed link, so that the next request goes to another broker if there is one. */
   avoid(link: BrokerLink): void {
     if (this.#preferred === link) this.#preferred = null;
     // Moved to the end of the map: candidates are tried in its order.
@@ -116,7 +116,7 @@ export class ControlLinks {
     this.#links.set(link.address, link);
   }
 
-  /** Closes links to addresses that are in no list any more. */
+  /** Closes links to addresses that are in neither the metadata nor the bootstrap list. */
   prune(): void {
     const addresses = [...this.#book.known(), ...this.#bootstrap].map(addressText);
     for (const [address, link] of this.#links) {
@@ -133,9 +133,9 @@ export class ControlLinks {
   }
 
   /**
-   * The brokers that metadata told and the bootstrap list take turns, so that no number of addresses that are wrong, or invented, keeps us
-   * from those that the application gave. Those that failed last come at the end of each. One that is connected all the same is the second at
-   * the latest: it answered, if only that it can't do it yet.
+   * Interleaves metadata and bootstrap addresses, so that bad metadata cannot crowd out the bootstrap list. Recently
+   * failed addresses go last in each list. A broker that is still connected is at most second: it responded, if only
+   * with a retriable error.
    */
   async #candidates(): Promise<BrokerAddress[]> {
     const tried = new Map([...this.#links.keys()].map((address, turn) => [address, turn]));
@@ -173,7 +173,7 @@ function noBrokerReachable(failures: ReadonlyMap<string, TransportError>, elapse
       sent: 'no',
       kind: 'unreachable',
       code: 'NO_BROKER_REACHABLE',
-      cause: new AggregateError([...failures.values()], 'each address failed'),
+      cause: new AggregateError([...failures.values()], 'all addresses failed'),
     },
   );
 }

@@ -5,8 +5,8 @@ import { type BrokerAddress, isTlsSocket, type OpenConnection } from './connecti
 import { reset } from './connection/reset.ts';
 
 /**
- * Makes a TCP socket, and calls `onConnect` when it is connected. Returning a TLS socket is deprecated and causes the warning
- * `SENDONCE_TLS_SOCKET`.
+ * Creates a TCP socket and calls `onConnect` once it is connected. Returning a TLS socket is deprecated and causes the
+ * warning `SENDONCE_TLS_SOCKET`.
  */
 export type SocketFactory = (address: {
   readonly host: string;
@@ -19,19 +19,19 @@ export type SocketFactory = (address: {
 export interface DialOptions {
   readonly ssl?: boolean | ConnectionOptions | undefined;
   readonly socketFactory?: SocketFactory | undefined;
-  /** TLS included. */
+  /** Includes the TLS handshake. */
   readonly connectionTimeoutMs: number;
 }
 
-/** A way to a broker on which nothing was said yet. */
+/** A connection on which no Kafka request has been sent. */
 export type Dialled = Omit<OpenConnection, 'sessionLifetimeMs'> & { readonly tcpSocket: Socket };
 
 const readBufferBytes = 64 * 1024;
 const keepAliveDelayMs = 60_000;
 
 /**
- * Connects by TCP, and puts TLS on it where asked for. TLS is made here even where the user's factory makes the socket: only who has
- * the TCP socket can reset it. Rejects with what the socket said, or with the signal's reason, and leaves nothing open then.
+ * Connects over TCP and adds TLS if configured. TLS is added here even with a `socketFactory`, because a reset needs
+ * the TCP socket. Rejects with the socket's error or the signal's reason, leaving nothing open.
  */
 export async function dial(address: BrokerAddress, options: DialOptions, signal: AbortSignal): Promise<Dialled> {
   signal.throwIfAborted();
@@ -53,11 +53,11 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
   } catch (error) {
     reset(plain.tcpSocket);
     signal.throwIfAborted();
-    throw limit.aborted ? new Error(`no connection after ${connectionTimeoutMs} ms`) : error;
+    throw limit.aborted ? new Error(`timed out after ${connectionTimeoutMs} ms`) : error;
   }
 }
 
-/** The user's factory's socket, or ours, which reads into one buffer for its whole life. */
+/** Uses the `socketFactory` if there is one. Our own plaintext sockets reuse a single read buffer. */
 function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOptions, onConnect: () => void): Dialled {
   const base = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs };
   if (socketFactory || ssl) {
@@ -100,9 +100,9 @@ function callFactory(
   return factory({ ...target, ssl: ssl === true ? {} : ssl });
 }
 
-/** What `ready` resolves with; rejects when the socket ends first, or the signal aborts. */
+/** Resolves with `ready`; rejects if the socket closes or the signal aborts first. */
 export async function untilReady<T>(socket: Socket, ready: Promise<T>, signal: AbortSignal): Promise<T> {
-  socket.on('error', () => {}); // later ones are the next listener's business, and one that nobody hears would end the process
+  socket.on('error', () => {}); // later errors belong to the next listener, but an unhandled one would crash the process
   const ended = once(socket, 'close', { signal }).then(() => {
     throw new Error('the connection was closed');
   });

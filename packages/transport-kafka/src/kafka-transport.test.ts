@@ -1,4 +1,4 @@
-import { type AddressInfo, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer, type LookupFunction } from 'node:net';
 import { produce } from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { type ProduceRequest, platformRuntime, TransportError } from '@sendonce/producer-core/transport';
@@ -34,6 +34,13 @@ function transportTo(brokers: string[], requestTimeoutMs = 5_000) {
 
 const addressOf = ({ host, port }: ScriptedBroker) => `${host}:${port}`;
 
+/** Two distinct addresses that refuse connections: this test listened on them and then closed them. */
+async function deadAddresses(): Promise<[string, string]> {
+  await using first = await startScriptedBroker();
+  await using second = await startScriptedBroker();
+  return [addressOf(first), addressOf(second)];
+}
+
 describe('createKafkaTransport', () => {
   test('a broker that is connected serves on while the function that names brokers fails', async () => {
     await using broker = await startScriptedBroker();
@@ -67,7 +74,7 @@ describe('createKafkaTransport', () => {
   test('a bootstrap list of which only the last entry is alive is enough', async () => {
     await using broker = await startScriptedBroker();
     broker.onRequest = ({ reply }) => reply(metadataReply(broker));
-    const transport = transportTo(['127.0.0.1:1', '127.0.0.1:2', addressOf(broker)]);
+    const transport = transportTo([...(await deadAddresses()), addressOf(broker)]);
     await transport.connect();
     await transport.close();
   });
@@ -86,13 +93,14 @@ describe('createKafkaTransport', () => {
   });
 
   test('when none is alive the error tells each address and its reason', async () => {
-    const transport = transportTo(['127.0.0.1:1', '127.0.0.1:2']);
+    const [first, second] = await deadAddresses();
+    const transport = transportTo([first, second]);
     const error: Error = await transport.connect().then(
       () => expect.unreachable(),
       (reason) => reason,
     );
     expect(error).toMatchObject({ code: 'NO_BROKER_REACHABLE', sent: 'no' });
-    expect(error.message).toMatch(/127\.0\.0\.1:1 .*ECONNREFUSED.*127\.0\.0\.1:2 .*ECONNREFUSED/s);
+    expect(error.message).toMatch(new RegExp(`${first} .*ECONNREFUSED.*${second} .*ECONNREFUSED`, 's'));
     await transport.close();
   });
 
@@ -149,10 +157,12 @@ describe('createKafkaTransport', () => {
     honest.onRequest = ({ reply }) => reply(metadataReply(honest));
     const refused = new TransportError('No.', { sent: 'no', code: 'AUTHENTICATION_FAILED', retriable: false });
     const opener = plainOpener();
+    const [rejecting] = await deadAddresses();
     const transport = createKafkaTransport({
-      brokers: ['127.0.0.1:1', addressOf(honest)],
+      brokers: [rejecting, addressOf(honest)],
       connectionOpener: {
-        open: (address, signal) => (address.port === 1 ? Promise.reject(refused) : opener.open(address, signal)),
+        open: (address, signal) =>
+          address.port === honest.port ? opener.open(address, signal) : Promise.reject(refused),
       },
     });
     await expect(transport.metadata([])).rejects.toMatchObject({ code: 'AUTHENTICATION_FAILED' });
@@ -164,7 +174,7 @@ describe('createKafkaTransport', () => {
     let tried = 0;
     const runtime = createSimulatedRuntime({ seed: 1 });
     const transport = createKafkaTransport({
-      brokers: ['127.0.0.1:1', '127.0.0.1:2', '127.0.0.1:3'],
+      brokers: ['a.invalid', 'b.invalid', 'c.invalid'],
       connectionOpener: {
         open: () => {
           tried++;
@@ -215,7 +225,8 @@ describe('createKafkaTransport', () => {
       connectionOpener: {
         open: (address, signal) => {
           tried.push(`${address.host}:${address.port}`);
-          return opener.open(address, signal);
+          if (address.host === honest.host) return opener.open(address, signal);
+          return Promise.reject(new TransportError('Connection refused.', { sent: 'no' }));
         },
       },
     });
@@ -256,7 +267,12 @@ describe('createKafkaTransport', () => {
 
   test('one broker whose name does not resolve: requests to it were not sent, the others are served', async () => {
     await using broker = await startScriptedBroker();
-    const transport = transportTo([addressOf(broker)]);
+    const lookup: LookupFunction = (host, _, done) =>
+      process.nextTick(done, Object.assign(new Error(`getaddrinfo ENOTFOUND ${host}`), { code: 'ENOTFOUND' }));
+    const transport = createKafkaTransport({
+      brokers: [addressOf(broker)],
+      socketFactory: ({ host, port, onConnect }) => connect({ host, port, lookup }, onConnect),
+    });
     const nowhere = { host: 'no-such-broker.invalid', port: 9092 };
     broker.onRequest = ({ apiKey, reply }) =>
       reply(apiKey === produce.key ? produceReply('payments') : metadataReply(broker, nowhere));
@@ -270,7 +286,7 @@ describe('createKafkaTransport', () => {
   });
 
   test('a broker whose address nobody told: nothing sent', async () => {
-    const transport = transportTo(['127.0.0.1:1']);
+    const transport = transportTo(await deadAddresses());
     await expect(transport.produce(7, request)).rejects.toMatchObject({ code: 'UNKNOWN_BROKER', sent: 'no' });
     await transport.close();
   });

@@ -16,26 +16,25 @@ import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
 import { ControlLinks } from './control-links.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
-import { anyQuestion } from './protocol/any-request.ts';
-import { toldBrokers } from './protocol/broker-addresses.ts';
-import { producerIdQuestion } from './protocol/init-producer-id.ts';
-import { metadataQuestion } from './protocol/metadata.ts';
-import { type ProduceContext, produceQuestion } from './protocol/produce.ts';
-import type { Question } from './protocol/question.ts';
+import { anyRequest } from './protocol/any-request.ts';
+import { brokersIn } from './protocol/broker-addresses.ts';
+import { initProducerIdRequest } from './protocol/init-producer-id.ts';
+import { metadataRequest } from './protocol/metadata.ts';
+import { type ProduceContext, produceRequest } from './protocol/produce.ts';
+import type { RequestSpec } from './protocol/request-spec.ts';
 import { showsCredentials } from './sasl/mechanisms.ts';
 import { socketOpener } from './socket-opener.ts';
 import { TextGuard } from './text-guard.ts';
 
 /**
- * A transport to a Kafka cluster (2.8 to 4.x, or whatever speaks its protocol). Opens nothing until it is used.
- *
- * Throws `ConfigError` for an option that is unknown, wrong, or in conflict with another.
+ * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
+ * @throws {ConfigError} if an option is unknown, invalid or conflicts with another.
  */
 export function createKafkaTransport(options: KafkaTransportOptions): ProtocolTransport {
   return new KafkaTransport(resolveOptions(options));
 }
 
-/** Produce requests have a connection of their own: nothing that an application asks beside them holds them up. */
+/** Produce requests use a dedicated connection, so that other requests cannot block them. */
 const produceConnection = '';
 
 export class KafkaTransport implements ProtocolTransport {
@@ -72,7 +71,11 @@ export class KafkaTransport implements ProtocolTransport {
     const aborted = Promise.withResolvers<never>();
     const onAbort = () =>
       aborted.reject(
-        new TransportError('Connecting was aborted.', { sent: 'no', code: 'ABORTED', cause: signal.reason }),
+        new TransportError('The connection attempt was aborted.', {
+          sent: 'no',
+          code: 'ABORTED',
+          cause: signal.reason,
+        }),
       );
     if (signal.aborted) onAbort();
     else signal.addEventListener('abort', onAbort, { once: true });
@@ -95,18 +98,18 @@ export class KafkaTransport implements ProtocolTransport {
     { allowAutoTopicCreation = true }: MetadataOptions = {},
   ): Promise<ClusterMetadata> {
     const mayCreate = allowAutoTopicCreation && this.#options.allowAutoTopicCreation;
-    const cluster = await this.#askAnyBroker(metadataQuestion(topics, mayCreate));
+    const cluster = await this.#sendToAnyBroker(metadataRequest(topics, mayCreate));
     this.#brokerLinks.learnAll(cluster.brokers);
     this.#controlLinks.prune();
     return cluster;
   }
 
   initProducerId(): Promise<ProducerIdentity> {
-    return this.#askAnyBroker(producerIdQuestion);
+    return this.#sendToAnyBroker(initProducerIdRequest);
   }
 
   produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
-    return this.#ask(brokerId, produceConnection, produceQuestion(request, this.#produceContext), request.timeoutMs);
+    return this.#send(brokerId, produceConnection, produceRequest(request, this.#produceContext), request.timeoutMs);
   }
 
   async request<Q extends Fields, R extends Fields>(
@@ -115,18 +118,18 @@ export class KafkaTransport implements ProtocolTransport {
     body: Given<ValueOf<Q>>,
     { timeoutMs, connection, versions }: ProtocolRequestOptions,
   ): Promise<ProtocolAnswer<R>> {
-    const question = anyQuestion(api, body, versions);
-    const answer =
+    const spec = anyRequest(api, body, versions);
+    const response =
       brokerId === null
-        ? await this.#askAnyBroker(question, timeoutMs)
-        : await this.#ask(brokerId, connection, question, timeoutMs);
-    const brokers = toldBrokers(api, answer.body);
+        ? await this.#sendToAnyBroker(spec, timeoutMs)
+        : await this.#send(brokerId, connection, spec, timeoutMs);
+    const brokers = brokersIn(api, response.body);
     if (api.key === metadata.key) this.#brokerLinks.learnAll(brokers);
     else this.#brokerLinks.learnHints(brokers);
-    return answer;
+    return response;
   }
 
-  /** A listener tells its versions to everybody. Only the answer to another request shows that it serves us. */
+  /** Listeners answer ApiVersions before authentication, so only another request proves that a broker is usable. */
   async #findServingBroker(signal?: AbortSignal): Promise<void> {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
       try {
@@ -140,27 +143,27 @@ export class KafkaTransport implements ProtocolTransport {
     }
   }
 
-  /** What it rejects with before anything was sent is thrown inside the promise. */
-  #ask<Q extends Fields, R extends Fields, T>(
+  /** Errors raised before sending become rejections, never synchronous throws. */
+  #send<Q extends Fields, R extends Fields, T>(
     brokerId: number,
     connection: string,
-    question: Question<Q, R, T>,
+    spec: RequestSpec<Q, R, T>,
     timeoutMs: number,
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
-      this.#brokerLinks.to(brokerId, connection).submit(new ApiCall(question, resolve, reject), timeoutMs);
+      this.#brokerLinks.to(brokerId, connection).submit(new ApiCall(spec, resolve, reject), timeoutMs);
     });
   }
 
-  async #askAnyBroker<Q extends Fields, R extends Fields, T>(
-    question: Question<Q, R, T>,
+  async #sendToAnyBroker<Q extends Fields, R extends Fields, T>(
+    spec: RequestSpec<Q, R, T>,
     timeoutMs = this.#options.requestTimeoutMs,
   ): Promise<T> {
     this.#assertOpen();
     const link = await this.#controlLinks.connected();
     try {
-      return await new Promise<T>((resolve, reject) => link.submit(new ApiCall(question, resolve, reject), timeoutMs));
+      return await new Promise<T>((resolve, reject) => link.submit(new ApiCall(spec, resolve, reject), timeoutMs));
     } catch (error) {
       this.#controlLinks.avoid(link);
       throw error;
@@ -191,7 +194,7 @@ function limitsOf({ ssl, sasl, unencryptedCredentialsTo }: ResolvedOptions): str
   const limits: string[] = [];
   if (sasl && !ssl && showsCredentials(sasl)) {
     limits.push(
-      `The credentials go unencrypted to ${unencryptedCredentialsTo.join(', ')}: whoever is on the way can read and use them.`,
+      `SASL credentials are sent unencrypted to ${unencryptedCredentialsTo.join(', ')}: anyone on the network path can read and use them.`,
     );
   }
   const { rejectUnauthorized, checkServerIdentity } = typeof ssl === 'object' ? ssl : {};
@@ -199,10 +202,12 @@ function limitsOf({ ssl, sasl, unencryptedCredentialsTo }: ResolvedOptions): str
   if (ssl && !(rejectUnauthorized ?? !isOffForAll)) {
     const setting =
       rejectUnauthorized === false ? 'ssl.rejectUnauthorized is false' : 'NODE_TLS_REJECT_UNAUTHORIZED is 0';
-    limits.push(`${setting}: whoever is on the way can pass for the cluster.`);
+    limits.push(
+      `${setting}: certificates are not verified, so anyone on the network path can impersonate the cluster.`,
+    );
   } else if (checkServerIdentity !== undefined) {
     limits.push(
-      'ssl.checkServerIdentity is your own: whoever has a certificate that it takes can pass for the cluster.',
+      'ssl.checkServerIdentity replaces hostname verification: anyone with a certificate that it accepts can impersonate the cluster.',
     );
   }
   return limits;

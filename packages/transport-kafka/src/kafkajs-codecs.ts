@@ -3,24 +3,32 @@ import { type CompressionCodec, loadAvailableCodecs, RecordBatchError } from '@s
 import { SendonceError } from '@sendonce/producer-core/transport';
 
 export interface KafkajsCodecsOptions {
-  /** What the records of one batch may take when they are decompressed. Default 64 MiB. */
+  /**
+   * Maximum decompressed size of one batch, in bytes.
+   * @defaultValue `67108864` (64 MiB)
+   */
   readonly maxDecompressedBytes?: number | undefined;
 }
 
-/** A codec as kafkajs calls it. */
+/** A compression codec in the form that kafkajs expects. */
 export interface KafkajsCodec {
   compress(encoder: { readonly buffer: Buffer }): Promise<Uint8Array>;
-  /** Rejects with code `DECOMPRESSED_TOO_LARGE` for a batch beyond the limit, and `DECOMPRESSION_FAILED` for one that can't be read. */
+  /**
+   * Rejects with code `DECOMPRESSED_TOO_LARGE` if the batch exceeds the limit, or `DECOMPRESSION_FAILED` if it is
+   * corrupt.
+   */
   decompress(bytes: Buffer): Promise<Uint8Array>;
 }
 
-/** By the id that a batch names its codec with. */
+/** Codec factories by Kafka compression type ID. */
 export type KafkajsCodecs = { readonly [id in CompressionCodec['id']]?: () => KafkajsCodec };
 
 /**
- * Codecs for kafkajs's consumers: `Object.assign(CompressionCodecs, await kafkajsCodecs())`, before the first one runs. kafkajs's own gzip
- * knows no limit, so that one small batch can take all memory; and it has no snappy, lz4 and zstd. These need what a producer needs: zstd
- * Node 22.15, snappy and lz4 their packages; what is missing is left out.
+ * Returns compression codecs for kafkajs consumers. Register them before the first consumer runs:
+ * `Object.assign(CompressionCodecs, await kafkajsCodecs())`.
+ *
+ * kafkajs has no snappy, lz4 or zstd, and its gzip has no size limit, so one small batch can exhaust memory. zstd
+ * requires Node 22.15; snappy and lz4 require their packages. Unavailable codecs are omitted.
  */
 export async function kafkajsCodecs(options: KafkajsCodecsOptions = {}): Promise<KafkajsCodecs> {
   const { maxDecompressedBytes } = readOptions<Resolved<KafkajsCodecsOptions>>('kafkajsCodecs', options, {
@@ -38,9 +46,9 @@ function forKafkajs(codec: CompressionCodec, maxDecompressedBytes: number): Kafk
         return codec.decompress(bytes, maxDecompressedBytes);
       } catch (cause) {
         if (!(cause instanceof RecordBatchError)) throw cause;
-        // kafkajs ends a consumer for good after an error that is not retriable.
+        // kafkajs stops a consumer permanently after a non-retriable error.
         throw new SendonceError(
-          `${cause.message}. The consumer can't read on: raise maxDecompressedBytes, or seek behind the batch.`,
+          `${cause.message}. The consumer cannot continue: raise maxDecompressedBytes, or seek past the batch.`,
           { code: cause.code, retriable: true, cause },
         );
       }

@@ -12,25 +12,25 @@ export interface OpeningFailure {
   readonly texts: TextGuard;
 }
 
-/** What mechanisms made for kafkajs throw when they have no credentials that could be accepted. */
+/** Names of the errors that mean invalid credentials, including the one thrown by kafkajs SASL plug-ins. */
 const refusalNames = new Set(['CredentialsRefusedError', 'KafkaJSSASLAuthenticationError']);
 
 /**
- * Says why a connection could not be opened. The cause is a new error with the text alone: one of a mechanism or a socket may hold
- * references to what it was doing, credentials among it.
+ * Builds the error for a failed connection attempt. The cause is a copy with only the message and code, because the
+ * original may reference credentials.
  */
 export function describeOpeningFailure({ error, address, ssl, sasl, texts }: OpeningFailure): TransportError {
   const text = texts.clean(error.message);
   const cause = Object.assign(new Error(text), { code: (error as NodeJS.ErrnoException).code });
   if (refusalNames.has(error.name)) {
     return new TransportError(
-      `${address} refused the credentials: ${text}. Check \`sasl\`: mechanism, user name and secret.${whiteSpaceHint(sasl)}`,
+      `${address} rejected the credentials: ${text}. Check the mechanism, username and secret in \`sasl\`.${whiteSpaceHint(sasl)}`,
       { sent: 'no', code: 'AUTHENTICATION_FAILED', retriable: false, cause },
     );
   }
   const isMalformed = error instanceof FrameLengthError || error instanceof MalformedMessageError;
   return new TransportError(
-    `No connection to ${address}: ${text}${pemHint(error, ssl) || hint(error, Boolean(ssl))}.`,
+    `Failed to connect to ${address}: ${text}${pemHint(error, ssl) || hint(error, Boolean(ssl))}.`,
     {
       sent: 'no',
       code: isMalformed ? 'MALFORMED_REPLY' : 'CONNECTION_FAILED',
@@ -59,17 +59,17 @@ function pemHint(error: Error, ssl: DialOptions['ssl']): string {
 function hint(error: Error, usesTls: boolean): string {
   const { code = '' } = error as NodeJS.ErrnoException;
   if (code === 'ERR_TLS_CERT_ALTNAME_INVALID')
-    return ". The certificate is for other names: use one of them in `brokers` and in the brokers' advertised listeners";
+    return ". The certificate does not match the host name: use a name from the certificate in `brokers` and in the brokers' advertised listeners";
   if (code.includes('CERT') || code.includes('SIGNATURE'))
-    return '. The certificate is not signed by an authority that Node trusts: pass it as `ssl.ca`';
+    return '. The certificate is not signed by a CA that Node trusts: pass the CA certificate as `ssl.ca`';
   if (
     usesTls &&
     (code === 'ERR_SSL_WRONG_VERSION_NUMBER' ||
       code === 'EPROTO' ||
       error.message.includes('before secure TLS connection'))
   )
-    return '. The listener does not speak TLS: leave `ssl` out, or use the port of the TLS listener';
+    return '. The listener does not use TLS: remove `ssl`, or use the port of the TLS listener';
   if ((error.message.includes('closed') || code === 'ECONNRESET') && !usesTls)
-    return '. A listener with TLS closes plain connections: set `ssl` if it is one';
+    return '. TLS listeners close plaintext connections: if this listener requires TLS, set `ssl`';
   return '';
 }

@@ -87,10 +87,10 @@ describe('options', () => {
       expect.stringContaining('unencrypted to kafka-1, .internal'),
     ]);
     expect(limits({ sasl, ssl: { rejectUnauthorized: false } })).toEqual([
-      expect.stringContaining('can pass for the cluster'),
+      expect.stringContaining('can impersonate the cluster'),
     ]);
     expect(limits({ sasl, ssl: { checkServerIdentity: () => undefined } })).toEqual([
-      expect.stringContaining('checkServerIdentity is your own'),
+      expect.stringContaining('checkServerIdentity replaces hostname verification'),
     ]);
     expect(limits({ sasl, ssl: true })).toEqual([]);
     expect(limits({ sasl: { ...sasl, mechanism: 'scram-sha-512' } })).toEqual([]);

@@ -32,61 +32,124 @@ import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
 
 /**
- * Options of {@link createKafkaTransport}. A kafkajs `KafkaConfig` can be passed as it is: the names it uses are understood beside
- * ours (`connectionTimeout` is `connectionTimeoutMs`, and so on).
+ * Options of {@link createKafkaTransport}. A kafkajs `KafkaConfig` can be passed unchanged: its option names are
+ * accepted as aliases (`connectionTimeout` for `connectionTimeoutMs`, and so on).
  */
 export interface KafkaTransportOptions {
   /**
-   * Bootstrap brokers as a list or a comma-separated string, or a function that returns them. Each is `host:port`; the port defaults
-   * to 9092. A scheme is allowed and must agree with `ssl` and `sasl`. Outside a function, `SSL://` and `SASL_SSL://` default `ssl` to true.
+   * Bootstrap brokers (`bootstrap.servers`) as a list or a comma-separated string, or a function that returns them.
+   * Each is `host:port`; the port defaults to 9092. A scheme is allowed and must agree with `ssl` and `sasl`. Outside a
+   * function, `SSL://` and `SASL_SSL://` default `ssl` to true.
    */
   readonly brokers:
     | string
     | readonly string[]
     | (() => string | readonly string[] | Promise<string | readonly string[]>);
-  /** Shown in the broker's logs and metrics, and what client quotas go by. Default `sendonce`. */
+  /**
+   * The client ID (`client.id`), used in broker logs, metrics and quotas.
+   * @defaultValue `'sendonce'`
+   */
   readonly clientId?: string | undefined;
-  /** `true`, or options of Node's `tls.connect` such as `ca`, `cert`, `key`. PEM may have a literal `\n` for each line break. Default: no TLS. */
+  /**
+   * Enables TLS: `true`, or options of Node's `tls.connect` such as `ca`, and `cert` and `key` for mTLS. PEM text may
+   * use a literal `\n` for each line break.
+   * @defaultValue `false`, unless a scheme in `brokers` requires TLS
+   */
   readonly ssl?: boolean | ConnectionOptions | undefined;
-  /** Mechanism and credentials, or a mechanism of one's own with `authenticationProvider`, as kafkajs takes them. Default: none. */
+  /**
+   * The SASL mechanism and credentials, or a custom mechanism with `authenticationProvider`, in kafkajs's format.
+   * @defaultValue none
+   */
   readonly sasl?: SaslOptions | SaslPlugIn | undefined;
   /**
-   * Hosts that may be sent credentials which anybody on the way can read: as `brokers` and the cluster's metadata name them, or
-   * `.example.net` for all names that end so. Without `ssl`, only SCRAM keeps a secret to itself. Default: none.
+   * Hosts that may receive SASL credentials without TLS, as named in `brokers` and in the cluster's metadata.
+   * `.example.net` matches every name with that suffix. Without `ssl`, every mechanism except SCRAM requires this
+   * option.
+   * @defaultValue none
    */
   readonly unencryptedCredentialsTo?: readonly string[] | undefined;
-  /** Makes the sockets, as kafkajs's option does. Default: Node's `net` and `tls`. */
+  /**
+   * Creates sockets, like the kafkajs option of the same name.
+   * @defaultValue Node's `net` and `tls`
+   */
   readonly socketFactory?: SocketFactory | undefined;
-  /** Time to open a connection, TLS included. Default 5000. */
+  /**
+   * Timeout for opening a connection, including the TLS handshake.
+   * @defaultValue `5000`
+   */
   readonly connectionTimeoutMs?: number | undefined;
-  /** Time for SASL on top of that. Default 5000. */
+  /**
+   * Additional time allowed for SASL authentication.
+   * @defaultValue `5000`
+   */
   readonly authenticationTimeoutMs?: number | undefined;
-  /** A session that the broker limits is renewed this long before it ends, or after 80 % of it. Default 10000. */
+  /**
+   * How long before its expiry a SASL session is renewed (KIP-368). Renewal never starts before 80% of the session has
+   * passed.
+   * @defaultValue `10000`
+   */
   readonly reauthenticationThresholdMs?: number | undefined;
-  /** Time limit of metadata and producer-id requests; produce requests bring their own. Default 5000. */
+  /**
+   * Timeout for Metadata and InitProducerId requests. Produce requests carry their own timeout.
+   * @defaultValue `5000`
+   */
   readonly requestTimeoutMs?: number | undefined;
-  /** Whether asking for a topic that does not exist may create it, where the broker allows that. Default false. */
+  /**
+   * Whether a Metadata request may create a missing topic, if the broker has `auto.create.topics.enable` set.
+   * @defaultValue `false`
+   */
   readonly allowAutoTopicCreation?: boolean | undefined;
-  /** Opens connections instead of this package; then `ssl`, `sasl` and `socketFactory` are its own business and can't be given here. */
+  /**
+   * Replaces the built-in connection setup. It is responsible for TLS and SASL, so it cannot be combined with `ssl`,
+   * `sasl`, `unencryptedCredentialsTo` or `socketFactory`.
+   * @defaultValue the built-in opener
+   */
   readonly connectionOpener?: ConnectionOpener | undefined;
-  /** Clock and timers. Default: the platform's. */
+  /**
+   * The clock and timers, replaceable in tests.
+   * @defaultValue the platform's clock and timers
+   */
   readonly runtime?: Runtime | undefined;
 
-  /** kafkajs's name of `connectionTimeoutMs`. */
+  /**
+   * kafkajs alias of `connectionTimeoutMs`.
+   * @defaultValue `5000`
+   */
   readonly connectionTimeout?: number | undefined;
-  /** kafkajs's name of `authenticationTimeoutMs`. */
+  /**
+   * kafkajs alias of `authenticationTimeoutMs`.
+   * @defaultValue `5000`
+   */
   readonly authenticationTimeout?: number | undefined;
-  /** kafkajs's name of `reauthenticationThresholdMs`. */
+  /**
+   * kafkajs alias of `reauthenticationThresholdMs`.
+   * @defaultValue `10000`
+   */
   readonly reauthenticationThreshold?: number | undefined;
-  /** kafkajs's name of `requestTimeoutMs`. */
+  /**
+   * kafkajs alias of `requestTimeoutMs`.
+   * @defaultValue `5000`
+   */
   readonly requestTimeout?: number | undefined;
-  /** kafkajs's. Time limits are always enforced (rule T4): `false` is a `ConfigError`. */
+  /**
+   * Accepted for kafkajs compatibility. Timeouts are always enforced, so `false` throws a `ConfigError`.
+   * @defaultValue `true`
+   */
   readonly enforceRequestTimeout?: boolean | undefined;
-  /** kafkajs's. Has no effect: a transport never retries (rule T1), the producer does. */
+  /**
+   * Accepted for kafkajs compatibility and ignored: the producer retries, the transport never does.
+   * @defaultValue none
+   */
   readonly retry?: object | undefined;
-  /** kafkajs's. Has no effect: nothing is logged here, errors and the producer's events say what happened. */
+  /**
+   * Accepted for kafkajs compatibility and ignored: the transport reports through errors and producer events, not logs.
+   * @defaultValue none
+   */
   readonly logLevel?: number | undefined;
-  /** kafkajs's. Has no effect, as `logLevel`. */
+  /**
+   * Accepted for kafkajs compatibility and ignored, like `logLevel`.
+   * @defaultValue none
+   */
   readonly logCreator?: unknown | undefined;
 }
 
@@ -114,16 +177,16 @@ const readClientId: FieldReader<string> = (given = 'sendonce', field) => {
   throw new ConfigError(`${field} must be at most ${longestClientIdBytes} bytes long.`, [field]);
 };
 
-/** Time limits are ours to keep: without them a request can hang for ever. */
+/** Timeouts cannot be disabled: a request could hang forever. */
 const readEnforced: FieldReader<boolean> = (given = true, field) => {
   if (flag(given, field)) return true;
   throw new ConfigError(
-    `${field}: false is not possible: a request without a time limit can hang for ever. Leave it out.`,
+    `${field}: false is not supported, because a request without a timeout can hang forever. Remove the option.`,
     [field],
   );
 };
 
-/** An option of kafkajs's that is taken for the sake of those who pass a whole `KafkaConfig`. */
+/** Accepts and ignores a kafkajs option, so that a whole `KafkaConfig` can be passed. */
 const withoutEffect: FieldReader<undefined> = () => undefined;
 
 const timer = (minMs: number) => optional(duration(undefined, { minMs, maxMs: longestTimerMs }));
@@ -134,7 +197,7 @@ const readers = {
   ssl: readSsl,
   sasl: optional(readSasl),
   unencryptedCredentialsTo: optional(readHosts),
-  socketFactory: optional(callback<SocketFactory>('that makes a socket')),
+  socketFactory: optional(callback<SocketFactory>('that creates a socket')),
   connectionTimeoutMs: timer(1),
   authenticationTimeoutMs: timer(1),
   reauthenticationThresholdMs: timer(0),
@@ -162,14 +225,14 @@ const readersOfNull = Object.fromEntries(
   ]),
 ) as FieldReaders<ReadOptions>;
 
-/** Checks every option. Throws `ConfigError` that names the field. What may hold a secret is never shown. */
+/** Validates all options. A `ConfigError` names the field, but never shows a value that may hold a secret. */
 export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions {
   const read = readOptions<ReadOptions>('createKafkaTransport', options, readersOfNull);
   checkOpener(read);
   const { brokers, clientId, sasl, socketFactory, allowAutoTopicCreation, connectionOpener, runtime } = read;
   const ssl = read.ssl ?? (!connectionOpener && Array.isArray(brokers) && requiresTls(brokers));
   const bootstrap = bootstrapOf(brokers, connectionOpener ? {} : { ssl: ssl !== false, sasl: sasl !== undefined });
-  checkCredentialsAreKept({ ...read, ssl });
+  checkCredentialsAreProtected({ ...read, ssl });
   return {
     bootstrap,
     clientId,
@@ -187,7 +250,7 @@ export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions 
   };
 }
 
-/** Our name of an option, or kafkajs's. */
+/** Reads an option by its own name or its kafkajs alias. */
 function eitherName<K extends keyof ReadOptions>(read: ReadOptions, ours: K, theirs: K): ReadOptions[K] {
   if (read[ours] !== undefined && read[theirs] !== undefined) {
     throw new ConfigError(`${ours} and ${theirs} are the same option. Keep one of them.`, [ours, theirs]);
@@ -211,12 +274,12 @@ function readHosts(given: unknown, field: string): readonly string[] {
   ]);
 }
 
-/** Whoever reads a password on its way has it for good, so nobody sends one by having forgotten a setting. */
-function checkCredentialsAreKept({ ssl, sasl, unencryptedCredentialsTo }: ReadOptions): void {
+/** A leaked password cannot be taken back, so sending one unencrypted requires an explicit opt-in. */
+function checkCredentialsAreProtected({ ssl, sasl, unencryptedCredentialsTo }: ReadOptions): void {
   if (sasl === undefined || ssl || !showsCredentials(sasl) || unencryptedCredentialsTo?.length) return;
   throw new ConfigError(
-    `sasl.mechanism ${mechanismName(sasl)} without ssl shows the credentials to everybody on the way. Set ssl: true and use the port of the TLS listener, ` +
-      'or use SCRAM. If the network is yours alone, name the hosts that may get them so: unencryptedCredentialsTo.',
+    `sasl.mechanism ${mechanismName(sasl)} without ssl sends the credentials unencrypted. Set ssl: true and use the port of the TLS listener, ` +
+      'or use SCRAM. On a trusted network, list the hosts that may receive them in unencryptedCredentialsTo.',
     ['sasl.mechanism', 'ssl'],
   );
 }
@@ -229,7 +292,7 @@ function checkOpener({ ssl, sasl, unencryptedCredentialsTo, socketFactory, conne
   const [first] = given;
   if (first) {
     throw new ConfigError(
-      `connectionOpener opens connections by itself, so ${first[0]} would have no effect. Give it to the opener instead.`,
+      `${first[0]} has no effect with connectionOpener, which opens its own connections. Configure it in the opener instead.`,
       ['connectionOpener', ...given.map(([name]) => name)],
     );
   }
@@ -260,7 +323,7 @@ function readSasl(given: unknown, field: string): SaslOptions | SaslPlugIn {
   const required = requiredFields[bareMechanism.toLowerCase()];
   if (!required) {
     const known = Object.keys(requiredFields).join(', ');
-    return wrong('mechanism', `is none of ${known}. Another one needs sasl.authenticationProvider.`);
+    return wrong('mechanism', `must be one of ${known}. Other mechanisms require sasl.authenticationProvider.`);
   }
   for (const name of required) {
     const value = fields[name];
@@ -283,19 +346,22 @@ function bootstrapOf(brokers: ReadOptions['brokers'], security: ListenerSecurity
   return async () => addresses;
 }
 
-/** Where the addresses come from may start late, as brokers may. What it throws may hold a secret, so that is only the cause. */
+/**
+ * Service discovery may start late, so failures are retriable. Its error may hold a secret, so it appears only as the
+ * cause.
+ */
 async function discover(brokers: () => unknown): Promise<BootstrapBroker[]> {
   const details = { sent: 'no', kind: 'unreachable', code: 'NO_BROKER_REACHABLE' } as const;
   let found: unknown;
   try {
     found = await brokers();
   } catch (cause) {
-    throw new TransportError('No broker can be reached: the function `brokers` failed. This error’s cause says how.', {
+    throw new TransportError('No broker can be reached: the `brokers` function failed. See this error’s cause.', {
       ...details,
       cause,
     });
   }
   if (found === '' || (Array.isArray(found) && found.length === 0))
-    throw new TransportError('No broker can be reached: the function `brokers` returned no address.', details);
+    throw new TransportError('No broker can be reached: the `brokers` function returned no address.', details);
   return parseBrokers(found);
 }

@@ -78,6 +78,6 @@ test('a body that can’t be encoded rejects, and the requests beside it are ser
   broker.onRequest = (request) => answer(request, fetch, {});
   const wrong = transport.request(null, fetch, { rackId: null as never }, options);
   const right = transport.request(null, fetch, {}, options);
-  await expect(wrong).rejects.toThrow("rackId can't be null");
+  await expect(wrong).rejects.toThrow('rackId must not be null');
   expect((await right).version).toBe(12);
 });

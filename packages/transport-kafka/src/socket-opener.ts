@@ -19,7 +19,7 @@ export interface SocketOpenerOptions extends DialOptions {
   readonly unencryptedCredentialsTo: readonly string[];
 }
 
-/** Opens connections with Node's own TCP and TLS, and logs in where credentials are given. */
+/** Opens connections with Node's TCP and TLS, and authenticates if `sasl` is set. */
 export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): ConnectionOpener {
   return {
     open: async (address, signal) => {
@@ -72,7 +72,7 @@ async function open(
   }
 }
 
-/** Metadata names addresses too, and must not be able to choose who reads the credentials. */
+/** Checked per connection, so that metadata cannot redirect unencrypted credentials to another host. */
 function checkMayLogIn(
   address: BrokerAddress,
   sasl: SaslOptions | SaslPlugIn,
@@ -80,12 +80,12 @@ function checkMayLogIn(
 ): void {
   if (ssl || !showsCredentials(sasl)) return;
   const host = address.host.toLowerCase();
-  // An IPv6 address may end in any text, its zone, and leads to the same place whatever that says.
+  // An IPv6 zone ID can be any text without changing the destination, so suffixes match only host names.
   const isName = !/[:%]/.test(host);
   const isMeant = (allowed: string) => (allowed.startsWith('.') ? isName && host.endsWith(allowed) : host === allowed);
   if (unencryptedCredentialsTo.some((allowed) => isMeant(allowed.toLowerCase()))) return;
   throw new TransportError(
-    `No credentials were sent to ${addressText(address)}: they would go unencrypted, and \`unencryptedCredentialsTo\` does not name that host. Set \`ssl\`, or add it.`,
+    `No credentials were sent to ${addressText(address)}: the connection is unencrypted and the host is not in \`unencryptedCredentialsTo\`. Set \`ssl\`, or add the host.`,
     { sent: 'no', code: 'CREDENTIALS_WITHHELD' },
   );
 }

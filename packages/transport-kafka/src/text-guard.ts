@@ -1,28 +1,28 @@
 import { inOneLine } from '@sendonce/producer-core/transport';
 
-/** Fields of `sasl` that say who somebody is, not what only they know. */
+/** Fields of `sasl` that are not secret. */
 const publicFields = new Set(['mechanism', 'username', 'authorizationIdentity']);
 const shortestSecret = 3;
-/** Tokens change with each session; answers about an older one than these are no longer under way. */
+/** Tokens change with each session; no response can still refer to an older one. */
 const rememberedTokens = 8;
 const longestText = 300;
 
 /**
- * Every text that came from outside goes through here, once, where it enters: a broker's, a certificate's, a token provider's. What
- * comes out may stand in an error or a log: it has no secret of ours, no line of its own, and an end.
+ * Sanitizes external text (from a broker, certificate or token provider) once, where it enters, for use in errors and
+ * logs: masks secrets, removes line breaks and limits the length.
  */
 export class TextGuard {
   readonly #secrets = new Set<string>();
   readonly #tokens: string[] = [];
 
-  /** Takes the transport's option `sasl`. */
+  /** Takes the transport's `sasl` option. */
   constructor(sasl: object = {}) {
     for (const [field, value] of Object.entries(sasl)) {
       if (typeof value === 'string' && !publicFields.has(field)) this.#secrets.add(value);
     }
   }
 
-  /** A secret that was made for one session. */
+  /** Registers a per-session secret. */
   addToken(token: string): void {
     this.#tokens.push(token);
     if (this.#tokens.length > rememberedTokens) this.#tokens.shift();

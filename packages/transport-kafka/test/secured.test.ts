@@ -140,13 +140,13 @@ describe('TLS and SASL on a real broker', () => {
   });
 
   test('TLS to a plain port is told so', async () => {
-    expect((await refusal('plain', { ssl: true })).message).toContain('does not speak TLS');
+    expect((await refusal('plain', { ssl: true })).message).toContain('does not use TLS');
   });
 
   test('an authority that nobody trusts, and a name that the certificate does not have', async () => {
     expect((await refusal('tls', { ssl: true })).message).toContain('`ssl.ca`');
     const otherName = { ssl: { ...trusted().ssl, servername: 'kafka.example.net' } };
-    expect((await refusal('tls', otherName)).message).toContain('certificate is for other names');
+    expect((await refusal('tls', otherName)).message).toContain('certificate does not match the host name');
   });
 
   test('KIP-368: a session is renewed under load, past its end, without an error and in order', async () => {

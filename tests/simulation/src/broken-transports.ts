@@ -67,9 +67,9 @@ export const brokenTransports: readonly BrokenProducer[] = [
     patches: [
       {
         file: transport,
-        find: 'return this.#ask(brokerId, produceConnection, produceQuestion(request, this.#produceContext), request.timeoutMs);',
+        find: 'return this.#send(brokerId, produceConnection, produceRequest(request, this.#produceContext), request.timeoutMs);',
         replace: `const ask = () =>
-      this.#ask(brokerId, produceConnection, produceQuestion(request, this.#produceContext), request.timeoutMs);
+      this.#send(brokerId, produceConnection, produceRequest(request, this.#produceContext), request.timeoutMs);
     return ask().catch((error) => (error.code === 'CONNECTION_LOST' ? ask() : Promise.reject(error)));`,
       },
     ],
@@ -81,7 +81,7 @@ export const brokenTransports: readonly BrokenProducer[] = [
     patches: [
       {
         file: connection,
-        find: 'if (this.#inFlight.length > 0 || this.#unanswered.length > 0) reset(tcpSocket);',
+        find: 'if (this.#inFlight.length > 0 || this.#pendingWrites.length > 0) reset(tcpSocket);',
         replace: 'void tcpSocket;',
       },
     ],

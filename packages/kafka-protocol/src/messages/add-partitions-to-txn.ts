@@ -14,7 +14,7 @@ const topicResult = {
   }),
 };
 
-/** Clients send version 3 at most. The later ones are for brokers, which ask about many transactions at once. */
+/** Clients use versions up to 3. Later versions are for brokers, which batch several transactions per request. */
 export const addPartitionsToTxn = new Api('AddPartitionsToTxn', 24, '0-5', '3+', {
   request: {
     transactions: list('4+', {

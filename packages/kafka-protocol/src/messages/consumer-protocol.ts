@@ -1,7 +1,7 @@
 import { EmbeddedMessage } from '../embedded-message.ts';
 import { bytes, int32, list, listOf, string } from '../fields.ts';
 
-/** What a member of a classic group tells the others with JoinGroup: topics, and what it has. */
+/** A classic group member's JoinGroup metadata: its subscribed topics and owned partitions. */
 export const consumerSubscription = new EmbeddedMessage('ConsumerProtocolSubscription', '0-3', {
   topics: listOf('0+', 'string'),
   userData: bytes('0+', { nullable: '0+', default: null }),
@@ -10,7 +10,7 @@ export const consumerSubscription = new EmbeddedMessage('ConsumerProtocolSubscri
   rackId: string('3+', { nullable: '3+', default: null }),
 });
 
-/** What the leader of a classic group gives each member with SyncGroup. */
+/** The assignment that a classic group's leader sends to each member through SyncGroup. */
 export const consumerAssignment = new EmbeddedMessage('ConsumerProtocolAssignment', '0-3', {
   assignedPartitions: list('0+', { topic: string('0+'), partitions: listOf('0+', 'int32') }),
   userData: bytes('0+', { nullable: '0+', default: null }),

@@ -1,9 +1,9 @@
 import { EmbeddedMessage } from '../embedded-message.ts';
 import { bytes, int8, int32, int64, list, listOf, string, struct, uuid } from '../fields.ts';
 
-/** Keys of records in `__consumer_offsets`: the version says what the record is about. */
+/** Record keys in `__consumer_offsets`: the version identifies the record type. */
 
-/** How far a group is in a partition. */
+/** Key of a group's committed offset for a partition. */
 export const offsetCommitKey = new EmbeddedMessage('OffsetCommitKey', '1', {
   group: string('1'),
   topic: string('1'),
@@ -24,7 +24,7 @@ export const offsetCommitValue = new EmbeddedMessage(
   '4+',
 );
 
-/** A group of the classic protocol, with its members. */
+/** Key of a classic group's metadata and members. */
 export const groupMetadataKey = new EmbeddedMessage('GroupMetadataKey', '2', { group: string('2') });
 
 export const groupMetadataValue = new EmbeddedMessage(
@@ -50,7 +50,7 @@ export const groupMetadataValue = new EmbeddedMessage(
   '4+',
 );
 
-/** A group of KIP-848. */
+/** Key of a KIP-848 consumer group's metadata. */
 export const consumerGroupMetadataKey = new EmbeddedMessage('ConsumerGroupMetadataKey', '3', {
   groupId: string('3'),
 });
@@ -65,7 +65,7 @@ export const consumerGroupMetadataValue = new EmbeddedMessage(
   '0+',
 );
 
-/** What a member of such a group said of itself. */
+/** Key of a consumer group member's metadata and subscription. */
 export const consumerGroupMemberMetadataKey = new EmbeddedMessage('ConsumerGroupMemberMetadataKey', '5', {
   groupId: string('5'),
   memberId: string('5'),
@@ -95,7 +95,7 @@ export const consumerGroupMemberMetadataValue = new EmbeddedMessage(
   '0+',
 );
 
-/** For which epoch of the group the partitions were dealt. */
+/** Key of the group epoch for which the target assignment was computed. */
 export const consumerGroupTargetAssignmentMetadataKey = new EmbeddedMessage(
   'ConsumerGroupTargetAssignmentMetadataKey',
   '6',
@@ -111,7 +111,7 @@ export const consumerGroupTargetAssignmentMetadataValue = new EmbeddedMessage(
 
 const partitionsOfTopics = () => list('0+', { topicId: uuid('0+'), partitions: listOf('0+', 'int32') });
 
-/** What a member is to have. */
+/** Key of a member's target assignment. */
 export const consumerGroupTargetAssignmentMemberKey = new EmbeddedMessage(
   'ConsumerGroupTargetAssignmentMemberKey',
   '7',
@@ -125,7 +125,7 @@ export const consumerGroupTargetAssignmentMemberValue = new EmbeddedMessage(
   '0+',
 );
 
-/** What a member has, and what it is giving back. */
+/** Key of a member's current assignment and its partitions pending revocation. */
 export const consumerGroupCurrentMemberAssignmentKey = new EmbeddedMessage(
   'ConsumerGroupCurrentMemberAssignmentKey',
   '8',
@@ -145,7 +145,7 @@ export const consumerGroupCurrentMemberAssignmentValue = new EmbeddedMessage(
   '0+',
 );
 
-/** The topics that a pattern stands for. */
+/** Key of the topics that a subscription regex resolves to. */
 export const consumerGroupRegularExpressionKey = new EmbeddedMessage('ConsumerGroupRegularExpressionKey', '16', {
   groupId: string('16'),
   regularExpression: string('16'),

@@ -1,7 +1,7 @@
 import { Api } from '../api.ts';
 import { bool, int16, int32, list, listOf, string, uuid } from '../fields.ts';
 
-/** Kafka's way to say that nobody asked what the client may do. */
+/** Kafka's sentinel for authorized operations that were not requested. */
 const notAsked = -2_147_483_648;
 
 export const metadata = new Api('Metadata', 3, '0-13', '9+', {

@@ -6,7 +6,7 @@ export const transactionLogKey = new EmbeddedMessage('TransactionLogKey', '0', {
   transactionalId: string('0+'),
 });
 
-/** Value of a record in `__transaction_state`: the newest one of a transactional id is its state. */
+/** Value of a record in `__transaction_state`. The latest record for a transactional ID is its state. */
 export const transactionLogValue = new EmbeddedMessage(
   'TransactionLogValue',
   '0-1',

@@ -5,7 +5,7 @@ import {
   TransportError,
 } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
-import { produceQuestion } from '../protocol/produce.ts';
+import { produceRequest } from '../protocol/produce.ts';
 import {
   int8,
   int32,
@@ -49,7 +49,7 @@ function produce(
     partitions: [{ topic: 'payments', partition: 0, batch: Buffer.from(text) }],
   };
   return new Promise((resolve, reject) =>
-    link.submit(new ApiCall(produceQuestion(request, context), resolve, reject), timeoutMs),
+    link.submit(new ApiCall(produceRequest(request, context), resolve, reject), timeoutMs),
   );
 }
 
@@ -124,9 +124,9 @@ describe('BrokerLink', () => {
 
   test.each([
     ['an absurd length', Buffer.from('HTTP/1.1 400 Bad Request\r\n'), 'web server'],
-    ['a negative length', int32(-5), 'frame of -5 bytes'],
-    ['a reply that nobody asked for', Buffer.concat([int32(8), int32(777), int32(0)]), 'request 777'],
-    ['a reply that ends too early', Buffer.concat([int32(6), int32(1), int8(0, 2)]), 'list claims'],
+    ['a negative length', int32(-5), 'frame declares -5 bytes'],
+    ['a reply that nobody asked for', Buffer.concat([int32(8), int32(777), int32(0)]), 'correlation ID 777'],
+    ['a reply that ends too early', Buffer.concat([int32(6), int32(1), int8(0, 2)]), 'array declares'],
   ])('a broker that sends %s loses its connection, with a typed error', async (_, bytes, words) => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
@@ -154,7 +154,7 @@ describe('BrokerLink', () => {
     });
     const error = await rejection(produce(link, 'a'));
     expect(error).toMatchObject({ sent: 'no', code: 'CONNECTION_FAILED' });
-    expect(error.message).toContain('did not answer within 100 ms');
+    expect(error.message).toContain('timed out after 100 ms');
     link.close();
   });
 

@@ -12,26 +12,26 @@ export interface LinkOptions {
   readonly opener: ConnectionOpener;
   readonly runtime: Runtime;
   readonly clientId: string;
-  /** From the first packet to the agreed versions. */
+  /** Covers connecting, authentication and version negotiation. */
   readonly openTimeoutMs: number;
   readonly usesSasl: boolean;
-  /** How long before a session ends its successor is opened, at most. */
+  /** The longest time before a SASL session expires at which its replacement is opened. */
   readonly reauthenticationThresholdMs: number;
 }
 
-/** While something else is being found out. */
+/** Renewal is postponed by this long while the connection is being probed. */
 const renewalPauseMs = 200;
 
 /**
- * The way to one broker: at most one connection in use, opened when the first call needs it. Calls reach the broker in the order
- * of `submit` (T3). A call that passed its deadline costs the connection (T4), and with it every call that was under way or
- * waiting: whoever made them decides what comes next and in which order.
+ * A link to one broker: at most one active connection, opened on the first call. Calls reach the broker in `submit`
+ * order (T3). A request timeout drops the connection (T4) and fails every in-flight or queued call, so that callers
+ * control the order of retries.
  */
 export class BrokerLink {
   readonly address: string;
   readonly #options: LinkOptions;
   #state: LinkState = { name: 'idle' };
-  /** Calls that no connection took yet. The callers bound it: five produce requests, or one other request at a time. */
+  /** Calls not yet sent. Callers bound the queue: five Produce requests, or one other request at a time. */
   #waiting: Call[] = [];
   #opening: Promise<void> | null = null;
   #abort: AbortController | null = null;
@@ -54,7 +54,7 @@ export class BrokerLink {
     return this.#connection !== null;
   }
 
-  /** Sends the call as soon as there is a connection and room on it. */
+  /** Sends the call as soon as a connection is open and writable. */
   submit(call: Call, timeoutMs: number): void {
     const state = this.#state;
     if (state.name === 'closed') {
@@ -66,7 +66,7 @@ export class BrokerLink {
     if (deadlineMs < this.#deadlineTimerAtMs) this.#armDeadlineTimer(deadlineMs);
     if (
       this.#waiting.length === 0 &&
-      (state.name === 'ready' || state.name === 'renewing' || state.name === 'doubting') &&
+      (state.name === 'ready' || state.name === 'renewing' || state.name === 'probing') &&
       state.connection.canSend
     ) {
       state.connection.send(call);
@@ -77,14 +77,14 @@ export class BrokerLink {
     if (state.name === 'idle') void this.#track(this.#openFirst());
   }
 
-  /** Resolves when there is a connection; rejects with what prevented it. */
+  /** Resolves once connected; rejects with the connection error. */
   connect(): Promise<void> {
     if (this.#state.name === 'closed') return Promise.reject(closedError());
     if (this.#connection) return Promise.resolve();
     return this.#opening ?? this.#track(this.#openFirst());
   }
 
-  /** For good. Calls under way and waiting ones fail with `error`. */
+  /** Closes the link permanently. In-flight and queued calls fail with `error`. */
   close(error: TransportError = closedError()): void {
     if (this.#state.name === 'closed') return;
     const old = this.#state;
@@ -108,12 +108,12 @@ export class BrokerLink {
     this.#state = to;
   }
 
-  /** The connection that is being opened, for whoever asks meanwhile. */
+  /** Shares the connection attempt with concurrent callers. */
   #track(opening: Promise<void>): Promise<void> {
     const tracked = opening.finally(() => {
       if (this.#opening === tracked) this.#opening = null;
     });
-    tracked.catch(() => {}); // the waiting calls are told, and there may be nobody else
+    tracked.catch(() => {}); // queued calls get the error, and there may be no other listener
     this.#opening = tracked;
     return tracked;
   }
@@ -131,7 +131,7 @@ export class BrokerLink {
   }
 
   #onOpenFailed(error: TransportError): void {
-    if (this.#state.name !== 'opening') return; // closed meanwhile, and everybody was told
+    if (this.#state.name !== 'opening') return; // closed meanwhile, which failed all calls
     this.#go({ name: 'idle' });
     this.#failWaiting(error);
   }
@@ -141,18 +141,15 @@ export class BrokerLink {
     this.#pump();
   }
 
-  /** A connection on which the versions are agreed. */
+  /** Opens a connection and negotiates API versions. */
   async #open(): Promise<Connection> {
     const { address, opener, runtime, openTimeoutMs } = this.#options;
     const abort = new AbortController();
     this.#abort = abort;
-    const timeout = new TransportError(
-      `${this.address} did not answer within ${openTimeoutMs} ms while the connection was being opened.`,
-      {
-        sent: 'no',
-        code: 'CONNECTION_FAILED',
-      },
-    );
+    const timeout = new TransportError(`Connection setup with ${this.address} timed out after ${openTimeoutMs} ms.`, {
+      sent: 'no',
+      code: 'CONNECTION_FAILED',
+    });
     const cancelTimeout = scheduleLastCall(runtime, openTimeoutMs, () => abort.abort(timeout));
     let connection: Connection | null = null;
     try {
@@ -166,7 +163,7 @@ export class BrokerLink {
       abort.signal.removeEventListener('abort', onAbort);
       abort.signal.throwIfAborted();
       if (connection.isClosed)
-        throw new TransportError(`${this.address} closed the connection at once.`, {
+        throw new TransportError(`${this.address} closed the connection immediately after it was opened.`, {
           sent: 'no',
           code: 'CONNECTION_LOST',
         });
@@ -212,7 +209,8 @@ export class BrokerLink {
   #onClosed(connection: Connection, error: TransportError): void {
     const state = this.#state;
     if (state.name === 'draining' && state.fresh === connection) {
-      // Lost before it was used: the old one serves on, and another successor is tried once, since the session's end is near.
+      // The replacement was lost before use. Keep the old connection and retry only once, since its session expires
+      // soon.
       this.#go({ name: 'ready', connection: state.connection });
       const nowMs = this.#options.runtime.monotonicMs();
       this.#cancelRenewal();
@@ -227,7 +225,7 @@ export class BrokerLink {
         this.#go({ name: 'idle' });
         break;
       case 'renewing':
-      case 'doubting':
+      case 'probing':
         this.#go({ name: 'opening' });
         break;
       case 'draining':
@@ -252,7 +250,9 @@ export class BrokerLink {
     );
   }
 
-  /** One timer for all calls: it may ring for one that was answered long ago, and is then set for the earliest of the others. */
+  /**
+   * One timer serves all calls. It may fire for a completed call, and is then set for the earliest remaining deadline.
+   */
   #onDeadline(): void {
     this.#cancelDeadlineTimer = null;
     this.#deadlineTimerAtMs = Number.POSITIVE_INFINITY;
@@ -272,7 +272,7 @@ export class BrokerLink {
 
   #dropForTimeout(connection: Connection, nowMs: number): void {
     const bystander = new TransportError(
-      `The connection to ${this.address} was dropped because another request on it got no answer in time.`,
+      `The connection to ${this.address} was dropped because another request on it timed out.`,
       {
         sent: 'maybe',
         code: 'CONNECTION_LOST',
@@ -282,80 +282,80 @@ export class BrokerLink {
   }
 
   /**
-   * A broker may ask for a pause of any length, and is believed for as long as requests may wait. Then the next one tries a new
-   * connection: a broker that means it says so again there, with its answer.
+   * Throttling is honoured only up to the request timeout. The next request then uses a new connection, where a broker
+   * that still throttles will report it again.
    */
   #throttledTooLongError(): TransportError {
     return new TransportError(
-      `The connection to ${this.address} was dropped: the broker asked for a pause that is longer than requests may wait.`,
+      `The connection to ${this.address} was dropped: the broker throttled it for longer than the request timeout. Check the client's quotas.`,
       { sent: 'no', code: 'CONNECTION_LOST' },
     );
   }
 
   #timeoutError(sent: 'no' | 'maybe'): TransportError {
-    const what = sent === 'no' ? 'could not be sent' : 'was not answered';
-    return new TransportError(`A request to ${this.address} ${what} within its time limit.`, {
+    const what = sent === 'no' ? 'before it could be sent' : 'waiting for the response';
+    return new TransportError(`A request to ${this.address} timed out ${what}.`, {
       sent,
       code: 'REQUEST_TIMEOUT',
     });
   }
 
-  // ---- connections that say nothing
+  // ---- dead-connection detection
 
-  /** Another connection tells whether this one is dead or its broker busy. */
+  /** Opens a probe connection to distinguish a dead connection from a busy broker. */
   #onSilent(connection: Connection, silenceMs: number): void {
     if (this.#state.name !== 'ready') return;
-    this.#go({ name: 'doubting', connection });
-    void this.#track(this.#openBeside(connection, connection.replies, silenceMs));
+    this.#go({ name: 'probing', connection });
+    void this.#track(this.#openProbe(connection, connection.replies, silenceMs));
   }
 
-  async #openBeside(doubted: Connection, replies: number, silenceMs: number): Promise<void> {
+  async #openProbe(suspect: Connection, replies: number, silenceMs: number): Promise<void> {
     let fresh: Connection;
     try {
       fresh = await this.#open();
     } catch (error) {
-      this.#onBesideFailed(doubted, replies, silenceMs, error as TransportError);
+      this.#onProbeFailed(suspect, replies, silenceMs, error as TransportError);
       throw error;
     }
     if (this.#state.name === 'opening') {
-      // The old connection ended while we waited.
+      // The old connection closed while the probe was opening.
       this.#scheduleRenewal(fresh);
       this.#use(fresh);
-    } else if (this.#state.name !== 'doubting' || doubted.replies !== replies) {
+    } else if (this.#state.name !== 'probing' || suspect.replies !== replies) {
       fresh.close(closedError());
-      if (this.#state.name === 'doubting') this.#use(doubted);
+      if (this.#state.name === 'probing') this.#use(suspect);
     } else {
-      this.#silence.gaveUp();
+      this.#silence.backOff();
       this.#scheduleRenewal(fresh);
       this.#go({ name: 'ready', connection: fresh });
-      const error = this.#silentError(silenceMs, 'while it answered on another connection');
-      doubted.close(error);
+      const error = this.#silentError(silenceMs, 'but responded on another connection');
+      suspect.close(error);
       this.#failWaiting(notSent(error));
     }
   }
 
-  /** A broker that answers neither here nor there: its partitions may have another leader by now, so the callers are told. */
-  #onBesideFailed(doubted: Connection, replies: number, silenceMs: number, error: TransportError): void {
-    if (this.#state.name !== 'doubting') {
+  /** The probe failed too. Partition leaders may have moved, so fail the calls and let callers refresh metadata. */
+  #onProbeFailed(suspect: Connection, replies: number, silenceMs: number, error: TransportError): void {
+    if (this.#state.name !== 'probing') {
       this.#onOpenFailed(error);
       return;
     }
-    this.#use(doubted);
-    if (doubted.replies !== replies) return;
-    this.#silence.gaveUp();
-    // Refused credentials say nothing about a session that was let in before.
+    this.#use(suspect);
+    if (suspect.replies !== replies) return;
+    this.#silence.backOff();
+    // An authentication failure says nothing about an already authenticated session.
     if (!error.retriable) return;
-    doubted.close(this.#silentError(silenceMs, `and let no other connection be opened (${error.message})`));
+    suspect.close(this.#silentError(silenceMs, `and a new connection failed too (${error.message})`));
   }
 
   #silentError(silenceMs: number, how: string): TransportError {
     return new TransportError(
-      `The connection to ${this.address} was dropped: the broker said nothing on it for ${Math.round(silenceMs)} ms, ${how}.`,
+      `The connection to ${this.address} was dropped: the broker sent no response on it for ${Math.round(silenceMs)} ms, ${how}.`,
       { sent: 'maybe', code: 'CONNECTION_LOST' },
     );
   }
 
-  // ---- sessions that end (KIP-368)
+  // ---- SASL session renewal (KIP-368)
 
   #scheduleRenewal({ sessionLifetimeMs }: Connection): void {
     this.#cancelRenewal();
@@ -374,15 +374,15 @@ export class BrokerLink {
   #renew(endsAtMs: number): void {
     this.#renewalTimer = null;
     const state = this.#state;
-    if (state.name === 'doubting') {
-      // Whichever connection stays will be renewed: this one soon, or the other in its own time.
+    if (state.name === 'probing') {
+      // Wait for the probe: if it replaces this connection, it gets its own renewal timer.
       this.#renewalTimer = this.#options.runtime.schedule(renewalPauseMs, () => this.#renew(endsAtMs));
       return;
     }
     if (state.name !== 'ready') return;
     const { connection } = state;
     if (connection.replies <= 1 && connection.inFlight === 0) {
-      // Nobody used this session; the next call opens another.
+      // The session was never used; the next call opens a new one.
       connection.close(closedError());
       return;
     }
@@ -399,7 +399,7 @@ export class BrokerLink {
       throw error;
     }
     this.#scheduleRenewal(fresh);
-    // `opening`: the old connection was lost while we waited.
+    // `opening`: the old connection was lost meanwhile.
     if (this.#state.name === 'opening') this.#use(fresh);
     else if (this.#state.name === 'renewing') this.#startDraining(this.#state.connection, fresh);
     else fresh.close(closedError());
@@ -413,7 +413,7 @@ export class BrokerLink {
     }
     this.#go({ name: 'ready', connection: this.#state.connection });
     const delayMs = retryRenewalAfterMs(endsAtMs - runtime.monotonicMs());
-    // Past its end the broker closes the session itself, and the next call opens another or learns why not.
+    // Once the session expires the broker closes it, and the next call reconnects or gets the error.
     if (delayMs !== null) this.#renewalTimer = runtime.schedule(delayMs, () => this.#renew(endsAtMs));
   }
 

@@ -2,32 +2,32 @@ import type { VersionRange } from '@sendonce/kafka-protocol';
 
 /** Where and how a call writes its request. */
 export interface EncodeTarget {
-  /** The bytes to send, in order. Batches among them are the caller's own buffers. */
+  /** The buffers to send, in order. Record batches are the caller's own buffers. */
   readonly pieces: Uint8Array[];
   readonly clientId: string;
-  /** What the broker speaks, by the request's number. */
+  /** The broker's supported versions, by API key. */
   readonly brokerVersions: ReadonlyMap<number, VersionRange>;
 }
 
-/** One request and what becomes of its answer. Settled exactly once, by one of `answer`, `unanswered` and `fail`. */
+/** One request, settled exactly once by `onResponse`, `onWritten` or `fail`. */
 export interface Call {
-  /** False for acks=0: nothing will come back, and `unanswered` is called when the request was handed to the socket. */
-  readonly expectsReply: boolean;
-  /** Whether the broker may hold its answer back for a reason of its own: then silence doesn't mean that the connection is dead. */
+  /** False for acks=0: there is no response, and `onWritten` is called once the socket has taken the request. */
+  readonly expectsResponse: boolean;
+  /** Whether the broker may legitimately delay the response, so that silence does not indicate a dead connection. */
   readonly mayWait: boolean;
-  /** A longer one is not taken: whoever sends it means harm. */
-  readonly longestReplyBytes: number;
+  /** Larger responses are rejected as malformed. */
+  readonly maxResponseBytes: number;
   /** On the runtime's monotonic clock; set by the link. */
   deadlineMs: number;
   /** Set by the connection. */
   correlationId: number;
-  /** Throws what the caller is to be told, when nothing was added to the pieces. */
+  /** Appends the request to `target`. If it throws, nothing was appended and the caller gets the error. */
   encode(target: EncodeTarget, correlationId: number): void;
   /**
-   * Reads the reply, which begins with its header, and settles. Returns `throttle_time_ms`. Throws before it settled when the reply
-   * makes no sense. The bytes may be overwritten after the call, unless it `ownsBytes`.
+   * Decodes the response, header included, settles the call and returns `throttle_time_ms`. Throws without settling if
+   * the response is malformed. Unless `ownsBytes` is true, the frame may be overwritten afterwards.
    */
-  answer(frame: Buffer, ownsBytes: boolean): number;
-  unanswered(): void;
+  onResponse(frame: Buffer, ownsBytes: boolean): number;
+  onWritten(): void;
   fail(error: Error): void;
 }

@@ -7,30 +7,31 @@ export interface BrokerAddress {
 
 export const addressText = ({ host, port }: BrokerAddress) => `${host}:${port}`;
 
-/** A connection that is ready for requests: connected, encrypted where asked for, authenticated where asked for. */
+/** A connection that is ready for requests: connected and, if configured, encrypted and authenticated. */
 export interface OpenConnection {
   readonly socket: Socket;
   /**
-   * The socket of the operating system: `socket` itself, or the one below it where that is TLS. A connection that is given up is
-   * reset here, so that what the broker has not received yet is dropped and not delivered later. Default: `socket`.
-   * Omitting it for a TLS socket is deprecated and causes the warning `SENDONCE_TLS_SOCKET`: such a socket can only be closed.
+   * The underlying TCP socket. An abandoned connection is reset through it, so that unsent data is discarded rather
+   * than delivered late. Omitting it for a TLS socket, which can only be closed, is deprecated and causes the warning
+   * `SENDONCE_TLS_SOCKET`.
+   * @defaultValue `socket`
    */
   readonly tcpSocket?: Socket | undefined;
   /**
-   * Hands on bytes as they arrive, from the first one that the opener did not use itself. A chunk may be overwritten after the
-   * call. Called once.
+   * Registers the listener for incoming data, starting at the first byte that the opener did not consume. Called once.
+   * A chunk may be overwritten after the listener returns.
    */
   onData(listener: (chunk: Buffer) => void): void;
-  /** How long the broker lets this session live (KIP-368), in milliseconds; 0 when it did not say. */
+  /** The SASL session lifetime reported by the broker (KIP-368), in milliseconds; 0 if the session does not expire. */
   readonly sessionLifetimeMs: number;
 }
 
 export const isTlsSocket = (socket: Socket): boolean => 'encrypted' in socket;
 
 /**
- * Opens connections: TCP, TLS, and credentials where a listener wants some. Whoever writes another opener provides this, and
- * rejects with a `TransportError` whose `sent` is `'no'` (code `AUTHENTICATION_FAILED` and not retriable where credentials are
- * wrong), without a secret in its message or cause. After `signal` aborts, nothing of the attempt may be left.
+ * Opens connections: TCP, TLS and authentication. A custom opener must reject with a `TransportError` that has `sent:
+ * 'no'` and no secret in its message or cause; for invalid credentials, use the non-retriable code
+ * `AUTHENTICATION_FAILED`. It must release all resources of an attempt when `signal` aborts.
  */
 export interface ConnectionOpener {
   open(address: BrokerAddress, signal: AbortSignal): Promise<OpenConnection>;

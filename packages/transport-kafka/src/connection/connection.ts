@@ -7,36 +7,38 @@ import { isTlsSocket, type OpenConnection } from './connection-opener.ts';
 import { reset } from './reset.ts';
 
 /**
- * Bytes that may wait in the socket before further requests wait outside of it, where they can still be refused as not sent.
- * A little more than one request of the default `maxRequestSize`.
+ * Socket buffer limit, slightly above one request of the default `maxRequestSize`. Further requests stay queued, where
+ * they can still fail as not sent.
  */
 const maxBufferedBytes = 2 * 1024 * 1024;
 
 export interface ConnectionOptions {
   readonly opened: OpenConnection;
-  /** For messages. */
+  /** For error messages. */
   readonly address: string;
   readonly clientId: string;
   readonly runtime: Runtime;
   readonly usesSasl: boolean;
-  /** Nothing is sent or answered after this; calls in flight have failed. Called once, never from inside `send`. */
+  /** Called once, after in-flight calls have failed, and never from inside `send`. */
   readonly onClosed: (error: TransportError) => void;
-  /** A reply came in, or a reason to wait has gone. */
+  /** A response arrived or the connection became writable. */
   readonly onProgress: () => void;
 }
 
-/** Requests out, replies in, in one order (T3). Knows no retry, no queue and no time limit; those are the link's. */
+/**
+ * Pipelines requests and matches responses in order (T3). Queueing and timeouts belong to the link; nothing is retried.
+ */
 export class Connection {
   readonly #options: ConnectionOptions;
   readonly #frames = new FrameReader(
     (frame, ownsBytes) => this.#onFrame(frame, ownsBytes),
-    () => this.#inFlight[0]?.longestReplyBytes ?? maxFrameBytes,
+    () => this.#inFlight[0]?.maxResponseBytes ?? maxFrameBytes,
   );
   readonly #inFlight: Call[] = [];
   #target: EncodeTarget;
-  /** Calls that expect no reply, until the system has taken their bytes. */
-  #unanswered: Call[] = [];
-  #newUnanswered = 0;
+  /** acks=0 calls whose bytes the operating system has not accepted yet. */
+  #pendingWrites: Call[] = [];
+  #newPendingWrites = 0;
   #correlationId = 0;
   #isFlushScheduled = false;
   #isThrottled = false;
@@ -49,7 +51,8 @@ export class Connection {
     const { clientId, opened } = options;
     this.#target = { pieces: [], clientId, brokerVersions: new Map([[apiVersions.key, apiVersions.versions]]) };
     const { socket } = opened;
-    // The first of these ends it. After an error TLS stays open, and after the broker's last word Node would first send what waits.
+    // Close on the first of these: a TLS socket stays open after an error, and after `end` Node would still flush
+    // buffered writes.
     socket.on('error', (error) => this.close(this.#lost(error)));
     socket.on('end', () => this.close(this.#lost(null)));
     socket.on('close', () => this.close(this.#lost(null)));
@@ -58,7 +61,7 @@ export class Connection {
     if (socket.destroyed || socket.readableEnded) process.nextTick(() => this.close(this.#lost(null)));
   }
 
-  /** As the broker told: until then it is asked for them alone. */
+  /** Set after negotiation; until then only ApiVersions can be sent. */
   set brokerVersions(brokerVersions: BrokerVersions) {
     this.#target = { ...this.#target, brokerVersions };
   }
@@ -79,8 +82,8 @@ export class Connection {
     return this.#replies;
   }
 
-  /** Whether the broker owes an answer that it has no reason to hold back. */
-  get isOwedAnswer(): boolean {
+  /** Whether the next response is one that the broker has no reason to delay. */
+  get isResponseDue(): boolean {
     const [next] = this.#inFlight;
     return next !== undefined && !next.mayWait;
   }
@@ -89,12 +92,12 @@ export class Connection {
     return this.#isThrottled;
   }
 
-  /** Bytes that the system has not taken yet. */
+  /** Bytes that the operating system has not accepted yet. */
   get bufferedBytes(): number {
     return this.#options.opened.socket.writableLength;
   }
 
-  /** Of the session, as the broker told when it began; 0 when it did not. */
+  /** The SASL session lifetime reported by the broker; 0 if unlimited. */
   get sessionLifetimeMs(): number {
     return this.#options.opened.sessionLifetimeMs;
   }
@@ -120,30 +123,30 @@ export class Connection {
       call.fail(error as Error);
       return;
     }
-    if (call.expectsReply) this.#inFlight.push(call);
+    if (call.expectsResponse) this.#inFlight.push(call);
     else {
-      this.#unanswered.push(call);
-      this.#newUnanswered++;
+      this.#pendingWrites.push(call);
+      this.#newPendingWrites++;
     }
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
-    // What is sent in one turn leaves in one system call.
+    // Coalesce the requests of one tick into one system call.
     process.nextTick(this.#flush);
   }
 
   /**
-   * Ends the connection: every call in flight fails with `error`, or with what `errorOf` says about it. Where one was in flight the
-   * connection is reset (T4): closed in an orderly way it would go on delivering for seconds what its callers have sent anew by then.
+   * Closes the connection and fails every in-flight call with `errorOf(call)`. With calls in flight the socket is reset
+   * (T4): a graceful close could keep delivering requests for seconds after they have been retried.
    */
   close(error: TransportError, errorOf: (call: Call) => TransportError = () => error): void {
     if (this.#closedWith) return;
     this.#closedWith = error;
     if (this.#throttleTimer !== null) this.#options.runtime.cancel(this.#throttleTimer);
     const { socket, tcpSocket = socket } = this.#options.opened;
-    if (this.#inFlight.length > 0 || this.#unanswered.length > 0) reset(tcpSocket);
+    if (this.#inFlight.length > 0 || this.#pendingWrites.length > 0) reset(tcpSocket);
     socket.destroy();
     for (const call of this.#inFlight.splice(0)) call.fail(errorOf(call));
-    for (const call of this.#unanswered.splice(0)) call.fail(errorOf(call));
+    for (const call of this.#pendingWrites.splice(0)) call.fail(errorOf(call));
     this.#options.onClosed(error);
   }
 
@@ -155,18 +158,21 @@ export class Connection {
     const last = pieces.pop()!;
     if (pieces.length > 0) socket.cork();
     for (const piece of pieces) socket.write(piece);
-    if (this.#newUnanswered === 0) socket.write(last);
-    else socket.write(last, this.#onHandedOver(this.#newUnanswered));
-    this.#newUnanswered = 0;
+    if (this.#newPendingWrites === 0) socket.write(last);
+    else socket.write(last, this.#onHandedOver(this.#newPendingWrites));
+    this.#newPendingWrites = 0;
     if (pieces.length > 0) socket.uncork();
     pieces.length = 0;
   };
 
-  /** A call without a reply is over when the system has its bytes: the caller may use the batch's memory again after that. */
+  /**
+   * An acks=0 call completes once the operating system has its bytes; only then may the caller reuse the batch's
+   * memory.
+   */
   #onHandedOver(count: number): (error?: Error | null) => void {
     return (error) => {
-      // After a failure the socket's 'close' event follows, which tells the calls.
-      if (!error) for (const call of this.#unanswered.splice(0, count)) call.unanswered();
+      // On failure, the socket's 'close' event fails the calls.
+      if (!error) for (const call of this.#pendingWrites.splice(0, count)) call.onWritten();
     };
   }
 
@@ -187,16 +193,16 @@ export class Connection {
     const correlationId = frame.readInt32BE(0);
     if (call === undefined || call.correlationId !== correlationId) {
       throw new Error(
-        `a reply to request ${correlationId}, expected was ${call === undefined ? 'none' : call.correlationId}`,
+        `received correlation ID ${correlationId}, expected ${call === undefined ? 'none' : call.correlationId}`,
       );
     }
-    const throttleTimeMs = call.answer(frame, ownsBytes);
+    const throttleTimeMs = call.onResponse(frame, ownsBytes);
     this.#inFlight.shift();
     this.#replies++;
     if (throttleTimeMs > 0) this.#throttle(throttleTimeMs);
   }
 
-  /** The broker reads nothing from this connection for that long (KIP-219): sending would only fill its buffers and ours. */
+  /** The broker mutes a throttled connection (KIP-219), so sending would only fill buffers. */
   #throttle(ms: number): void {
     const { runtime, onProgress } = this.#options;
     if (this.#throttleTimer !== null) runtime.cancel(this.#throttleTimer);
@@ -225,12 +231,14 @@ export class Connection {
     if (this.#replies === 0 && !isTlsSocket(opened.socket))
       return '. It never responded: if this listener requires TLS, set `ssl`';
     const isRefusal = cause === null && this.#replies <= 1 && !usesSasl;
-    return isRefusal ? '. It closed it at the first request: this listener may require SASL, and no `sasl` is set' : '';
+    return isRefusal
+      ? '. It was closed at the first request: this listener may require SASL, and `sasl` is not set'
+      : '';
   }
 
   #malformed(cause: Error): TransportError {
     return new TransportError(
-      `${this.#options.address} sent what is not a reply of a Kafka broker: ${cause.message}. The connection was dropped.`,
+      `${this.#options.address} sent an invalid Kafka response: ${cause.message}. The connection was dropped.`,
       {
         sent: 'maybe',
         code: 'MALFORMED_REPLY',

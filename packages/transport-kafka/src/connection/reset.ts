@@ -1,11 +1,11 @@
 import type { Socket } from 'node:net';
 
 /**
- * Ends a TCP connection and drops what the peer has not received. After `destroy()` the system would go on delivering it, for many
- * seconds when the path fails and comes back.
+ * Resets a TCP connection, discarding unsent data. After `destroy()` the operating system would keep delivering it,
+ * possibly many seconds later when a failed network path recovers.
  */
 export function reset(tcpSocket: Socket): void {
-  // One that is not there yet has sent nothing, and Node would wait for it.
+  // A connecting socket has sent nothing, and Node would defer the reset until it connects.
   if (tcpSocket.connecting) {
     tcpSocket.destroy();
     return;

@@ -1,13 +1,16 @@
-/** The successor is opened at the latest when this share of the session has passed, so that short sessions are renewed in time too. */
+/**
+ * Renewal never starts before this fraction of the session, so a threshold longer than the session cannot cause a
+ * renewal loop.
+ */
 const latestShare = 0.8;
 const shortestPauseMs = 100;
 
-/** Time from a session's start until its successor is opened. */
+/** Time from the start of a session until its replacement is opened. */
 export function renewAfterMs(sessionLifetimeMs: number, thresholdMs: number): number {
   return Math.max(0, Math.round(Math.max(sessionLifetimeMs - thresholdMs, sessionLifetimeMs * latestShare)));
 }
 
-/** Pause before another try when a renewal failed; null when the session's end is too near for one. */
+/** Backoff after a failed renewal; null if the session expires too soon for a retry. */
 export function retryRenewalAfterMs(leftMs: number): number | null {
   const pauseMs = Math.round(leftMs / 3);
   return pauseMs < shortestPauseMs ? null : pauseMs;

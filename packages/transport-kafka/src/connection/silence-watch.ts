@@ -1,20 +1,20 @@
 import { type Runtime, scheduleLastCall } from '@sendonce/producer-core/transport';
+import { AdaptiveTimeout } from './adaptive-timeout.ts';
 import type { Connection } from './connection.ts';
-import { Patience } from './patience.ts';
 
-const lookEveryMs = 500;
+const pollIntervalMs = 500;
 
 /**
- * Watches whether the connection in use answers what it was asked. A connection can be dead without having ended: a middlebox
- * forgot it, a broker is frozen. TCP tells nobody, and the time limit of a request is far away.
+ * Detects connections that are dead but not closed (a middlebox dropped its state, or the broker is frozen). TCP does
+ * not report these, and the request timeout is much longer.
  *
- * Looks twice a second while answers are owed, so that requests and answers cost nothing for it.
+ * Polls twice a second while requests are in flight, which avoids a timer per request.
  */
 export class SilenceWatch {
   readonly #runtime: Runtime;
   readonly #connection: () => Connection | null;
   readonly #onSilent: (connection: Connection, silenceMs: number) => void;
-  readonly #patience = new Patience();
+  readonly #timeout = new AdaptiveTimeout();
   #cancelTimer: (() => void) | null = null;
   #watched: Connection | null = null;
   #seenReplies = 0;
@@ -31,15 +31,15 @@ export class SilenceWatch {
     this.#onSilent = onSilent;
   }
 
-  /** An answer is owed from now on. */
+  /** Starts polling, unless already started. */
   start(): void {
     if (this.#cancelTimer !== null) return;
     this.#watched = null;
-    this.#look();
+    this.#poll();
   }
 
-  gaveUp(): void {
-    this.#patience.gaveUp();
+  backOff(): void {
+    this.#timeout.backOff();
   }
 
   stop(): void {
@@ -47,32 +47,35 @@ export class SilenceWatch {
     this.#cancelTimer = null;
   }
 
-  readonly #look = (): void => {
+  readonly #poll = (): void => {
     this.#cancelTimer = null;
     const connection = this.#connection();
     const nowMs = this.#runtime.monotonicMs();
     if (connection !== null && connection === this.#watched && !this.#hasProgress(connection)) {
       const silenceMs = nowMs - this.#silentSinceMs;
-      if (silenceMs >= this.#patience.ms) this.#onSilent(connection, silenceMs);
+      if (silenceMs >= this.#timeout.ms) this.#onSilent(connection, silenceMs);
     } else {
       if (connection !== null && connection === this.#watched && connection.replies !== this.#seenReplies)
-        this.#patience.answered(nowMs - this.#silentSinceMs);
+        this.#timeout.onResponse(nowMs - this.#silentSinceMs);
       this.#watched = connection;
       this.#silentSinceMs = nowMs;
     }
     this.#seenReplies = connection?.replies ?? 0;
     this.#seenBufferedBytes = connection?.bufferedBytes ?? 0;
     if (connection !== null && connection.inFlight > 0)
-      this.#cancelTimer = scheduleLastCall(this.#runtime, lookEveryMs, this.#look);
+      this.#cancelTimer = scheduleLastCall(this.#runtime, pollIntervalMs, this.#poll);
   };
 
-  /** An answer, or a reason for its absence: bytes that were waiting and have left, a broker that waits itself or said that it will not read for a while. */
+  /**
+   * A response, or a reason for its absence: buffered bytes are draining, the connection is throttled, or the request
+   * may be delayed.
+   */
   #hasProgress(connection: Connection): boolean {
     return (
       connection.replies !== this.#seenReplies ||
       connection.bufferedBytes < this.#seenBufferedBytes ||
       connection.isThrottled ||
-      !connection.isOwedAnswer
+      !connection.isResponseDue
     );
   }
 }

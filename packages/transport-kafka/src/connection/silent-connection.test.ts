@@ -6,7 +6,7 @@ import {
   TransportError,
 } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
-import { produceQuestion } from '../protocol/produce.ts';
+import { produceRequest } from '../protocol/produce.ts';
 import { plainOpener, produceReply, startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
 import { TextGuard } from '../text-guard.ts';
 import { ApiCall } from './api-call.ts';
@@ -42,7 +42,7 @@ function produce(link: BrokerLink, text: string): Promise<PartitionResult[]> {
   const partitions = [{ topic: 'payments', partition: 0, batch: Buffer.from(text) }];
   const request: ProduceRequest = { acks: 'all', timeoutMs: requestTimeoutMs, partitions };
   return new Promise((resolve, reject) =>
-    link.submit(new ApiCall(produceQuestion(request, context), resolve, reject), requestTimeoutMs),
+    link.submit(new ApiCall(produceRequest(request, context), resolve, reject), requestTimeoutMs),
   );
 }
 
@@ -66,7 +66,7 @@ test('T4: a connection that says nothing is dropped long before the request’s 
   const lost = await outcome(produce(link, 'a'));
   expect(lost).toBeInstanceOf(TransportError);
   expect(lost).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
-  expect((lost as Error).message).toContain('while it answered on another connection');
+  expect((lost as Error).message).toContain('but responded on another connection');
   broker.onRequest = ({ reply }) => reply(produceReply('payments', { baseOffset: 5n }));
   expect((await produce(link, 'b'))[0]?.baseOffset).toBe(5n);
   expect(broker.seen.at(-1)?.connection).toBe(1);
@@ -115,7 +115,7 @@ test('a broker that answers neither on the old connection nor on another loses i
   const link = linkTo(broker, openerWith(never));
   const lost = await outcome(produce(link, 'a'));
   expect(lost).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
-  expect((lost as Error).message).toContain('let no other connection be opened');
+  expect((lost as Error).message).toContain('a new connection failed too');
   expect(link.isConnected).toBe(false);
   link.close();
 });

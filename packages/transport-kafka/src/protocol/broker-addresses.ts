@@ -1,7 +1,7 @@
 import { type Api, fetch, findCoordinator, MalformedMessageError, metadata, produce } from '@sendonce/kafka-protocol';
 import type { BrokerMetadata } from '@sendonce/producer-core/transport';
 
-/** A broker's address, as messages write it. */
+/** A broker endpoint as it appears in responses. */
 interface Node {
   readonly nodeId: number;
   readonly host: string;
@@ -10,9 +10,9 @@ interface Node {
 
 type BodyOf<A> = A extends { decodeResponse(...args: never): { readonly body: infer Body } } ? Body : never;
 
-/** Many times those of the largest clusters. Each is an address that may be connected to. */
+/** Far above the largest clusters. Bounds the addresses that a response can make the client connect to. */
 export const maxBrokers = 10_000;
-/** Names in any script, and numbers of IPv4 and IPv6; nothing else belongs into a look-up, an error or a log. */
+/** Host names in any script, IPv4 and IPv6. Nothing else may reach a DNS lookup, an error or a log. */
 const hostPattern = /^[\p{L}\p{M}\p{N}_.:%-]{1,255}$/u;
 const maxPort = 65_535;
 
@@ -20,20 +20,19 @@ const isAddress = ({ host, port }: Node) => hostPattern.test(host) && port >= 1 
 const brokerOf = ({ nodeId, host, port }: Node): BrokerMetadata => ({ brokerId: nodeId, host, port });
 
 /**
- * The brokers of a cluster.
- * @throws {MalformedMessageError} when one can't be connected to.
+ * Validates a cluster's broker list.
+ * @throws {MalformedMessageError} if it is too long or an address is invalid.
  */
 export function clusterBrokers(nodes: readonly Node[]): BrokerMetadata[] {
   if (nodes.length > maxBrokers)
-    throw new MalformedMessageError(`${nodes.length} brokers are named, ${maxBrokers} are allowed`);
+    throw new MalformedMessageError(`the response lists ${nodes.length} brokers, the limit is ${maxBrokers}`);
   const wrong = nodes.find((node) => !isAddress(node));
-  if (wrong !== undefined)
-    throw new MalformedMessageError(`broker ${wrong.nodeId} has no address that can be connected to`);
+  if (wrong !== undefined) throw new MalformedMessageError(`broker ${wrong.nodeId} has an invalid address`);
   return nodes.map(brokerOf);
 }
 
-/** Where an answer says that brokers live, whatever it is about: requests can go there then (KIP-951). */
-export function toldBrokers(api: Api, body: unknown): readonly BrokerMetadata[] {
+/** The broker endpoints in any response, including leader hints (KIP-951). */
+export function brokersIn(api: Api, body: unknown): readonly BrokerMetadata[] {
   return nodesIn(api, body)
     .filter((node) => node.nodeId >= 0 && isAddress(node))
     .map(brokerOf);
@@ -44,8 +43,8 @@ function nodesIn(api: Api, body: unknown): readonly Node[] {
     case metadata.key:
       return (body as BodyOf<typeof metadata>).brokers;
     case findCoordinator.key: {
-      const answer = body as BodyOf<typeof findCoordinator>;
-      return [answer, ...answer.coordinators];
+      const response = body as BodyOf<typeof findCoordinator>;
+      return [response, ...response.coordinators];
     }
     case produce.key:
     case fetch.key:

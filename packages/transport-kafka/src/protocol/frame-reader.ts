@@ -6,27 +6,27 @@ export class FrameLengthError extends Error {
   readonly lengthBytes: number;
 
   constructor(lengthBytes: number) {
-    super(`a frame of ${lengthBytes} bytes is announced${guessAt(lengthBytes)}`);
+    super(`the frame declares ${lengthBytes} bytes${guessAt(lengthBytes)}`);
     this.lengthBytes = lengthBytes;
   }
 }
 
 /**
- * Far more than any reply that has no records: metadata of 100,000 partitions takes about 5 MB. Memory for a frame grows with the bytes
- * that arrive, not with the length that is announced.
+ * Far above any response without records: metadata for 100,000 partitions is about 5 MB. A frame's memory grows with
+ * the bytes received, not with its declared size.
  */
 export const maxFrameBytes = 16 * 1024 * 1024;
-/** For answers that name a few numbers. Anybody who is reached may send them, and to read a megabyte takes tens of milliseconds. */
+/** Limit for small responses. Any peer can send one, and decoding a megabyte takes tens of milliseconds. */
 export const maxShortFrameBytes = 64 * 1024;
 
 const smallestFrameBytes = 4; // the correlation id
 
-/** The first four bytes of what is not Kafka are read as a length; some are well known. */
+/** Recognizes other protocols whose first four bytes were read as a frame size. */
 function guessAt(length: number): string {
   const firstByte = (length >>> 24) & 0xff;
   if (firstByte === 0x15 || firstByte === 0x16)
-    return ': these are the first bytes of TLS. The listener wants TLS: set `ssl`';
-  if (length === 0x48545450) return ': these are the letters "HTTP". The port belongs to a web server';
+    return ', which looks like a TLS record. The listener requires TLS: set `ssl`';
+  if (length === 0x48545450) return ', which spells "HTTP". The port belongs to a web server';
   return '';
 }
 

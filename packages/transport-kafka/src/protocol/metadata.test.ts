@@ -1,6 +1,6 @@
 import { type Given, metadata, type ValueOf } from '@sendonce/kafka-protocol';
 import { expect, test } from 'vitest';
-import { metadataQuestion } from './metadata.ts';
+import { metadataRequest } from './metadata.ts';
 
 type Answer = Given<ValueOf<(typeof metadata)['response']>>;
 
@@ -9,7 +9,7 @@ const topicId = Buffer.alloc(16, 0xaa).toString('base64url');
 
 function read(answer: Answer, version = 12) {
   const frame = Buffer.concat(metadata.encodeResponse(version, 1, answer)).subarray(frameSizeBytes);
-  return metadataQuestion(['a', 'x'], false).read(metadata.decodeResponse(version, frame).body, version);
+  return metadataRequest(['a', 'x'], false).read(metadata.decodeResponse(version, frame).body, version);
 }
 
 test('brokers, ids, epochs, partitions in order, errors of topics', () => {
@@ -49,7 +49,7 @@ test('as many bytes are taken as the largest clusters need for what was asked, a
   const host = `broker-1000000.${'kafka.internal.'.repeat(4)}example.com`;
   const brokers = Array.from({ length: 10_000 }, (_, nodeId) => ({ nodeId, host, port: 9_092 }));
   const bytesOf = (answer: Answer) => Buffer.concat(metadata.encodeResponse(4, 1, answer)).length;
-  const longest = (...topics: string[]) => metadataQuestion(topics, false).longestAnswerBytes!;
+  const longest = (...topics: string[]) => metadataRequest(topics, false).maxResponseBytes!;
   expect(longest()).toBeGreaterThan(bytesOf({ brokers }));
   expect(longest()).toBeLessThan(2 * bytesOf({ brokers }));
   const answer = { brokers, topics: [{ name: 'a', partitions }] };
@@ -66,10 +66,10 @@ test('an error of the whole request is one, and can be retried where the client 
 const broker = { nodeId: 1, host: 'h', port: 9092 };
 
 test.each<[string, Answer, string]>([
-  ['a host that would write a line into a log', { brokers: [{ ...broker, host: 'a\nINFO b' }] }, 'no address'],
-  ['a host without a name', { brokers: [{ ...broker, host: '' }] }, 'no address'],
-  ['a host of 3,000 characters', { brokers: [{ ...broker, host: 'x'.repeat(3_000) }] }, 'no address'],
-  ['a port that no socket takes', { brokers: [{ ...broker, port: 70_000 }] }, 'no address'],
+  ['a host that would write a line into a log', { brokers: [{ ...broker, host: 'a\nINFO b' }] }, 'invalid address'],
+  ['a host without a name', { brokers: [{ ...broker, host: '' }] }, 'invalid address'],
+  ['a host of 3,000 characters', { brokers: [{ ...broker, host: 'x'.repeat(3_000) }] }, 'invalid address'],
+  ['a port that no socket takes', { brokers: [{ ...broker, port: 70_000 }] }, 'invalid address'],
   ['more brokers than any cluster has', { brokers: new Array(10_001).fill(broker) }, '10001 brokers'],
   ['far more topics than were asked for', { topics: new Array(1_003).fill({ name: 'a' }) }, '1003 topics'],
   [

@@ -2,8 +2,8 @@ import { type Given, MalformedMessageError, produce, type ValueOf } from '@sendo
 import type { BrokerMetadata, ProduceRequest } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
 import { TextGuard } from '../text-guard.ts';
-import { produceQuestion } from './produce.ts';
-import { agreedVersion } from './question.ts';
+import { produceRequest } from './produce.ts';
+import { agreedVersion } from './request-spec.ts';
 
 type Answer = Given<ValueOf<(typeof produce)['response']>>;
 
@@ -27,19 +27,19 @@ const one: ProduceRequest = { ...request, partitions: request.partitions.slice(0
 
 function ask(asked: ProduceRequest, texts = new TextGuard()) {
   const hints: BrokerMetadata[] = [];
-  return { question: produceQuestion(asked, { texts, onHints: (brokers) => hints.push(...brokers) }), hints };
+  return { spec: produceRequest(asked, { texts, onHints: (brokers) => hints.push(...brokers) }), hints };
 }
 
 const versionOf = (asked: ProduceRequest, offered: number) =>
-  agreedVersion(produce, ask(asked).question.versions, { min: 0, max: offered });
+  agreedVersion(produce, ask(asked).spec.versions, { min: 0, max: offered });
 
 const bytesOf = (answer: Answer, version = 10) =>
   Buffer.concat(produce.encodeResponse(version, 9, answer)).subarray(frameSizeBytes);
 
 /** What becomes of these bytes, as a connection hands them on. */
 function read(bytes: Buffer, asked = request, version = 10, texts?: TextGuard) {
-  const { question, hints } = ask(asked, texts);
-  return { results: question.read(produce.decodeResponse(version, bytes).body, version), hints };
+  const { spec, hints } = ask(asked, texts);
+  return { results: spec.read(produce.decodeResponse(version, bytes).body, version), hints };
 }
 
 const answered = (index: number, baseOffset: bigint) => ({ index, baseOffset, logStartOffset: 3n });
@@ -62,7 +62,7 @@ const answer: Answer = {
 
 describe('a produce request', () => {
   test('T1: gathers partitions by topic; batches are sent as the very buffers that were given, not copies', () => {
-    const pieces = produce.encodeRequest(9, header, ask(request).question.body);
+    const pieces = produce.encodeRequest(9, header, ask(request).spec.body);
     for (const { batch } of request.partitions) expect(pieces).toContain(batch);
     const { body } = produce.decodeRequest(9, Buffer.concat(pieces).subarray(frameSizeBytes));
     expect(body).toMatchObject({ acks: -1, timeoutMs: 30_000, transactionalId: null });
@@ -96,7 +96,7 @@ describe('a produce request', () => {
       ...requestWithIds,
       transaction: { transactionalId: 'billing-1', version },
     });
-    expect(ask(inTransaction(1)).question.body.transactionalId).toBe('billing-1');
+    expect(ask(inTransaction(1)).spec.body.transactionalId).toBe('billing-1');
     expect(versionOf(inTransaction(1), 13)).toBe(11);
     expect(versionOf(inTransaction(1), 9)).toBe(9);
     expect(versionOf(inTransaction(2), 13)).toBe(13);
@@ -140,7 +140,7 @@ describe('its answer', () => {
     const asked = { ...requestWithIds, partitions: requestWithIds.partitions.slice(0, 1) };
     const of = (topic: string) => bytesOf({ responses: [{ topicId: idOf(topic), partitionResponses: byId }] }, 13);
     expect(read(of('a'), asked, 13).results[0]?.baseOffset).toBe(5n);
-    expect(() => read(of('b'), asked, 13)).toThrow('a topic is answered that was not asked for');
+    expect(() => read(of('b'), asked, 13)).toThrow('the response contains a topic that was not requested');
   });
 });
 
@@ -173,8 +173,8 @@ describe('a hostile answer', () => {
         one,
       );
     expect(of(0).results).toHaveLength(1);
-    expect(() => of(3)).toThrow('not asked for');
-    expect(() => of(0, 0)).toThrow('answered twice');
+    expect(() => of(3)).toThrow('was not requested');
+    expect(() => of(0, 0)).toThrow('appears twice');
     expect(() => of()).toThrow('0 of 1');
   });
 
@@ -191,6 +191,8 @@ describe('a hostile answer', () => {
     ['a negative time', 5n, -2n],
   ])('with %s is malformed', (_, baseOffset, logAppendTimeMs) => {
     const partitionResponses = [{ index: 0, baseOffset, logAppendTimeMs }];
-    expect(() => read(bytesOf({ responses: [{ name: 'a', partitionResponses }] }), one)).toThrow('is said to be at');
+    expect(() => read(bytesOf({ responses: [{ name: 'a', partitionResponses }] }), one)).toThrow(
+      'has an invalid base offset',
+    );
   });
 });

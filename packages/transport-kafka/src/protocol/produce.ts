@@ -1,44 +1,49 @@
 import { MalformedMessageError, produce, type ValueOf, type VersionRange } from '@sendonce/kafka-protocol';
 import type { Acks, BrokerMetadata, PartitionResult, ProduceRequest } from '@sendonce/producer-core/transport';
 import type { TextGuard } from '../text-guard.ts';
-import { toldBrokers } from './broker-addresses.ts';
-import type { Question } from './question.ts';
+import { brokersIn } from './broker-addresses.ts';
+import type { RequestSpec } from './request-spec.ts';
 
 type Tables = typeof produce;
-type Answer = ValueOf<Tables['response']>;
-type AnsweredTopic = Answer['responses'][number];
-type AnsweredPartition = AnsweredTopic['partitionResponses'][number];
+type ResponseBody = ValueOf<Tables['response']>;
+type TopicResponse = ResponseBody['responses'][number];
+type PartitionResponse = TopicResponse['partitionResponses'][number];
 
-/** 3 is the first that carries batches as they are now. */
+/** v3 is the first version with v2 record batches. */
 export const produceVersions: VersionRange = { min: 3, max: 13 };
 const firstVersionWithTopicIds = 13;
-/** From here on a leader adds a partition to its transaction by itself (KIP-890): where the client does, it must say an earlier one. */
+/**
+ * From this version the leader adds the partition to the transaction (KIP-890). A client that sends AddPartitionsToTxn
+ * must use an earlier one.
+ */
 const firstVersionThatAddsPartitions = 12;
 const acksOnTheWire: Readonly<Record<Acks, number>> = { all: -1, leader: 1, none: 0 };
 const unknownOffset = -1n;
-/** Of what `Date` can say: callers get these times. */
+/** The largest timestamp that `Date` supports, since callers receive these values. */
 const latestDateMs = 8.64e15;
 
-/** The partitions of one topic, as positions in the request. The wire has them by topic, in the order in which topics first appear. */
+/** One topic's partitions, as indexes into the request. Topics are encoded in order of first appearance. */
 interface TopicGroup {
   readonly name: string;
-  /** Of the topic that the batches are for: not always the one that has the name by now. */
+  /**
+   * The ID of the topic that the batches were built for, which differs from the current one if the topic was recreated.
+   */
   readonly topicId: string | undefined;
   readonly positions: number[];
 }
 
-/** What the produce requests of a transport share. */
+/** State shared by a transport's Produce requests. */
 export interface ProduceContext {
   readonly texts: TextGuard;
-  /** Hears where leaders live that refused partitions hint at (KIP-951). */
+  /** Receives the leader endpoints that accompany partition errors (KIP-951). */
   readonly onHints: (brokers: readonly BrokerMetadata[]) => void;
 }
 
-/** The batches pass as they are, neither copied nor joined (T1). */
-export function produceQuestion(
+/** Record batches are passed through without copying (T1). */
+export function produceRequest(
   request: ProduceRequest,
   context: ProduceContext,
-): Question<Tables['request'], Tables['response'], PartitionResult[]> {
+): RequestSpec<Tables['request'], Tables['response'], PartitionResult[]> {
   const groups = groupByTopic(request);
   return {
     api: produce,
@@ -56,12 +61,12 @@ export function produceQuestion(
         }),
       })),
     },
-    read: (answer, version) => {
-      const results = readResults(answer, version, request, groups, context.texts);
-      if (answer.nodeEndpoints.length > 0) context.onHints(toldBrokers(produce, answer));
+    read: (response, version) => {
+      const results = readResults(response, version, request, groups, context.texts);
+      if (response.nodeEndpoints.length > 0) context.onHints(brokersIn(produce, response));
       return results;
     },
-    silence: request.acks === 'none' ? () => request.partitions.map(sentWithoutAnswer) : undefined,
+    withoutResponse: request.acks === 'none' ? () => request.partitions.map(resultWithoutAcks) : undefined,
   };
 }
 
@@ -79,14 +84,14 @@ function groupByTopic({ partitions }: ProduceRequest): readonly TopicGroup[] {
   return [...groups.values()];
 }
 
-/** Topic ids are spoken only when all of them are known. */
+/** Topic IDs are used only if all of them are known. */
 function highestVersion({ transaction }: ProduceRequest, groups: readonly TopicGroup[]): number {
   if (transaction?.version === 1) return firstVersionThatAddsPartitions - 1;
   const hasIds = groups.every(({ topicId }) => topicId !== undefined);
   return hasIds ? produceVersions.max : firstVersionWithTopicIds - 1;
 }
 
-const sentWithoutAnswer = ({ topic, partition }: ProduceRequest['partitions'][number]): PartitionResult => ({
+const resultWithoutAcks = ({ topic, partition }: ProduceRequest['partitions'][number]): PartitionResult => ({
   topic,
   partition,
   errorCode: 0,
@@ -95,16 +100,16 @@ const sentWithoutAnswer = ({ topic, partition }: ProduceRequest['partitions'][nu
   logStartOffset: unknownOffset,
 });
 
-/** In the request's order. Every partition of it is answered, once, and no other. */
+/** Returns results in request order. The response must contain each requested partition exactly once, and no others. */
 function readResults(
-  { responses }: Answer,
+  { responses }: ResponseBody,
   version: number,
   request: ProduceRequest,
   groups: readonly TopicGroup[],
   texts: TextGuard,
 ): PartitionResult[] {
   const results = new Array<PartitionResult>(request.partitions.length);
-  let answered = 0;
+  let resultCount = 0;
   for (let i = 0; i < responses.length; i++) {
     const topic = responses[i]!;
     const { name, positions } = groupOf(topic, version, groups, i);
@@ -112,25 +117,30 @@ function readResults(
       const partition = topic.partitionResponses[j]!;
       const position = positionOf(request, positions, j, partition.index);
       if (position === undefined || results[position] !== undefined) {
-        const problem = position === undefined ? 'not asked for' : 'answered twice';
-        throw new MalformedMessageError(`partition ${partition.index} was ${problem}`);
+        const problem = position === undefined ? 'was not requested' : 'appears twice';
+        throw new MalformedMessageError(`partition ${partition.index} ${problem}`);
       }
       results[position] = readPartition(name, partition, texts);
-      answered++;
+      resultCount++;
     }
   }
-  if (answered !== results.length)
-    throw new MalformedMessageError(`${answered} of ${results.length} partitions are answered`);
+  if (resultCount !== results.length)
+    throw new MalformedMessageError(`the response covers ${resultCount} of ${results.length} partitions`);
   return results;
 }
 
-/** Brokers answer in the request's order; the search is for one that does not. */
-function groupOf(answer: AnsweredTopic, version: number, groups: readonly TopicGroup[], expected: number): TopicGroup {
+/** Brokers normally respond in request order; the search is a fallback. */
+function groupOf(
+  response: TopicResponse,
+  version: number,
+  groups: readonly TopicGroup[],
+  expected: number,
+): TopicGroup {
   const isMeant = ({ name, topicId }: TopicGroup) =>
-    version >= firstVersionWithTopicIds ? topicId === answer.topicId : name === answer.name;
+    version >= firstVersionWithTopicIds ? topicId === response.topicId : name === response.name;
   const likely = groups[expected];
   const group = likely !== undefined && isMeant(likely) ? likely : groups.find(isMeant);
-  if (group === undefined) throw new MalformedMessageError('a topic is answered that was not asked for');
+  if (group === undefined) throw new MalformedMessageError('the response contains a topic that was not requested');
   return group;
 }
 
@@ -145,11 +155,13 @@ function positionOf(
   return positions.find((position) => partitions[position]!.partition === partition);
 }
 
-function readPartition(topic: string, answer: AnsweredPartition, texts: TextGuard): PartitionResult {
-  const { index, errorCode, baseOffset, logStartOffset, recordErrors, errorMessage, currentLeader } = answer;
-  const logAppendTimeMs = Number(answer.logAppendTimeMs);
+function readPartition(topic: string, response: PartitionResponse, texts: TextGuard): PartitionResult {
+  const { index, errorCode, baseOffset, logStartOffset, recordErrors, errorMessage, currentLeader } = response;
+  const logAppendTimeMs = Number(response.logAppendTimeMs);
   if (baseOffset < unknownOffset || logAppendTimeMs < -1 || logAppendTimeMs > latestDateMs)
-    throw new MalformedMessageError(`a batch is said to be at offset ${baseOffset} since ${logAppendTimeMs}`);
+    throw new MalformedMessageError(
+      `a batch has an invalid base offset (${baseOffset}) or log append time (${logAppendTimeMs})`,
+    );
   const result = { topic, partition: index, errorCode, baseOffset, logAppendTimeMs, logStartOffset };
   if (errorCode === 0) return result;
   const message = errorMessage ?? recordErrors.find((each) => each.batchIndexErrorMessage)?.batchIndexErrorMessage;

@@ -1,10 +1,10 @@
-/** Sends one message of a mechanism to the broker, and resolves with the broker's answer. */
+/** Sends one SASL message and resolves with the broker's response. */
 export type SendMessage = (message: Uint8Array) => Promise<Buffer>;
 
-/** The messages of one mechanism. Rejects when they lead to nothing; a refusal by the broker rejects `send`. */
+/** Runs a mechanism's exchange and rejects if it fails. `send` rejects when the broker returns an error. */
 export type Authenticate = (send: SendMessage) => Promise<void>;
 
-/** The answer makes no sense, or would cost more than an honest broker asks for. */
+/** The SASL exchange is malformed or demands excessive work. */
 export class SaslError extends Error {
   override readonly name = 'SaslError';
 }

@@ -81,6 +81,6 @@ describe('mechanisms', () => {
         },
       }),
     };
-    await expect(messages(forgetful)).rejects.toThrow('without its length');
+    await expect(messages(forgetful)).rejects.toThrow('without a valid 4-byte length prefix');
   });
 });

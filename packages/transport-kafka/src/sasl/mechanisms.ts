@@ -4,19 +4,19 @@ import { type Authenticate, SaslError, type SendMessage } from './mechanism.ts';
 import type { OAuthBearerToken, SaslOptions, SaslPlugIn, SaslPlugInLogger } from './sasl-options.ts';
 import { type ScramMechanism, scram } from './scram.ts';
 
-/** Mechanisms that keep the secret to themselves. With any other, who reads the connection has it, or may have it. */
+/** Mechanisms that never transmit the secret. Any other may expose it to an eavesdropper. */
 const provingMechanisms = new Set(['SCRAM-SHA-256', 'SCRAM-SHA-512']);
 
-/** As the protocol writes it. */
+/** The mechanism's name on the wire. */
 export const mechanismName = ({ mechanism }: SaslOptions | SaslPlugIn) => mechanism.toUpperCase();
 
 /** Whether an unencrypted connection would show the credentials. */
 export const showsCredentials = (sasl: SaslOptions | SaslPlugIn) => !provingMechanisms.has(mechanismName(sasl));
 
-/** The messages that log in at one broker. */
+/** Returns the configured mechanism's exchange for one broker. */
 export function authenticateBy(sasl: SaslOptions | SaslPlugIn, address: BrokerAddress, texts: TextGuard): Authenticate {
   if ('authenticationProvider' in sasl && sasl.authenticationProvider !== undefined) return plugIn(sasl, address);
-  // Checked with the options; the names may be in capitals.
+  // Already validated with the options; names may be in upper case.
   switch (sasl.mechanism.toLowerCase() as SaslOptions['mechanism']) {
     case 'plain': {
       const { username, password } = sasl as Extract<SaslOptions, { username: string }>;
@@ -42,7 +42,7 @@ function oneMessage(parts: readonly string[]): Authenticate {
   };
 }
 
-/** RFC 7628. A broker that refuses a token first says why, and refuses after an empty answer to that. */
+/** RFC 7628. A broker rejects a token by first sending the reason, then failing after the client's acknowledgement. */
 function oauthBearer(provide: () => Promise<OAuthBearerToken>, texts: TextGuard): Authenticate {
   return async (send) => {
     const token = await provide();
@@ -56,7 +56,7 @@ function oauthBearer(provide: () => Promise<OAuthBearerToken>, texts: TextGuard)
     const reason = await send(Buffer.from(`n,,\x01${fields.join('\x01')}\x01\x01`));
     if (reason.length === 0) return;
     await send(Buffer.from('\x01'));
-    throw new SaslError(`the broker did not take the token: ${reason}`);
+    throw new SaslError(`the broker rejected the token: ${reason}`);
   };
 }
 
@@ -69,7 +69,7 @@ function plugIn({ authenticationProvider }: SaslPlugIn, { host, port }: BrokerAd
       saslAuthenticate: async ({ request, response }) => {
         const message = await request.encode();
         if (message.length < lengthBytes || message.readInt32BE(0) !== message.length - lengthBytes)
-          throw new SaslError('`sasl.authenticationProvider` gave a message without its length in front');
+          throw new SaslError('`sasl.authenticationProvider` encoded a message without a valid 4-byte length prefix');
         const answer = await send(message.subarray(lengthBytes));
         if (!response) return undefined;
         const withLength = Buffer.alloc(lengthBytes + answer.length);

@@ -1,10 +1,13 @@
-/** An OAuth token. `extensions` are what some services want beside it, e.g. `{ logicalCluster: 'lkc-1' }`. */
+/**
+ * An OAuth bearer token. `extensions` are SASL extensions that some services require, e.g. `{ logicalCluster: 'lkc-1'
+ * }`.
+ */
 export interface OAuthBearerToken {
   readonly value: string;
   readonly extensions?: Readonly<Record<string, string>> | undefined;
 }
 
-/** Mechanism and credentials, as kafkajs takes them. */
+/** A SASL mechanism and its credentials, in kafkajs's format. */
 export type SaslOptions =
   | {
       readonly mechanism: 'plain' | 'scram-sha-256' | 'scram-sha-512';
@@ -13,7 +16,7 @@ export type SaslOptions =
     }
   | {
       readonly mechanism: 'oauthbearer';
-      /** Asked at each connection and each renewal of a session. */
+      /** Called for each new connection and each session renewal. */
       readonly oauthBearerProvider: () => Promise<OAuthBearerToken>;
     }
   | {
@@ -24,22 +27,22 @@ export type SaslOptions =
       readonly sessionToken?: string | undefined;
     };
 
-/** A mechanism of one's own, in the shape of kafkajs's: packages that bring one for it can be passed as they are. */
+/** A custom SASL mechanism. Packages that provide one for kafkajs work unchanged. */
 export interface SaslPlugIn {
-  /** As the broker's listener names it. */
+  /** The mechanism's name, as configured on the listener. */
   readonly mechanism: string;
   readonly authenticationProvider: (connection: SaslPlugInConnection) => { authenticate(): Promise<void> };
 }
 
-/** What a {@link SaslPlugIn} gets for each connection. */
+/** What a {@link SaslPlugIn} receives for each connection. */
 export interface SaslPlugInConnection {
   readonly host: string;
   readonly port: number;
-  /** kafkajs has one here. This one says nothing. */
+  /** A no-op logger, for compatibility with kafkajs. */
   readonly logger: SaslPlugInLogger;
   /**
-   * Sends one message and resolves with what `response` makes of the answer. Both messages have their length in front, as 4 bytes.
-   * Rejects when the broker refuses.
+   * Sends one SASL message and resolves with the reply as parsed by `response`. Both messages have a 4-byte length
+   * prefix. Rejects if the broker returns an error.
    */
   readonly saslAuthenticate: <Answer>(exchange: {
     readonly request: { readonly encode: () => Buffer | Promise<Buffer> };

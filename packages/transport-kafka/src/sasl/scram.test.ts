@@ -46,7 +46,7 @@ describe('SCRAM', () => {
   test.each([1, minIterations - 1, maxIterations + 1, 2 ** 31 - 1])(
     '%d iterations are refused before any is made, and no proof is sent',
     async (count) => {
-      await expect(talk(withIterations(count), `v=${signature}`)).rejects.toThrow(`asks for ${count} SCRAM iterations`);
+      await expect(talk(withIterations(count), `v=${signature}`)).rejects.toThrow(`requires ${count} SCRAM iterations`);
     },
   );
 
@@ -57,10 +57,10 @@ describe('SCRAM', () => {
   test.each([
     ['a nonce that is not ours', challenge.replace(nonce, 'x'.repeat(nonce.length)), 'nonce'],
     ['our nonce and nothing of its own', `r=${nonce},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`, 'nonce'],
-    ['an extension that must be understood', `m=x,${challenge}`, 'makes no sense'],
-    ['no salt', `r=${bothNonces},s=,i=4096`, 'makes no sense'],
-    ['a number that is none', challenge.replace('4096', '4096e9'), 'makes no sense'],
-    ['nothing', '', 'makes no sense'],
+    ['an extension that must be understood', `m=x,${challenge}`, 'is malformed'],
+    ['no salt', `r=${bothNonces},s=,i=4096`, 'is malformed'],
+    ['a number that is none', challenge.replace('4096', '4096e9'), 'is malformed'],
+    ['nothing', '', 'is malformed'],
   ])('a challenge with %s is refused', async (_, first, message) => {
     await expect(talk(first, `v=${signature}`)).rejects.toThrow(message);
   });

@@ -8,16 +8,18 @@ export type ScramMechanism = keyof typeof digests;
 
 const derive = promisify(pbkdf2);
 const digestBytes = { sha256: 32, sha512: 64 } as const;
-/** Without channel binding, and as oneself. */
+/** No channel binding and no authorization identity. */
 const gs2Header = 'n,,';
 const nonceBytes = 24;
 
-/** With fewer, what we send would give the password away too cheaply (RFC 5802 and 7677, and what Kafka's clients ask for). */
+/** Fewer iterations make the proof too cheap to brute-force (RFC 5802 and 7677; Kafka clients use the same minimum). */
 export const minIterations = 4_096;
-/** Kafka itself sets up to 16,384. These take some tenths of a second, on a thread that files and names wait for, too. */
+/**
+ * Kafka allows up to 16,384. This many takes some tenths of a second on the thread pool shared with file I/O and DNS.
+ */
 export const maxIterations = 100_000;
 
-// RFC 5802, section 7. An extension that must be understood (`m=`) comes first, so it is refused.
+// RFC 5802, section 7. A mandatory extension (`m=`) would come first, so this pattern rejects it.
 const serverFirst =
   /^r=(?<nonce>[\x21-\x2b\x2d-\x7e]+),s=(?<salt>[A-Za-z0-9+/]+={0,2}),i=(?<iterations>\d{1,10})(?:,.*)?$/s;
 const serverFinal = /^(?:v=(?<signature>[A-Za-z0-9+/]+={0,2})|e=(?<refusal>[^,]*))(?:,.*)?$/s;
@@ -25,8 +27,8 @@ const serverFinal = /^(?:v=(?<signature>[A-Za-z0-9+/]+={0,2})|e=(?<refusal>[^,]*
 const escaped = (username: string) => username.replaceAll('=', '=3D').replaceAll(',', '=2C');
 
 /**
- * SCRAM (RFC 5802): proves the password without telling it, and has the broker prove that it knows it, too. `nonce` is for tests
- * that compare with the RFC's examples.
+ * SCRAM (RFC 5802): client and broker each prove knowledge of the password without sending it. `nonce` lets tests use
+ * the RFC's examples.
  */
 export function scram(
   mechanism: ScramMechanism,
@@ -47,40 +49,42 @@ export function scram(
     const clientKey = hmac(salted, 'Client Key');
     const signature = hmac(createHash(digest).update(clientKey).digest(), all);
     const proof = Buffer.from(clientKey.map((byte, i) => byte ^ signature[i]!));
-    const answer = (await send(Buffer.from(`${withoutProof},p=${proof.toString('base64')}`))).toString();
+    const response = (await send(Buffer.from(`${withoutProof},p=${proof.toString('base64')}`))).toString();
 
     const expected = hmac(hmac(salted, 'Server Key'), all);
-    const given = readSignature(answer);
+    const given = readSignature(response);
     if (given.length !== expected.length || !timingSafeEqual(given, expected))
-      throw new SaslError('the broker did not prove that it knows the password: it is not the one that it says it is');
+      throw new SaslError(
+        'the broker’s SCRAM signature is invalid: it did not prove that it knows the password and may be an impostor',
+      );
   };
 }
 
 export interface ScramChallenge {
   readonly salt: Buffer;
   readonly iterations: number;
-  /** Ours, continued by the broker. */
+  /** The client nonce followed by the server's. */
   readonly nonce: string;
 }
 
-/** The broker's first message. Throws {@link SaslError}. */
+/** Parses the server-first message. Throws {@link SaslError}. */
 export function readChallenge(challenge: string, ourNonce: string): ScramChallenge {
   const { nonce, salt, iterations } = serverFirst.exec(challenge)?.groups ?? {};
-  if (nonce === undefined) throw new SaslError('the broker’s first SCRAM message makes no sense');
+  if (nonce === undefined) throw new SaslError('the broker’s first SCRAM message is malformed');
   if (!nonce.startsWith(ourNonce) || nonce.length === ourNonce.length)
-    throw new SaslError('the broker’s SCRAM nonce does not continue ours');
+    throw new SaslError('the broker’s SCRAM nonce does not extend the client nonce');
   const count = Number(iterations);
   if (count < minIterations || count > maxIterations) {
     throw new SaslError(
-      `the broker asks for ${count} SCRAM iterations, which are ${minIterations} to ${maxIterations} here: create the user’s credentials with a number in between`,
+      `the broker requires ${count} SCRAM iterations, but only ${minIterations} to ${maxIterations} are accepted: recreate the user’s credentials with a count in that range`,
     );
   }
   return { salt: Buffer.from(salt!, 'base64'), iterations: count, nonce };
 }
 
-/** The broker's last message. Throws {@link SaslError}. */
-export function readSignature(answer: string): Buffer {
-  const { refusal, signature } = serverFinal.exec(answer)?.groups ?? {};
-  if (refusal !== undefined) throw new SaslError(`the broker answered "${refusal}"`);
+/** Parses the server-final message. Throws {@link SaslError}. */
+export function readSignature(response: string): Buffer {
+  const { refusal, signature } = serverFinal.exec(response)?.groups ?? {};
+  if (refusal !== undefined) throw new SaslError(`the broker returned the SCRAM error "${refusal}"`);
   return Buffer.from(signature ?? '', 'base64');
 }

@@ -137,8 +137,8 @@ describe('bytes that make no sense end their connection, and an event says why',
   it.each([
     ['a web browser', Buffer.from('GET / HTTP/1.1\r\n\r\n'), 'it speaks HTTP'],
     ['a client that wants TLS', Buffer.from([0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc]), 'it speaks TLS'],
-    ['a size of 2 GB', Buffer.from([0x7f, 0xff, 0xff, 0xff]), 'a frame claims 2147483647 bytes'],
-    ['a negative size', Buffer.from([0xff, 0xff, 0xff, 0xff]), 'a frame claims -1 bytes'],
+    ['a size of 2 GB', Buffer.from([0x7f, 0xff, 0xff, 0xff]), 'a frame declares 2147483647 bytes'],
+    ['a negative size', Buffer.from([0xff, 0xff, 0xff, 0xff]), 'a frame declares -1 bytes'],
     ['a frame without a header', frame(0, 3), "a request can't be 2 bytes long"],
     ['a kind that is not there', frame(0, 99, 0, 0, 0, 0, 0, 1), 'requests of kind 99 are not answered'],
     ['a version that is not there', frame(0, 3, 0, 99, 0, 0, 0, 1), 'Metadata has no version 99 here'],
@@ -146,7 +146,7 @@ describe('bytes that make no sense end their connection, and an event says why',
     [
       'a list that can not be',
       frame(0, 3, 0, 1, 0, 0, 0, 1, 255, 255, 127, 0, 0, 0),
-      'a list claims 2130706432 elements',
+      'an array declares 2130706432 elements',
     ],
   ])('%s', async (_name, bytes, reason) => {
     const cluster = createMemoryCluster();

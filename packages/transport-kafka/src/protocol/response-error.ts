@@ -12,10 +12,10 @@ const retriableErrors = new Set<number>([
   rebootstrapRequired,
 ]);
 
-/** The broker's error for a request as a whole. */
-export function refusal(request: string, errorCode: number, whatToDo = ''): ProtocolError {
+/** Builds the error for a response's top-level error code. */
+export function responseError(request: string, errorCode: number, whatToDo = ''): ProtocolError {
   const name = protocolErrorName(errorCode);
-  return new ProtocolError(`The broker refused ${request}: ${name} (${errorCode}).${whatToDo}`, errorCode, {
+  return new ProtocolError(`The broker rejected ${request}: ${name} (${errorCode}).${whatToDo}`, errorCode, {
     retriable: retriableErrors.has(errorCode),
   });
 }

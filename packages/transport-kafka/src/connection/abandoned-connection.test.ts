@@ -4,7 +4,7 @@ import { type ProduceRequest, platformRuntime, type Runtime, TransportError } fr
 import type { KafkaConfig } from 'kafkajs';
 import { describe, expect, test } from 'vitest';
 import { dial } from '../dial.ts';
-import { produceQuestion } from '../protocol/produce.ts';
+import { produceRequest } from '../protocol/produce.ts';
 import { startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
 import { TextGuard } from '../text-guard.ts';
 import { ApiCall } from './api-call.ts';
@@ -114,7 +114,7 @@ function produce(link: BrokerLink, timeoutMs: number, acks: ProduceRequest['acks
   const partitions = [{ topic: 'payments', partition: 0, batch: Buffer.alloc(batchBytes, 'x') }];
   const request: ProduceRequest = { acks, timeoutMs, partitions };
   return new Promise((resolve, reject) =>
-    link.submit(new ApiCall(produceQuestion(request, context), resolve, reject), timeoutMs),
+    link.submit(new ApiCall(produceRequest(request, context), resolve, reject), timeoutMs),
   );
 }
 

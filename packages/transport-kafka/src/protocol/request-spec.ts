@@ -1,0 +1,39 @@
+import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
+import { ProtocolError, protocolErrorCodes } from '@sendonce/producer-core/transport';
+
+/** A request and how to interpret its response. */
+export interface RequestSpec<Q extends Fields, R extends Fields, T> {
+  readonly api: Api<Q, R>;
+  /** The versions that `body` and `read` support. */
+  readonly versions: VersionRange;
+  readonly body: Given<ValueOf<Q>>;
+  /**
+   * Interprets the response.
+   * @throws {MalformedMessageError} if it is invalid, which closes the connection.
+   * @throws {ProtocolError} if it has a top-level error.
+   */
+  read(body: ValueOf<R>, version: number): T;
+  /** For a request without a response (acks=0): produces the result once the request has been written. */
+  readonly withoutResponse?: ((version: number) => T) | undefined;
+  /** The broker may legitimately delay the response, so silence does not indicate a dead connection. */
+  readonly mayWait?: boolean;
+  /** The result references the response's bytes, so they must outlive the read buffer. */
+  readonly keepsBytes?: boolean;
+  /** Larger responses are rejected as malformed. Defaults to `maxFrameBytes`. */
+  readonly maxResponseBytes?: number;
+}
+
+/**
+ * The highest version that both sides support.
+ * @throws {ProtocolError} if there is none.
+ */
+export function agreedVersion(api: Api, ours: VersionRange, offered: VersionRange | undefined): number {
+  const version = offered === undefined ? null : api.commonVersion(ours, offered);
+  if (version !== null) return version;
+  const theirs =
+    offered === undefined ? 'does not support this API' : `supports versions ${offered.min} to ${offered.max}`;
+  throw new ProtocolError(
+    `${api.name} requires a version from ${ours.min} to ${ours.max}, but the broker ${theirs}.`,
+    protocolErrorCodes.UNSUPPORTED_VERSION,
+  );
+}
