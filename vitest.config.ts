@@ -38,6 +38,7 @@ export default defineConfig({
   test: {
     execArgv: ['--conditions=@sendonce/source'],
     pool: 'forks',
+    setupFiles: ['tests/seed-properties.ts'],
     sequence: { sequencer: ChaosFirst },
     // `npm test -- --project unit --coverage` writes coverage/index.html.
     coverage: {

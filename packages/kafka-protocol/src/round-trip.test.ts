@@ -1,7 +1,7 @@
 import fc from 'fast-check';
 
 // Values of whole messages take minutes to shrink; the first failure is telling enough.
-fc.configureGlobal({ endOnFailure: true });
+fc.configureGlobal({ ...fc.readConfigureGlobal(), endOnFailure: true });
 
 import { describe, expect, it } from 'vitest';
 import type { Field, Fields } from './fields.ts';

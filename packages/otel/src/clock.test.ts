@@ -7,9 +7,10 @@ describe('Clock', () => {
   test('tells whole microseconds, in step with the system’s clock', () => {
     const clock = new Clock();
     for (let look = 0; look < 1_000; look++) {
-      const now = clock.now();
+      const [beforeMs, now, afterMs] = [Date.now(), clock.now(), Date.now()];
       expect(now[1] % 1_000).toBe(0);
-      expect(Math.abs(msOf(now) - Date.now())).toBeLessThan(20);
+      expect(msOf(now)).toBeGreaterThan(beforeMs - 20);
+      expect(msOf(now)).toBeLessThan(afterMs + 20);
     }
   });
 

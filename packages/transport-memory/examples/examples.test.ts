@@ -1,4 +1,5 @@
 import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
 import { expect, it, vi } from 'vitest';
 
 it('the example in the README runs as it says, and is the file in examples/', async () => {
@@ -15,6 +16,6 @@ it('the example in the README runs as it says, and is the file in examples/', as
 });
 
 it('the test in the manual is the file in examples/, which runs with the others', () => {
-  const page = readFileSync(new URL('../../../docs/test-broker.md', import.meta.url), 'utf8');
+  const page = readFileSync(join(import.meta.dirname, '../../../docs/test-broker.md'), 'utf8');
   expect(page).toContain(`\`\`\`ts\n${readFileSync(new URL('lost-reply.test.ts', import.meta.url), 'utf8')}\`\`\``);
 });
