@@ -319,3 +319,13 @@ it('D4: a lease that ends unrenewed while its keys are being marked is not repor
   expect((await processing).status).toBe('processed');
   expect(lost).toEqual([]);
 });
+
+it.each(['key', 'tenant', 'fingerprint'])(
+  'an async function as %s is refused, and its rejection is handled',
+  async (option) => {
+    const read = () => Promise.reject(new Error('not JSON'));
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', [option]: read });
+    const outcome = await dedup.process({ topic: 't', headers: { 'idempotency-key': 'a' } }, () => {});
+    expect(outcome).toMatchObject({ status: 'failed', reason: 'config', error: { fields: [option] } });
+  },
+);

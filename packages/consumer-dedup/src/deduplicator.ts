@@ -28,6 +28,7 @@ import type {
 import { callHook, type MessageWatch, type OutcomeEvent, observed } from './model/hooks.ts';
 import { reasonOf, warn } from './model/logger.ts';
 import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from './model/message.ts';
+import { snapshotOf } from './model/message-snapshot.ts';
 import { strayCharacterWarning } from './model/option-values.ts';
 import { type Failed, isCommittable, type Outcome } from './model/outcome.ts';
 import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
@@ -268,12 +269,18 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       this.#settings.commitOffsets && at?.expectedOffset !== undefined
         ? { ...at, expectedOffset: expectedOffsetOf(sources.map(placeOf), at) }
         : undefined;
+    const restores: (() => void)[] = [];
     const job: Job<T, R, Context> = {
       groups,
       isolate,
       invoke: (fresh, context) =>
         invoke(
-          fresh.map(({ message }) => message),
+          fresh.map(({ message, index }) => {
+            // An earlier call of the handler may have changed it.
+            restores[index]?.();
+            restores[index] ??= snapshotOf(message);
+            return message;
+          }),
           context,
         ),
       offsetsAfter: (found) =>

@@ -229,6 +229,45 @@ export function testInnerTransactions(name: string, ledger: () => Ledger): void 
       }
     });
 
+    it('messages that each need a transaction of their own keep their order', async () => {
+      const run = uniqueName('order');
+      const dedup = createDeduplicator({ store: ledger().store, namespace: run });
+      const calls: string[] = [];
+      const outcomes = await dedup.processBatch(
+        ['c', 'b', 'a'].map((key) => messageOf(key)),
+        async (fresh, { client }) => {
+          const keys = fresh.map(({ headers }) => headers['idempotency-key']).join('');
+          calls.push(keys);
+          if (!keys.includes('b')) return;
+          await toolsOf(client, run).send(
+            'CREATE TABLE deferred (n int UNIQUE INITIALLY DEFERRED); INSERT INTO deferred VALUES (1), (1)',
+          );
+        },
+        { isolate: 'message' },
+      );
+      expect(outcomes.map(summaryOf)).toEqual(['processed', 'handler: TRANSACTION_ENDED', 'processed']);
+      expect(calls).toEqual(['cba', 'c', 'b', 'a']);
+    });
+
+    it.each(['40001', '25P03'])('another system’s error with the code %s is a failure of the handler', async (code) => {
+      let calls = 0;
+      const booked = await book(ledger(), () => {
+        calls++;
+        throw Object.assign(new Error('the gateway declined'), { code });
+      });
+      expect([booked, calls]).toEqual([nothing(`handler: ${code}`), 1]);
+    });
+
+    it('a handler that runs again gets the message as it was', async () => {
+      const dedup = createDeduplicator({ store: ledger().store, namespace: uniqueName('again') });
+      const outcome = await dedup.process({ ...messageOf('a'), value: '{"cents":5}' }, async (message, { client }) => {
+        message.value = JSON.parse(message.value);
+        await client.query('SET TRANSACTION ISOLATION LEVEL SERIALIZABLE');
+        return message.value;
+      });
+      expect(outcome).toMatchObject({ status: 'processed', attempt: 2, result: { cents: 5 } });
+    });
+
     it('the client of an earlier call in the same transaction is closed', async () => {
       const dedup = createDeduplicator({ store: ledger().store, namespace: uniqueName('kept') });
       let first: Client | undefined;

@@ -304,3 +304,38 @@ describe('eachBatch', () => {
     expect(applied.toSorted()).toEqual(['a', 'b', 'c']);
   });
 });
+
+describe('a handler that changes its messages', () => {
+  const change = (message: KafkaMessage): void => {
+    const isBad = String(message.value) === '"bad"';
+    message.value = JSON.parse(String(message.value));
+    message.offset = '99';
+    delete message.headers!['idempotency-key'];
+    if (isBad) throw new Error('declined');
+  };
+  const originals = () =>
+    ['"good"', '"bad"', '"good"'].map((value, offset) => kafkaMessage(offset, `k${offset}`, value));
+
+  it.each(['eachMessage', 'eachBatch'])('affects no retry, offset or dead letter of %s', async (adapter) => {
+    const { dedup } = deduplicator();
+    const messages = originals();
+    const refused: KafkaMessage[] = [];
+    const onUncommittable = (_: unknown, message: KafkaMessage) => {
+      refused.push({ ...message });
+      return 'commit' as const;
+    };
+    if (adapter === 'eachMessage') {
+      for (const message of messages) await dedup.eachMessage(change, { onUncommittable })(messagePayload(message));
+    } else {
+      const { payload, told } = batchPayload(messages);
+      await dedup.eachBatch<KafkaMessage, void>((fresh) => fresh.forEach(change), {
+        isolate: 'message',
+        onUncommittable,
+      })(payload);
+      expect(told).toEqual(['0', '1', '2', 'heartbeat']);
+    }
+    expect(refused).toEqual([originals()[1]]);
+    // kafkajs reads the offsets again when the adapter has returned.
+    expect(messages).toEqual(originals());
+  });
+});

@@ -3,6 +3,7 @@ import { DedupConfigError, PartitionBlockedError, StoreBehindError } from '../mo
 import type { Isolation } from '../model/handler.ts';
 import { reasonOf } from '../model/logger.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
+import { snapshotOf } from '../model/message-snapshot.ts';
 import { wholeNumber } from '../model/option-values.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
 import { type Block, BlockedPartitions } from './blocked-partitions.ts';
@@ -77,7 +78,9 @@ export function createEachMessage<M extends ConsumedMessage>(
     const { topic, topicId, partition, message } = payload;
     const at = { topic, topicId, partition };
     const expectedOffset = settler.stored.expectedBefore(message, at);
+    const restore = snapshotOf(message);
     const outcome = await withHeartbeats(payload, () => process(message, { ...at, expectedOffset }));
+    restore();
     settler.stored.record([message], [outcome], at);
     await settler.settle(outcome, message, at, payload);
   };
@@ -103,9 +106,11 @@ export function createEachBatch<M extends ConsumedMessage>(
     for (let from = 0; from < messages.length; from += maxMessages) {
       const part = messages.slice(from, from + maxMessages);
       const expectedOffset = settler.stored.expectedBefore(part[0]!, at);
+      const restores = part.map(snapshotOf);
       const outcomes = await withHeartbeats(payload, () =>
         processBatch(part, { isolate, at: { ...at, expectedOffset } }),
       );
+      for (const restore of restores) restore();
       settler.stored.record(part, outcomes, at);
       for (const [index, outcome] of outcomes.entries()) {
         const message = part[index]!;
@@ -184,6 +189,7 @@ class Settler<M extends ConsumedMessage> {
 
   /** Why the message may not be passed, or `null` when the caller has decided that it may. */
   async #objection(outcome: Uncommittable, message: M, at: TopicPartition): Promise<{ cause: unknown } | null> {
+    const restore = snapshotOf(message);
     try {
       if (outcome.error instanceof StoreBehindError) return { cause: await this.#rewind(outcome.error, message, at) };
       const verdict = await this.#options.onUncommittable?.(outcome, message, at);
@@ -191,6 +197,8 @@ class Settler<M extends ConsumedMessage> {
     } catch (cause) {
       // The message could not be put aside, say.
       return { cause };
+    } finally {
+      restore();
     }
   }
 

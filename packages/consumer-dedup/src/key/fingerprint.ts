@@ -1,6 +1,7 @@
 import { hash } from 'node:crypto';
 import { DedupConfigError } from '../model/errors.ts';
 import type { ConsumedMessage } from '../model/message.ts';
+import { notAsync } from '../model/option-values.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { jsonDocument, normalizeJson } from './json-text.ts';
 
@@ -19,7 +20,7 @@ export type FingerprintReader = (message: ConsumedMessage) => Buffer | null;
 export function createFingerprintReader(source: FingerprintSource): FingerprintReader {
   if (source === false || String(source).toLowerCase() === 'false') return () => null;
   if (source === 'value') return ({ value }) => sha256(tagged(value));
-  if (typeof source === 'function') return (message) => sha256(source(message));
+  if (typeof source === 'function') return (message) => sha256(notAsync('fingerprint', source(message)));
   throw new DedupConfigError(`fingerprint: write 'value', false or a function, not ${JSON.stringify(source)}`, [
     'fingerprint',
   ]);

@@ -77,3 +77,10 @@ function shown(value: unknown): string {
 export function fail(field: string, problem: string, ...others: string[]): never {
   throw new DedupConfigError(`${field}: ${problem}`, [field, ...others]);
 }
+
+/** What the function of an option returned, which is needed at once. */
+export function notAsync<T>(option: string, returned: T): T {
+  if (!(returned instanceof Promise)) return returned;
+  returned.catch(() => undefined);
+  return fail(option, 'returned a promise; the function must not be async');
+}

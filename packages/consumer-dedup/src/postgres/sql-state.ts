@@ -34,7 +34,8 @@ function hasState(error: unknown, matches: (state: string) => boolean): boolean 
   let at = error;
   for (let depth = 0; depth < maxCauses && typeof at === 'object' && at !== null; depth++) {
     const state = sqlState(at);
-    if (state !== null && matches(state)) return true;
+    // Handlers' errors pass through here, and other systems have codes such as 40001 too.
+    if (state !== null && matches(state) && 'severity' in at) return true;
     at = 'cause' in at ? at.cause : null;
   }
   return false;

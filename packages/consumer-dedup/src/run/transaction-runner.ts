@@ -130,7 +130,7 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
       // Which key is held, or which message ended the transaction, is not known: the others need not fail with it.
       const found: Found<M, R> = new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
       const offsetsAfter: typeof job.offsetsAfter = (own) => job.offsetsAfter(new Map([...found, ...own]));
-      for (const group of job.groups) {
+      for (const group of inMessageOrder(job.groups)) {
         const alone = { ...job, groups: [group], offsetsAfter };
         for (const [key, outcome] of await this.run(alone)) found.set(key, outcome);
       }
