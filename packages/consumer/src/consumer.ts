@@ -17,10 +17,10 @@ import { withTransactions } from './middleware/with-transactions.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
 import { Observer } from './observe/observer.ts';
-import { Troubles } from './observe/troubles.ts';
+import { OngoingErrors } from './observe/ongoing-errors.ts';
 import { type ConsumerOptions, paddedIdWarnings, type ResolvedOptions, resolveOptions } from './options.ts';
+import { AssignedPartitions } from './partition/assigned-partitions.ts';
 import { Committer } from './partition/committer.ts';
-import { Holdings } from './partition/holdings.ts';
 import type { Partition } from './partition/partition.ts';
 import type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
 import { StartFinder } from './partition/start-finder.ts';
@@ -53,10 +53,10 @@ export class Consumer implements AsyncDisposable {
   readonly #options: ResolvedOptions;
   readonly #runtime: Runtime;
   readonly #transport: ProtocolTransport;
-  readonly #troubles: Troubles;
+  readonly #errors: OngoingErrors;
   readonly #partitions = new Map<string, Partition>();
   readonly #member: GroupMember;
-  readonly #holdings: Holdings;
+  readonly #assigned: AssignedPartitions;
   readonly #fetcher: Fetcher;
   readonly #starts: StartFinder;
   readonly #committer: Committer;
@@ -80,7 +80,7 @@ export class Consumer implements AsyncDisposable {
     this.#transport = transport;
     const partitions = this.#partitions;
     const observer = new Observer(options.hooks, options.logger);
-    this.#troubles = new Troubles(runtime, observer);
+    this.#errors = new OngoingErrors(runtime, observer);
     this.#changes = new Alarm(runtime);
     const cluster = new ClusterView(transport, topics, () => this.#fetcher.wake());
     const coordinator = new Coordinator(transport, groupId, runtime);
@@ -106,7 +106,7 @@ export class Consumer implements AsyncDisposable {
       this.#committer.schedule();
       this.#changes.ring();
     };
-    this.#fetcher = new Fetcher(transport, runtime, cluster, observer, this.#troubles, options, partitions);
+    this.#fetcher = new Fetcher(transport, runtime, cluster, observer, this.#errors, options, partitions);
     this.#committer = new Committer(
       coordinator,
       groupId,
@@ -114,7 +114,7 @@ export class Consumer implements AsyncDisposable {
       commits ? options.commitIntervalMs : null,
       options.transactions,
       runtime,
-      this.#troubles,
+      this.#errors,
       partitions,
     );
     this.#starts = new StartFinder(
@@ -123,7 +123,7 @@ export class Consumer implements AsyncDisposable {
       cluster,
       runtime,
       observer,
-      this.#troubles,
+      this.#errors,
       options,
       partitions,
     );
@@ -132,28 +132,36 @@ export class Consumer implements AsyncDisposable {
       // Another group's message is refused before it can claim a key.
       withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch))),
       observer,
-      this.#troubles,
+      this.#errors,
       this.#committer,
       () => this.#fetcher.wake(),
     );
-    this.#holdings = new Holdings(partitions, this.#committer, runtime, observer, this.#troubles, work, onChange);
+    this.#assigned = new AssignedPartitions(
+      partitions,
+      this.#committer,
+      runtime,
+      observer,
+      this.#errors,
+      work,
+      onChange,
+    );
     this.#group = new GroupLoop(
       this.#member,
-      this.#holdings,
+      this.#assigned,
       cluster,
       runtime,
       observer,
-      this.#troubles,
+      this.#errors,
       options,
       this.#changes,
     );
-    this.#stalls = new StallWatch(runtime, this.#troubles, partitions);
+    this.#stalls = new StallWatch(runtime, this.#errors, partitions);
     this.#running = Promise.all([this.#group.run(), this.#stalls.run(), this.#storeWatch.run()]);
   }
 
   /** The partitions that this consumer has now, without those that it is giving up. */
   get assignment(): readonly TopicPartition[] {
-    const kept = this.#holdings.list.filter(({ isWorkedOn }) => isWorkedOn);
+    const kept = this.#assigned.list.filter(({ isWorkedOn }) => isWorkedOn);
     return kept.map(({ topic, partition }) => ({ topic, partition }));
   }
 
@@ -162,8 +170,8 @@ export class Consumer implements AsyncDisposable {
     return healthOf({
       state: this.#state,
       topics: topics.filter((topic) => !delays.some((delay) => delay.topic === topic)),
-      partitions: this.#holdings.list,
-      troubles: this.#troubles,
+      partitions: this.#assigned.list,
+      errors: this.#errors,
       nowMs: this.#runtime.monotonicMs(),
       wallClockMs: this.#runtime.wallClockMs(),
     });
@@ -178,7 +186,7 @@ export class Consumer implements AsyncDisposable {
       await this.#changes.wait();
     }
     // Uncommitted, a start at the end would be lost in a crash; and the commit's transaction would collide with the caller's next one.
-    const uncommitted = this.#holdings.list.filter(
+    const uncommitted = this.#assigned.list.filter(
       ({ committedTo, initialCount }) => committedTo < 0 && (initialCount !== null || this.#options.transactions),
     );
     if (uncommitted.length > 0) await within(startCommitMaxMs, this.#committer.commit(uncommitted), this.#runtime);
@@ -235,9 +243,9 @@ export class Consumer implements AsyncDisposable {
   /** As {@link committed}, with what there still is to handle. A partition whose leader does not say is missing. */
   async lag(): Promise<PartitionLag[]> {
     const all = await this.committed();
-    const ask = (position: StartPosition) =>
+    const request = (position: StartPosition) =>
       offsetsAt(this.#transport, this.#cluster, all, position, this.#options.isolation);
-    const [earliest, ends] = await Promise.all([ask('earliest'), ask('latest')]);
+    const [earliest, ends] = await Promise.all([request('earliest'), request('latest')]);
     return all.flatMap((partition): PartitionLag[] => {
       const end = ends.get(nameOf(partition));
       const first = earliest.get(nameOf(partition));
@@ -281,7 +289,7 @@ export class Consumer implements AsyncDisposable {
     this.#stalls.close();
     this.#storeWatch.close();
     this.#changes.ring();
-    await this.#holdings.release(this.#holdings.list, timeoutMs);
+    await this.#assigned.release(this.#assigned.list, timeoutMs);
     this.#group.end();
     this.#fetcher.close();
     this.#starts.close();

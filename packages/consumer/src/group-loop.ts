@@ -3,10 +3,10 @@ import type { ClusterView } from './cluster/cluster-view.ts';
 import { GroupError, type GroupMember } from './group/group-member.ts';
 import type { GroupMetadata } from './model/handler.ts';
 import { nameOf } from './model/topic-partition.ts';
+import { clusterPlace, eventLoopPlace, groupPlace, topicPlaceOf } from './observe/error-sources.ts';
 import type { Observer } from './observe/observer.ts';
-import { clusterPlace, eventLoopPlace, groupPlace, topicPlaceOf } from './observe/places.ts';
-import type { Troubles } from './observe/troubles.ts';
-import type { Holdings } from './partition/holdings.ts';
+import type { OngoingErrors } from './observe/ongoing-errors.ts';
+import type { AssignedPartitions } from './partition/assigned-partitions.ts';
 import { Alarm } from './time/alarm.ts';
 import { backoffMs } from './time/backoff.ts';
 
@@ -18,7 +18,7 @@ export interface GroupLoopOptions {
 }
 
 /** A coordinator that moves is nobody's concern for so long. */
-const patienceMs = 10_000;
+const graceMs = 10_000;
 /** While somebody has to change something. */
 const longestPauseMs = 30_000;
 /** While brokers come back, or another one takes over. */
@@ -29,11 +29,11 @@ const missingTopicMs = 5_000;
 /** Keeps the consumer in its group: joins, takes and gives up partitions, joins again. Ends with `close` alone (rules H1, H5). */
 export class GroupLoop {
   readonly #member: GroupMember;
-  readonly #holdings: Holdings;
+  readonly #assigned: AssignedPartitions;
   readonly #cluster: ClusterView;
   readonly #runtime: Runtime;
   readonly #observer: Observer;
-  readonly #troubles: Troubles;
+  readonly #errors: OngoingErrors;
   readonly #options: GroupLoopOptions;
   /** Rings after each round. */
   readonly #joined: Alarm;
@@ -53,20 +53,20 @@ export class GroupLoop {
 
   constructor(
     member: GroupMember,
-    holdings: Holdings,
+    assigned: AssignedPartitions,
     cluster: ClusterView,
     runtime: Runtime,
     observer: Observer,
-    troubles: Troubles,
+    errors: OngoingErrors,
     options: GroupLoopOptions,
     joined: Alarm,
   ) {
     this.#member = member;
-    this.#holdings = holdings;
+    this.#assigned = assigned;
     this.#cluster = cluster;
     this.#runtime = runtime;
     this.#observer = observer;
-    this.#troubles = troubles;
+    this.#errors = errors;
     this.#options = options;
     this.#joined = joined;
     this.#alarm = new Alarm(runtime);
@@ -76,24 +76,24 @@ export class GroupLoop {
 
   /** Resolves after `close` and `end`. Never rejects. */
   async run(): Promise<void> {
-    const helpers = [this.#beat(), this.#watchTopics()];
+    const helpers = [this.#sendHeartbeats(), this.#watchTopics()];
     for (let failures = 0; !this.#isClosing; ) {
       if (this.#fencedBy !== null) {
-        this.#troubles.failed(groupPlace, this.#fencedBy);
+        this.#errors.failed(groupPlace, this.#fencedBy);
         await this.#alarm.wait(longestPauseMs);
         continue;
       }
       try {
         await this.#round();
         failures = 0;
-        this.#troubles.ended(groupPlace);
+        this.#errors.ended(groupPlace);
         this.#joined.ring();
         while (!this.#isClosing && !this.#isRejoinDue) await this.#alarm.wait();
       } catch (error) {
         if (this.#isClosing) break;
-        this.#hear(error);
+        this.#handleGroupError(error);
         const isRefused = error instanceof GroupError && error.action === 'refused';
-        this.#troubles.failed(groupPlace, error, isRefused ? 0 : this.#options.sessionTimeoutMs);
+        this.#errors.failed(groupPlace, error, isRefused ? 0 : this.#options.sessionTimeoutMs);
         const longestMs = isRefused ? longestPauseMs : longestRetryMs;
         await this.#closing.wait(backoffMs(++failures, longestMs, this.#runtime));
       }
@@ -118,20 +118,20 @@ export class GroupLoop {
   async #round(): Promise<void> {
     const { drainTimeoutMs } = this.#options;
     this.#isRejoinDue = false;
-    if (!this.#member.keepsPartitions) await this.#holdings.release(this.#holdings.list, drainTimeoutMs);
-    const dealt = await this.#member.join(this.#holdings.list, (reason) => this.#holdings.lose(reason));
+    if (!this.#member.keepsPartitions) await this.#assigned.release(this.#assigned.list, drainTimeoutMs);
+    const assignment = await this.#member.join(this.#assigned.list, (reason) => this.#assigned.lose(reason));
     this.#confirmedAtMs = this.#runtime.monotonicMs();
     if (this.#isClosing) return;
     this.#watchGroupTopics();
-    const names = new Set(dealt.map(nameOf));
-    const revoked = this.#holdings.list.filter(({ name }) => !names.has(name));
-    const added = dealt.filter((partition) => !this.#holdings.partitions.has(nameOf(partition)));
+    const names = new Set(assignment.map(nameOf));
+    const revoked = this.#assigned.list.filter(({ name }) => !names.has(name));
+    const added = assignment.filter((partition) => !this.#assigned.partitions.has(nameOf(partition)));
     const { groupId, memberId, groupInstanceId, generation } = this.#member;
     const group: GroupMetadata = { groupId, memberId, generationId: generation, groupInstanceId };
-    for (const partition of this.#holdings.list) if (names.has(partition.name)) partition.group = group;
-    this.#holdings.take(added, group);
+    for (const partition of this.#assigned.list) if (names.has(partition.name)) partition.group = group;
+    this.#assigned.take(added, group);
     // By KIP-848 the group may be the first to say that a topic is there now.
-    for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#troubles.ended(topicPlaceOf(topic));
+    for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#errors.ended(topicPlaceOf(topic));
     // Or that one is gone, by taking its partitions away.
     if (revoked.length > 0 && this.#member.groupProtocol === 'consumer') this.#topicsDue.ring();
     if (added.length > 0)
@@ -141,13 +141,13 @@ export class GroupLoop {
         generation,
         groupProtocol: this.#member.groupProtocol,
       });
-    await this.#holdings.release(revoked, drainTimeoutMs);
+    await this.#assigned.release(revoked, drainTimeoutMs);
     // Only when the group knows of it the others can have them.
     if (revoked.length > 0 || (added.length > 0 && this.#member.confirms)) this.#isRejoinDue = true;
   }
 
   /** Says that the consumer lives, also while handlers await. */
-  async #beat(): Promise<void> {
+  async #sendHeartbeats(): Promise<void> {
     const { drainTimeoutMs, heartbeatIntervalMs, sessionTimeoutMs } = this.#options;
     for (let failures = 0; !this.#isOver; ) {
       // One that failed is made up for: another broker may be the coordinator now, and know of partitions that are to move.
@@ -158,25 +158,25 @@ export class GroupLoop {
       if (this.#isOver) return;
       if (this.#member.state !== 'stable') {
         // While the group is dealt anew it answers nobody until the others have given up theirs.
-        if (this.#isUnheardFor(drainTimeoutMs + sessionTimeoutMs)) this.#hold();
+        if (this.#isUnconfirmedFor(drainTimeoutMs + sessionTimeoutMs)) this.#hold();
         continue;
       }
       // Nothing ran for longer than the group waits: others may have the partitions already.
       if (lateMs + heartbeatIntervalMs >= sessionTimeoutMs) this.#wasFrozen(lateMs);
       try {
-        if (await this.#member.heartbeat(this.#holdings.list)) this.#rejoin();
+        if (await this.#member.heartbeat(this.#assigned.list)) this.#rejoin();
         this.#confirmedAtMs = this.#runtime.monotonicMs();
         if (this.#member.groupProtocol === 'consumer') this.#passOnEpoch();
-        for (const partition of this.#holdings.list) partition.letGoOn();
-        this.#troubles.ended(groupPlace);
+        for (const partition of this.#assigned.list) partition.releaseHold();
+        this.#errors.ended(groupPlace);
         failures = 0;
       } catch (error) {
         failures++;
-        this.#hear(error);
+        this.#handleGroupError(error);
         // Who is out joins again, and says what comes of that.
-        if (!this.#isRejoinDue) this.#troubles.failed(groupPlace, error, patienceMs);
+        if (!this.#isRejoinDue) this.#errors.failed(groupPlace, error, graceMs);
         // Others may have the partitions by now, and every message would be handled twice until the group is heard again.
-        if (this.#isUnheardFor(sessionTimeoutMs)) this.#hold();
+        if (this.#isUnconfirmedFor(sessionTimeoutMs)) this.#hold();
       }
     }
   }
@@ -184,22 +184,22 @@ export class GroupLoop {
   /** The member's epoch rises whenever anybody comes or goes, without a round, and transactions that name the one before are refused. */
   #passOnEpoch(): void {
     const generationId = this.#member.generation;
-    for (const partition of this.#holdings.list) partition.group = { ...partition.group, generationId };
+    for (const partition of this.#assigned.list) partition.group = { ...partition.group, generationId };
   }
 
   /** Whether the group has not said for so long that this member is in it. */
-  #isUnheardFor(ms: number): boolean {
+  #isUnconfirmedFor(ms: number): boolean {
     return this.#runtime.monotonicMs() - this.#confirmedAtMs >= ms;
   }
 
   #hold(): void {
-    for (const partition of this.#holdings.list) partition.hold();
+    for (const partition of this.#assigned.list) partition.hold();
   }
 
   #wasFrozen(lateMs: number): void {
     this.#hold();
     this.#observer.event({ type: 'frozen', durationMs: lateMs });
-    this.#troubles.happened(
+    this.#errors.happened(
       eventLoopPlace,
       `The event loop stood still for ${(lateMs / 1_000).toFixed(1)} s, longer than sessionTimeoutMs: the group may have given this consumer's partitions to others. Handlers that calculate for long belong into a worker thread.`,
       'SENDONCE_CONSUMER_FROZEN',
@@ -208,10 +208,10 @@ export class GroupLoop {
 
   /** Refreshes at once if a topic is missing, or may have changed since the assignment that a static leader inherited. */
   #watchGroupTopics(): void {
-    const { dealt } = this.#member;
-    this.#cluster.watch(dealt.keys());
+    const { assignedCounts } = this.#member;
+    this.#cluster.watch(assignedCounts.keys());
     const known = this.#cluster.partitionCounts;
-    if ([...dealt].some(([topic, count]) => count === 0 || known.get(topic) !== count)) this.#topicsDue.ring();
+    if ([...assignedCounts].some(([topic, count]) => count === 0 || known.get(topic) !== count)) this.#topicsDue.ring();
   }
 
   /** Topics grow, appear and go: the member that deals has the group dealt anew then. */
@@ -221,25 +221,26 @@ export class GroupLoop {
       if (this.#isOver) return;
       try {
         await this.#cluster.refresh();
-        this.#troubles.ended(clusterPlace);
+        this.#errors.ended(clusterPlace);
       } catch (error) {
-        this.#troubles.failed(clusterPlace, error, patienceMs);
+        this.#errors.failed(clusterPlace, error, graceMs);
       }
       const now = this.#cluster.partitionCounts;
-      if ([...this.#member.dealt].some(([topic, count]) => (now.get(topic) ?? count) !== count)) this.#rejoin();
-      const isAnyMissing = this.#tellOfTopics() || [...this.#member.dealt.values()].includes(0);
-      const isAnyoneThere = this.#troubles.find(clusterPlace) === undefined;
-      waitMs = isAnyMissing || !isAnyoneThere ? missingTopicMs : this.#options.metadataMaxAgeMs;
+      if ([...this.#member.assignedCounts].some(([topic, count]) => (now.get(topic) ?? count) !== count))
+        this.#rejoin();
+      const isAnyMissing = this.#reportTopicErrors() || [...this.#member.assignedCounts.values()].includes(0);
+      const isReachable = this.#errors.find(clusterPlace) === undefined;
+      waitMs = isAnyMissing || !isReachable ? missingTopicMs : this.#options.metadataMaxAgeMs;
     }
   }
 
   /** A topic that isn't there is said to be missing, and looked for more often. */
-  #tellOfTopics(): boolean {
+  #reportTopicErrors(): boolean {
     const { faults } = this.#cluster;
     for (const { topic, fault } of faults) {
-      if (fault === null) this.#troubles.ended(topicPlaceOf(topic));
+      if (fault === null) this.#errors.ended(topicPlaceOf(topic));
       else
-        this.#troubles.failed(
+        this.#errors.failed(
           topicPlaceOf(topic),
           new SendonceError(fault, { code: 'TOPIC_UNREADABLE', retriable: true }),
         );
@@ -247,11 +248,11 @@ export class GroupLoop {
     return faults.some(({ fault }) => fault !== null);
   }
 
-  #hear(error: unknown): void {
+  #handleGroupError(error: unknown): void {
     if (!(error instanceof GroupError)) return;
     const isOut = error.action === 'lost' || error.action === 'fenced';
     if (error.action === 'fenced') this.#fencedBy = error;
-    if (isOut) this.#holdings.lose(error.message);
+    if (isOut) this.#assigned.lose(error.message);
     if (isOut || error.action === 'rejoin') this.#rejoin();
   }
 

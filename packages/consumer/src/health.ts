@@ -1,5 +1,5 @@
-import { fetchingPlaceOf, groupPlace, placeOf, topicPlaceOf } from './observe/places.ts';
-import type { Troubles } from './observe/troubles.ts';
+import { fetchingPlaceOf, groupPlace, placeOf, topicPlaceOf } from './observe/error-sources.ts';
+import type { OngoingErrors } from './observe/ongoing-errors.ts';
 import type { Partition, PartitionState } from './partition/partition.ts';
 
 /**
@@ -56,12 +56,12 @@ export interface PartitionHealth {
   readonly lag: number | null;
 }
 
-export interface Vitals {
+export interface HealthInputs {
   readonly state: ConsumerState;
   /** Without delay topics. */
   readonly topics: readonly string[];
   readonly partitions: readonly Partition[];
-  readonly troubles: Troubles;
+  readonly errors: OngoingErrors;
   readonly nowMs: number;
   readonly wallClockMs: number;
 }
@@ -70,46 +70,46 @@ function placesOf(partition: Partition): string[] {
   return [placeOf(partition), fetchingPlaceOf(partition)];
 }
 
-function isBlocked(partition: Partition, troubles: Troubles): boolean {
-  return placesOf(partition).some((place) => troubles.isLasting(place));
+function isBlocked(partition: Partition, errors: OngoingErrors): boolean {
+  return placesOf(partition).some((place) => errors.isLasting(place));
 }
 
-function partitionHealth(partition: Partition, troubles: Troubles): PartitionHealth {
+function partitionHealth(partition: Partition, errors: OngoingErrors): PartitionHealth {
   const { topic, partition: index, state, isPaused, handledTo, readableTo } = partition;
   return {
     topic,
     partition: index,
-    state: isBlocked(partition, troubles) ? 'blocked' : isPaused ? 'paused' : partition.isWaiting ? 'waiting' : state,
+    state: isBlocked(partition, errors) ? 'blocked' : isPaused ? 'paused' : partition.isWaiting ? 'waiting' : state,
     offset: handledTo < 0 ? null : String(handledTo),
     lag: readableTo < 0 || handledTo < 0 ? null : Math.max(0, readableTo - handledTo),
   };
 }
 
 /** Where the trouble is that keeps every new message from being handled; empty while one can be. */
-function placesThatStop(topics: readonly string[], partitions: readonly Partition[], troubles: Troubles): string[] {
-  if (troubles.isLasting(groupPlace)) return [groupPlace];
+function blockingPlaces(topics: readonly string[], partitions: readonly Partition[], errors: OngoingErrors): string[] {
+  if (errors.isLasting(groupPlace)) return [groupPlace];
   // What lies in a delay topic is none that comes now.
   const forNew = partitions.filter(({ triesBefore }) => triesBefore === 0);
-  if (forNew.length > 0 && forNew.every((each) => isBlocked(each, troubles))) return forNew.flatMap(placesOf);
+  if (forNew.length > 0 && forNew.every((each) => isBlocked(each, errors))) return forNew.flatMap(placesOf);
   const topicPlaces = topics.map(topicPlaceOf);
-  return topicPlaces.every((place) => troubles.isLasting(place)) ? topicPlaces : [];
+  return topicPlaces.every((place) => errors.isLasting(place)) ? topicPlaces : [];
 }
 
-export function healthOf({ state, topics, partitions, troubles, nowMs, wallClockMs }: Vitals): ConsumerHealth {
+export function healthOf({ state, topics, partitions, errors, nowMs, wallClockMs }: HealthInputs): ConsumerHealth {
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();
-  const all = partitions.map((each) => partitionHealth(each, troubles));
-  const stops = new Set(placesThatStop(topics, partitions, troubles));
+  const all = partitions.map((each) => partitionHealth(each, errors));
+  const stops = new Set(blockingPlaces(topics, partitions, errors));
   const canHandle = state === 'ready' && stops.size === 0;
   // Older trouble may concern others: a delay topic, say.
-  const cause = troubles.all.find(({ place }) => stops.has(place)) ?? troubles.all[0];
+  const cause = errors.all.find(({ place }) => stops.has(place)) ?? errors.all[0];
   const lags = all.map(({ lag }) => lag);
   return {
     state,
     canHandle,
     reason: canHandle ? null : (cause?.reason ?? `The consumer is ${state}.`),
     lag: lags.includes(null) ? null : lags.reduce<number>((sum, lag) => sum + lag!, 0),
-    blocked: troubles.all.map(({ place, sinceMs, reason }) => ({ name: place, since: timeOf(sinceMs), reason })),
-    incidents: troubles.incidents.map(({ place, atMs, reason }) => ({ name: place, at: timeOf(atMs), reason })),
+    blocked: errors.all.map(({ place, sinceMs, reason }) => ({ name: place, since: timeOf(sinceMs), reason })),
+    incidents: errors.incidents.map(({ place, atMs, reason }) => ({ name: place, at: timeOf(atMs), reason })),
     partitions: all,
   };
 }

@@ -27,33 +27,33 @@ interface KnownTopic {
 export class ClusterView {
   readonly #transport: ProtocolTransport;
   readonly #topics: ReadonlySet<string>;
-  readonly #onAnswer: () => void;
+  readonly #onUpdate: () => void;
   /** The id that each of its own topics had when it was first heard of. */
   readonly #firstIds = new Map<string, string>();
   /** The partition count of each of its own topics at that time; 0 for one that did not exist. */
   readonly #firstCounts = new Map<string, number>();
   #known: ReadonlyMap<string, KnownTopic> = new Map();
-  #asking: Promise<void> | null = null;
+  #refreshing: Promise<void> | null = null;
   #groupTopics: readonly string[] = [];
 
   /** `onAnswer`: leaders may have moved, and topics have been made again. */
-  constructor(transport: ProtocolTransport, topics: readonly string[], onAnswer: () => void = () => {}) {
+  constructor(transport: ProtocolTransport, topics: readonly string[], onUpdate: () => void = () => {}) {
     this.#transport = transport;
     this.#topics = new Set(topics);
-    this.#onAnswer = onAnswer;
+    this.#onUpdate = onUpdate;
   }
 
   /** Asks for all topics. Who asks meanwhile waits for the same answer. */
   refresh(): Promise<void> {
-    this.#asking ??= this.#ask([...new Set([...this.#topics, ...this.#groupTopics])])
+    this.#refreshing ??= this.#request([...new Set([...this.#topics, ...this.#groupTopics])])
       .then((known) => {
         this.#known = known;
-        this.#onAnswer();
+        this.#onUpdate();
       })
       .finally(() => {
-        this.#asking = null;
+        this.#refreshing = null;
       });
-    return this.#asking;
+    return this.#refreshing;
   }
 
   /** Includes these topics in every refresh: a group's leader also watches those that only other members read. */
@@ -75,14 +75,14 @@ export class ClusterView {
   }
 
   /** Whether another topic had this name before. */
-  wasMadeAgain(topic: string): boolean {
+  wasRecreated(topic: string): boolean {
     const topicId = this.topicIdOf(topic);
     return topicId !== undefined && topicId !== this.#firstIds.get(topic);
   }
 
   /** How many of the topic's partitions existed when this consumer started; `undefined` until a broker has said. */
   firstCountOf(topic: string): number | undefined {
-    return this.wasMadeAgain(topic) ? 0 : this.#firstCounts.get(topic);
+    return this.wasRecreated(topic) ? 0 : this.#firstCounts.get(topic);
   }
 
   topicNameOf(topicId: string): string | undefined {
@@ -116,7 +116,7 @@ export class ClusterView {
 
   /** The same, asked now, of topics that other members of the group may have beside ours. */
   async countPartitions(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
-    const known = await this.#askAll([...new Set([...this.#topics, ...topics])]);
+    const known = await this.#requestOrCached([...new Set([...this.#topics, ...topics])]);
     const silent = [...known].find(([, { errorCode }]) => !finalCodes.includes(errorCode));
     // Partitions that are merely not known would be taken from those who have them.
     if (silent !== undefined) {
@@ -129,16 +129,16 @@ export class ClusterView {
   }
 
   /** While no broker answers, what is known is good enough: nobody waits for partitions because others may have been added. */
-  async #askAll(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
+  async #requestOrCached(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     try {
-      this.#known = await this.#ask(topics);
+      this.#known = await this.#request(topics);
     } catch (error) {
       if (!topics.every((topic) => this.#known.has(topic))) throw error;
     }
     return this.#known;
   }
 
-  async #ask(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
+  async #request(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     const metadata: ClusterMetadata = await this.#transport.metadata(topics, { allowAutoTopicCreation: false });
     for (const { topic, topicId, errorCode, partitions } of metadata.topics) {
       if (!this.#topics.has(topic)) continue;

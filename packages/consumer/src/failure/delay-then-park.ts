@@ -4,7 +4,7 @@ import { type DelayTopic, delayTopics } from '../model/delay-topic.ts';
 import type { FailurePolicy } from '../model/failure-policy.ts';
 import type { ParkingProducer } from '../model/moved-record.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
-import { moveTo } from './parked-message.ts';
+import { moveTo } from './dead-letter-record.ts';
 
 export interface DelayThenParkOptions {
   /**

@@ -11,7 +11,7 @@ import type { FailurePolicy, RetryBackoff } from '../model/failure-policy.ts';
 import type { ParkingProducer } from '../model/moved-record.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { retryBackoff } from '../time/backoff.ts';
-import { moveTo } from './parked-message.ts';
+import { moveTo } from './dead-letter-record.ts';
 
 export interface RetryThenParkOptions extends RetryBackoff {
   /** How often a message is tried before it is parked. Default 10: with the default pauses that takes 50 s, so that a restart of what it needs parks nothing. */

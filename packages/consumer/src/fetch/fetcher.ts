@@ -9,14 +9,14 @@ import {
 } from '@sendonce/producer-core/transport';
 import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
 import { groupByTopic } from '../model/topic-partition.ts';
+import { clusterPlace, fetchingPlaceOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
-import { clusterPlace, fetchingPlaceOf } from '../observe/places.ts';
-import type { Troubles } from '../observe/troubles.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { LeaderEpochs, type Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
+import { AdaptiveTimeout } from '../time/adaptive-timeout.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
-import { Patience } from '../time/patience.ts';
 import { within } from '../time/within.ts';
 import { epochEnds } from './epoch-ends.ts';
 import { fetchActionFor } from './fetch-table.ts';
@@ -27,7 +27,9 @@ export interface FetcherOptions {
   readonly isolation: 'read_committed' | 'read_uncommitted';
 }
 
-type FetchAnswer = ReturnType<typeof fetch.decodeResponse>['body']['responses'][number]['partitions'][number];
+type FetchPartitionResponse = ReturnType<
+  typeof fetch.decodeResponse
+>['body']['responses'][number]['partitions'][number];
 
 type RequestOptions = Pick<ProtocolRequestOptions, 'timeoutMs' | 'connection'>;
 
@@ -46,7 +48,7 @@ const longestPauseMs = 1_000;
 const lastVersionWithNames = 12;
 const newestVersion = 18;
 /** A leader that moves is nobody's concern for so long. */
-const patienceMs = 5_000;
+const graceMs = 5_000;
 /** Who owes an answer for longer may not lead any more, as a broker that is frozen. */
 const lateAfterMs = 1_000;
 /** A leader in an earlier epoch than the position is taken to be stale for so many tries. After that, the epoch is taken to be another log's. */
@@ -54,7 +56,7 @@ const staleLeaderTries = 30;
 
 interface BrokerState {
   readonly busyLanes: Set<number>;
-  readonly patience: Patience;
+  readonly timeout: AdaptiveTimeout;
 }
 
 /**
@@ -66,15 +68,15 @@ export class Fetcher {
   readonly #runtime: Runtime;
   readonly #cluster: ClusterView;
   readonly #observer: Observer;
-  readonly #troubles: Troubles;
+  readonly #errors: OngoingErrors;
   readonly #options: FetcherOptions;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
   readonly #brokers = new Map<number, BrokerState>();
   /** Partitions that failed, and how often in a row. */
-  readonly #strikes = new Map<Partition, number>();
+  readonly #failures = new Map<Partition, number>();
   /** Of these it isn't known who leads them. */
-  readonly #unsure = new Set<Partition>();
+  readonly #needsMetadata = new Set<Partition>();
   /** By partition, also of those that were given up: a group takes away the partitions of a topic that is deleted. */
   readonly #topicIds = new Map<string, string>();
   /** Counts answers that had something. */
@@ -88,7 +90,7 @@ export class Fetcher {
     runtime: Runtime,
     cluster: ClusterView,
     observer: Observer,
-    troubles: Troubles,
+    errors: OngoingErrors,
     options: FetcherOptions,
     partitions: ReadonlyMap<string, Partition>,
   ) {
@@ -96,7 +98,7 @@ export class Fetcher {
     this.#runtime = runtime;
     this.#cluster = cluster;
     this.#observer = observer;
-    this.#troubles = troubles;
+    this.#errors = errors;
     this.#options = options;
     this.#partitions = partitions;
     this.#alarm = new Alarm(runtime);
@@ -108,7 +110,7 @@ export class Fetcher {
     this.#isScheduled = true;
     this.#runtime.endOfTurn(() => {
       this.#isScheduled = false;
-      this.#look();
+      this.#dispatch();
     });
   }
 
@@ -123,36 +125,36 @@ export class Fetcher {
     return Math.max(1, Math.floor(shareBytes / 2));
   }
 
-  #look(): void {
+  #dispatch(): void {
     if (this.#isClosed) return;
-    for (const partition of this.#strikes.keys()) if (!this.#isHeld(partition)) this.#forget(partition);
+    for (const partition of this.#failures.keys()) if (!this.#isHeld(partition)) this.#forget(partition);
     const roomBytes = this.#halfShareBytes;
-    const wanting = new Map<number, Partition[]>();
+    const fetchable = new Map<number, Partition[]>();
     for (const partition of this.#partitions.values()) {
       this.#compareTopic(partition);
-      if (partition.state !== 'running' || partition.isPaused || this.#unsure.has(partition)) continue;
+      if (partition.state !== 'running' || partition.isPaused || this.#needsMetadata.has(partition)) continue;
       const leader = this.#leaderOf(partition).brokerId;
-      if (this.#isAsked(partition, leader) || partition.bufferedBytes >= roomBytes) continue;
+      if (this.#isInFlight(partition, leader) || partition.bufferedBytes >= roomBytes) continue;
       if (leader < 0) {
-        this.#unsure.add(partition);
+        this.#needsMetadata.add(partition);
         continue;
       }
-      const others = wanting.get(leader);
-      if (others === undefined) wanting.set(leader, [partition]);
+      const others = fetchable.get(leader);
+      if (others === undefined) fetchable.set(leader, [partition]);
       else others.push(partition);
     }
     // The broker fills its answer in the order in which it was asked: who got something last comes last.
-    for (const [brokerId, partitions] of wanting)
+    for (const [brokerId, partitions] of fetchable)
       void this.#fetch(
         brokerId,
         partitions.toSorted((one, other) => one.filledAt - other.filledAt),
       );
-    if (this.#unsure.size > 0) void this.#findLeaders();
+    if (this.#needsMetadata.size > 0) void this.#findLeaders();
   }
 
   /** An answer of a broker that leads it no more needs not be waited for. */
-  #isAsked({ askedBroker }: Partition, leader: number): boolean {
-    return askedBroker !== null && (askedBroker === leader || leader < 0);
+  #isInFlight({ inFlightBroker }: Partition, leader: number): boolean {
+    return inFlightBroker !== null && (inFlightBroker === leader || leader < 0);
   }
 
   /** A topic that was made again under its name begins anew: in its log the old offsets are other messages. */
@@ -170,35 +172,35 @@ export class Fetcher {
   }
 
   /** Sends one request on a free connection: positions are validated first, and fetched from on the next turn. */
-  async #fetch(brokerId: number, wanting: readonly Partition[]): Promise<void> {
-    const { busyLanes, patience } = this.#brokerOf(brokerId);
+  async #fetch(brokerId: number, fetchable: readonly Partition[]): Promise<void> {
+    const { busyLanes, timeout } = this.#brokerOf(brokerId);
     const lane = Array.from({ length: lanesPerBroker }, (_, index) => index).find((index) => !busyLanes.has(index));
     if (lane === undefined) return;
     busyLanes.add(lane);
-    const unvalidated = wanting.filter((partition) => this.#needsValidation(partition));
+    const unvalidated = fetchable.filter((partition) => this.#needsValidation(partition));
     const isValidation = unvalidated.length > 0;
-    const partitions = isValidation ? unvalidated : wanting;
-    for (const partition of partitions) partition.askedBroker = brokerId;
-    const askedAtMs = this.#runtime.monotonicMs();
+    const partitions = isValidation ? unvalidated : fetchable;
+    for (const partition of partitions) partition.inFlightBroker = brokerId;
+    const sentAtMs = this.#runtime.monotonicMs();
     const maxWaitMs = this.#isEverythingOf(brokerId, partitions) ? longPollMs : shortPollMs;
-    const doubt = (): void => {
+    const checkLeader = (): void => {
       void this.#refresh();
-      lateTimer = this.#runtime.schedule(lateAfterMs, doubt);
+      lateTimer = this.#runtime.schedule(lateAfterMs, checkLeader);
     };
-    let lateTimer = this.#runtime.schedule(maxWaitMs + lateAfterMs, doubt);
-    const isAwaited = ({ askedBroker }: Partition): boolean => askedBroker === brokerId;
+    let lateTimer = this.#runtime.schedule(maxWaitMs + lateAfterMs, checkLeader);
+    const isAwaited = ({ inFlightBroker }: Partition): boolean => inFlightBroker === brokerId;
     try {
-      const options = { timeoutMs: maxWaitMs + patience.ms, connection: `fetch ${lane}` };
+      const options = { timeoutMs: maxWaitMs + timeout.ms, connection: `fetch ${lane}` };
       if (isValidation) await this.#validate(brokerId, partitions, options);
       else await this.#read(brokerId, partitions, maxWaitMs, options);
-      patience.answered(this.#runtime.monotonicMs() - askedAtMs - maxWaitMs);
+      timeout.succeeded(this.#runtime.monotonicMs() - sentAtMs - maxWaitMs);
     } catch (error) {
-      patience.failed(this.#runtime.monotonicMs() - askedAtMs);
+      timeout.failed(this.#runtime.monotonicMs() - sentAtMs);
       for (const partition of partitions.filter(isAwaited)) this.#failed(partition, error);
     } finally {
       this.#runtime.cancel(lateTimer);
       busyLanes.delete(lane);
-      for (const partition of partitions.filter(isAwaited)) partition.askedBroker = null;
+      for (const partition of partitions.filter(isAwaited)) partition.inFlightBroker = null;
       this.wake();
     }
   }
@@ -218,17 +220,17 @@ export class Fetcher {
   }
 
   async #validate(brokerId: number, partitions: readonly Partition[], options: RequestOptions): Promise<void> {
-    const asked = partitions.map((each) => ({ each, epochs: each.epochs, leader: this.#leaderOf(each) }));
-    const queries = asked.map(({ each: { topic, partition }, epochs, leader }) => ({
+    const requested = partitions.map((each) => ({ each, epochs: each.epochs, leader: this.#leaderOf(each) }));
+    const queries = requested.map(({ each: { topic, partition }, epochs, leader }) => ({
       topic,
       partition,
       currentLeaderEpoch: leader.epoch,
       leaderEpoch: epochs.last,
     }));
     const ends = await epochEnds(this.#transport, brokerId, queries, options);
-    for (const { each, epochs, leader } of asked) {
+    for (const { each, epochs, leader } of requested) {
       // It may have been revoked or moved by a seek meanwhile.
-      if (each.askedBroker !== brokerId || each.state !== 'running' || each.epochs !== epochs) continue;
+      if (each.inFlightBroker !== brokerId || each.state !== 'running' || each.epochs !== epochs) continue;
       const end = ends.get(each.name);
       if (end?.errorCode === protocolErrorCodes.NONE) this.#takeEpochEnd(each, leader, end);
       else this.#refused(each, end?.errorCode ?? protocolErrorCodes.UNKNOWN_SERVER_ERROR);
@@ -243,7 +245,7 @@ export class Fetcher {
       return;
     }
     const { last } = partition.epochs;
-    if (last > leader.epoch && (this.#strikes.get(partition) ?? 0) < staleLeaderTries) {
+    if (last > leader.epoch && (this.#failures.get(partition) ?? 0) < staleLeaderTries) {
       const reason = `The position is of leader epoch ${last}, but broker ${leader.brokerId} leads in epoch ${leader.epoch}.`;
       this.#failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
     } else partition.epochs = new LeaderEpochs(-1);
@@ -267,33 +269,37 @@ export class Fetcher {
     options: RequestOptions,
   ): Promise<void> {
     for (const partition of partitions) partition.validatedBy = this.#leaderOf(partition);
-    const asked = partitions.map((partition) => ({ partition, epochs: partition.epochs, from: partition.fetchOffset }));
+    const requested = partitions.map((partition) => ({
+      partition,
+      epochs: partition.epochs,
+      from: partition.fetchOffset,
+    }));
     const areIdsKnown = partitions.every(({ topicId }) => topicId !== undefined);
     const { version, body } = await this.#transport.request(brokerId, fetch, this.#requestFor(partitions, maxWaitMs), {
       ...options,
       versions: { min: 4, max: areIdsKnown ? newestVersion : lastVersionWithNames },
     });
-    const answers = new Map(
+    const responses = new Map(
       body.responses.flatMap(({ topic, topicId, partitions: members }) =>
-        members.map((answer) => [
-          `${version > lastVersionWithNames ? topicId : topic} ${answer.partitionIndex}`,
-          answer,
+        members.map((response) => [
+          `${version > lastVersionWithNames ? topicId : topic} ${response.partitionIndex}`,
+          response,
         ]),
       ),
     );
-    for (const { partition, epochs, from } of asked) {
+    for (const { partition, epochs, from } of requested) {
       const { topic, topicId, partition: index } = partition;
-      const answer = answers.get(`${version > lastVersionWithNames ? topicId : topic} ${index}`);
+      const response = responses.get(`${version > lastVersionWithNames ? topicId : topic} ${index}`);
       // After a restart the same offset may be another position, which has to be validated first.
-      const isAwaited = partition.askedBroker === brokerId && partition.epochs === epochs;
-      if (answer !== undefined && isAwaited) this.#take(partition, from, answer);
+      const isAwaited = partition.inFlightBroker === brokerId && partition.epochs === epochs;
+      if (response !== undefined && isAwaited) this.#take(partition, from, response);
     }
   }
 
   #brokerOf(brokerId: number): BrokerState {
     const known = this.#brokers.get(brokerId);
     if (known !== undefined) return known;
-    const broker: BrokerState = { busyLanes: new Set(), patience: new Patience() };
+    const broker: BrokerState = { busyLanes: new Set(), timeout: new AdaptiveTimeout() };
     this.#brokers.set(brokerId, broker);
     return broker;
   }
@@ -325,22 +331,22 @@ export class Fetcher {
     };
   }
 
-  #take(partition: Partition, from: number, answer: FetchAnswer): void {
+  #take(partition: Partition, from: number, response: FetchPartitionResponse): void {
     // It was given up, or set elsewhere, while the request was on its way.
     if (partition.state !== 'running' || partition.fetchOffset !== from) return;
-    const action = fetchActionFor(answer.errorCode);
+    const action = fetchActionFor(response.errorCode);
     if (action === 'find-offset') {
       this.#leavePosition(partition, null);
       return;
     }
     if (action !== 'take') {
-      this.#refused(partition, answer.errorCode);
+      this.#refused(partition, response.errorCode);
       return;
     }
     // The position is in this leader's log, so the next leader can validate it even if no record comes.
     partition.epochs.assume(partition.validatedBy?.epoch ?? -1);
     this.#recovered(partition);
-    const { highWatermark, lastStableOffset, logStartOffset, abortedTransactions, records } = answer;
+    const { highWatermark, lastStableOffset, logStartOffset, abortedTransactions, records } = response;
     const isCommittedOnly = this.#options.isolation === 'read_committed' && lastStableOffset >= 0n;
     partition.readableTo = Number(isCommittedOnly ? lastStableOffset : highWatermark);
     partition.logStartOffset = Number(logStartOffset);
@@ -352,7 +358,7 @@ export class Fetcher {
   }
 
   #recovered(partition: Partition): void {
-    if (this.#strikes.delete(partition)) this.#troubles.ended(fetchingPlaceOf(partition));
+    if (this.#failures.delete(partition)) this.#errors.ended(fetchingPlaceOf(partition));
   }
 
   #refused(partition: Partition, errorCode: number): void {
@@ -363,13 +369,13 @@ export class Fetcher {
   #failed(partition: Partition, error: unknown): void {
     if (this.#isClosed || partition.state !== 'running') return;
     this.#postpone(partition);
-    this.#troubles.failed(fetchingPlaceOf(partition), error, patienceMs);
+    this.#errors.failed(fetchingPlaceOf(partition), error, graceMs);
   }
 
   /** It is asked for again after a pause, and after it was asked who leads it. */
   #postpone(partition: Partition): void {
-    this.#strikes.set(partition, (this.#strikes.get(partition) ?? 0) + 1);
-    this.#unsure.add(partition);
+    this.#failures.set(partition, (this.#failures.get(partition) ?? 0) + 1);
+    this.#needsMetadata.add(partition);
     partition.validatedBy = null;
   }
 
@@ -377,13 +383,13 @@ export class Fetcher {
   async #findLeaders(): Promise<void> {
     if (this.#isFindingLeaders) return;
     this.#isFindingLeaders = true;
-    const strikes = Math.max(0, ...[...this.#unsure].map((partition) => this.#strikes.get(partition) ?? 0));
-    await this.#alarm.wait(backoffMs(strikes, longestPauseMs, this.#runtime));
+    const failures = Math.max(0, ...[...this.#needsMetadata].map((partition) => this.#failures.get(partition) ?? 0));
+    await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
     // The broker that is asked may be frozen, too. Meanwhile the leaders that are known are tried again.
     if (!this.#isClosed) await within(lateAfterMs, this.#refresh(), this.#runtime);
-    for (const partition of this.#unsure) {
+    for (const partition of this.#needsMetadata) {
       const isLed = this.#cluster.leaderOf(partition) >= 0;
-      if (isLed || !this.#isHeld(partition)) this.#unsure.delete(partition);
+      if (isLed || !this.#isHeld(partition)) this.#needsMetadata.delete(partition);
       else this.#noLeader(partition);
     }
     this.#isFindingLeaders = false;
@@ -393,9 +399,9 @@ export class Fetcher {
   async #refresh(): Promise<void> {
     try {
       await this.#cluster.refresh();
-      this.#troubles.ended(clusterPlace);
+      this.#errors.ended(clusterPlace);
     } catch (error) {
-      if (!this.#isClosed) this.#troubles.failed(clusterPlace, error, patienceMs);
+      if (!this.#isClosed) this.#errors.failed(clusterPlace, error, graceMs);
     }
   }
 
@@ -405,9 +411,9 @@ export class Fetcher {
 
   /** What fails with it is its next owner's concern. */
   #forget(partition: Partition): void {
-    this.#strikes.delete(partition);
-    this.#unsure.delete(partition);
-    this.#troubles.forget(fetchingPlaceOf(partition));
+    this.#failures.delete(partition);
+    this.#needsMetadata.delete(partition);
+    this.#errors.forget(fetchingPlaceOf(partition));
   }
 
   #noLeader(partition: Partition): void {

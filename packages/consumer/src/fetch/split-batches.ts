@@ -49,8 +49,8 @@ export function splitBatches(records: Buffer, named: readonly AbortedTransaction
     const isAborted = isTransactional && !isControl && open.has(producerId);
     if (isControl && endsInAbort(records, at, header)) open.delete(producerId);
     const leaderEpoch = header.magic === recordBatchMagic ? header.partitionLeaderEpoch : -1;
-    const isSilent = isControl || isAborted;
-    batches.push({ bytes: records.subarray(at, end), baseOffset, nextOffset, leaderEpoch, isSilent });
+    const isSkipped = isControl || isAborted;
+    batches.push({ bytes: records.subarray(at, end), baseOffset, nextOffset, leaderEpoch, isSkipped });
     at = end;
   }
   return batches;

@@ -18,8 +18,8 @@ function member(memberId: string, subscribed: readonly string[], owned: readonly
 function settle(subscribers: readonly Subscriber[], partitionCounts: ReadonlyMap<string, number>) {
   let now = subscribers;
   for (let round = 1; ; round++) {
-    const dealt = assignPartitions('cooperative-sticky', now, partitionCounts);
-    const next = now.map((each) => ({ ...each, owned: dealt.get(each.memberId)! }));
+    const assignedCounts = assignPartitions('cooperative-sticky', now, partitionCounts);
+    const next = now.map((each) => ({ ...each, owned: assignedCounts.get(each.memberId)! }));
     const isSame = now.every(({ owned }, index) => `${namesOf([owned])}` === `${namesOf([next[index]!.owned])}`);
     if (isSame) return { members: now, rounds: round - 1 };
     now = next;
@@ -33,14 +33,14 @@ test.each(['cooperative-sticky', 'range', 'RoundRobinAssigner'])(
   (protocol) => {
     fc.assert(
       fc.property(members, counts, (subscribers, partitionCounts) => {
-        const dealt = assignPartitions(protocol, subscribers, partitionCounts);
+        const assignedCounts = assignPartitions(protocol, subscribers, partitionCounts);
         const read = new Set(subscribers.flatMap((each) => each.topics));
         const all = [...partitionCounts].flatMap(([topic, count]) =>
           read.has(topic) ? Array.from({ length: count }, (_, partition) => nameOf({ topic, partition })) : [],
         );
-        expect(namesOf(dealt.values())).toEqual(all.toSorted());
+        expect(namesOf(assignedCounts.values())).toEqual(all.toSorted());
         for (const { memberId, topics: subscribed } of subscribers)
-          for (const { topic } of dealt.get(memberId)!) expect(subscribed).toContain(topic);
+          for (const { topic } of assignedCounts.get(memberId)!) expect(subscribed).toContain(topic);
       }),
     );
   },
@@ -83,12 +83,12 @@ test('H5: members that read the same have as many partitions, one more or less, 
 });
 
 test('range deals as Java’s client does: neighbours together, the first members get more', () => {
-  const dealt = assignPartitions(
+  const assignedCounts = assignPartitions(
     'range',
     ['b', 'c', 'a'].map((id) => member(id, ['t'])),
     new Map([['t', 8]]),
   );
-  const indexes = ['a', 'b', 'c'].map((id) => dealt.get(id)!.map(({ partition }) => partition));
+  const indexes = ['a', 'b', 'c'].map((id) => assignedCounts.get(id)!.map(({ partition }) => partition));
   expect(indexes).toEqual([
     [0, 1, 2],
     [3, 4, 5],
@@ -100,8 +100,8 @@ test('of two members that claim a partition the one with the later generation ke
   const owned = [{ topic: 'a', partition: 0 }];
   const stale = { ...member('a', ['a'], owned), generation: 3 };
   const present = { ...member('b', ['a'], owned), generation: 4 };
-  const dealt = assignPartitions('cooperative-sticky', [stale, present], new Map([['a', 1]]));
-  expect([dealt.get('a'), dealt.get('b')]).toEqual([[], owned]);
+  const assignedCounts = assignPartitions('cooperative-sticky', [stale, present], new Map([['a', 1]]));
+  expect([assignedCounts.get('a'), assignedCounts.get('b')]).toEqual([[], owned]);
 });
 
 test('what a member says of itself comes back as it was', () => {
@@ -129,9 +129,9 @@ describe('dealing takes a moment, whoever is in the group', () => {
       ...membersOf(500, 'a'),
     ];
     const counts = new Map([...own.map((topic) => [topic, 2_000] as const), ['a', 1_900]]);
-    const dealt = assignPartitions('RoundRobinAssigner', all, counts);
-    expect(own.map((topic) => dealt.get(topic)!.length)).toEqual(own.map(() => 2_000));
-    expect([...dealt.values()].flat()).toHaveLength(21_900);
+    const assignedCounts = assignPartitions('RoundRobinAssigner', all, counts);
+    expect(own.map((topic) => assignedCounts.get(topic)!.length)).toEqual(own.map(() => 2_000));
+    expect([...assignedCounts.values()].flat()).toHaveLength(21_900);
   });
 
   test('a group that no cluster has is refused', () => {

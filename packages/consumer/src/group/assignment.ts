@@ -67,7 +67,7 @@ class Share {
     return [...this.#byTopic.values()].flatMap((ofTopic) => ofTopic.map(({ partition }) => partition));
   }
 
-  takes(topic: string): boolean {
+  subscribesTo(topic: string): boolean {
     return this.#topics.has(topic);
   }
 
@@ -85,7 +85,7 @@ class Share {
     let from: string | null = null;
     for (const [topic, ofTopic] of this.#byTopic) {
       const { nth } = ofTopic.at(-1)!;
-      if (nth <= last || !other.takes(topic)) continue;
+      if (nth <= last || !other.subscribesTo(topic)) continue;
       last = nth;
       from = topic;
     }
@@ -115,45 +115,45 @@ function ownersOf(subscribers: readonly Subscriber[], partitionCounts: ReadonlyM
 }
 
 /** As evenly as can be, and with as few moves as that allows. */
-function dealSticky(shares: readonly Share[], partitions: readonly TopicPartition[], ownerOf: OwnerOf): void {
+function assignSticky(shares: readonly Share[], partitions: readonly TopicPartition[], ownerOf: OwnerOf): void {
   const byMember = new Map(shares.map((share) => [share.subscriber.memberId, share]));
   const free: TopicPartition[] = [];
   for (const partition of partitions) {
     const owner = byMember.get(ownerOf(partition)?.memberId ?? '');
-    if (owner?.takes(partition.topic)) owner.add(partition);
+    if (owner?.subscribesTo(partition.topic)) owner.add(partition);
     else free.push(partition);
   }
   for (const [topic, ofTopic] of Map.groupBy(free, (partition) => partition.topic)) {
-    const takers = shares.filter((share) => share.takes(topic));
-    if (takers.length === 0) continue;
+    const subscribed = shares.filter((share) => share.subscribesTo(topic));
+    if (subscribed.length === 0) continue;
     for (const partition of ofTopic)
-      takers.reduce((least, share) => (share.size < least.size ? share : least)).add(partition);
+      subscribed.reduce((least, share) => (share.size < least.size ? share : least)).add(partition);
   }
   for (let left = evenOutSteps, steps = 1; steps > 0 && left > 0; left -= steps) steps = moveOne(shares);
 }
 
 /** Moves a partition from a member to one that has two fewer or less. Returns how many steps that took, and 0 when there is no such pair. */
 function moveOne(shares: readonly Share[]): number {
-  const byWealth = [...shares].sort((one, other) => other.size - one.size);
-  const byPoverty = byWealth.toReversed();
+  const mostLoaded = [...shares].sort((one, other) => other.size - one.size);
+  const leastLoaded = mostLoaded.toReversed();
   let steps = shares.length;
-  for (const rich of byWealth) {
-    for (const poor of byPoverty) {
-      if (rich.size - poor.size < 2) break;
-      steps += rich.topicCount;
-      if (rich.giveOne(poor)) return steps;
+  for (const donor of mostLoaded) {
+    for (const receiver of leastLoaded) {
+      if (donor.size - receiver.size < 2) break;
+      steps += donor.topicCount;
+      if (donor.giveOne(receiver)) return steps;
     }
   }
   return 0;
 }
 
 /** Each topic by itself: its partitions in as many neighbouring pieces as it has subscribers, the first ones larger where it doesn't add up. */
-function dealRanges(shares: readonly Share[], partitions: readonly TopicPartition[]): void {
+function assignRanges(shares: readonly Share[], partitions: readonly TopicPartition[]): void {
   for (const [topic, ofTopic] of Map.groupBy(partitions, (partition) => partition.topic)) {
-    const takers = shares.filter((share) => share.takes(topic));
-    const each = Math.floor(ofTopic.length / takers.length);
-    const larger = ofTopic.length % takers.length;
-    for (const [index, share] of takers.entries()) {
+    const subscribed = shares.filter((share) => share.subscribesTo(topic));
+    const each = Math.floor(ofTopic.length / subscribed.length);
+    const larger = ofTopic.length % subscribed.length;
+    for (const [index, share] of subscribed.entries()) {
       const from = index * each + Math.min(index, larger);
       const to = from + each + (index < larger ? 1 : 0);
       for (const partition of ofTopic.slice(from, to)) share.add(partition);
@@ -180,8 +180,8 @@ export function assignPartitions(
     .flatMap(([topic, count]) => Array.from({ length: count }, (_, partition) => ({ topic, partition })));
   checkGroupSize(inOrder.length, partitions.length);
   const ownerOf = ownersOf(inOrder, partitionCounts);
-  if (protocol === 'range') dealRanges(shares, partitions);
-  else dealSticky(shares, partitions, ownerOf);
+  if (protocol === 'range') assignRanges(shares, partitions);
+  else assignSticky(shares, partitions, ownerOf);
   const mayHave = ({ subscriber }: Share, partition: TopicPartition): boolean => {
     const owner = ownerOf(partition);
     return !isCooperative(protocol) || owner === undefined || owner === subscriber;

@@ -53,8 +53,8 @@ export class ChoosingMember implements GroupMember {
     return this.#chosen.confirms;
   }
 
-  get dealt(): ReadonlyMap<string, number> {
-    return this.#chosen.dealt;
+  get assignedCounts(): ReadonlyMap<string, number> {
+    return this.#chosen.assignedCounts;
   }
 
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
@@ -96,7 +96,7 @@ export class ChoosingMember implements GroupMember {
    * @throws {GroupError} while the coordinator can't tell.
    */
   async #hasClassicMembers(): Promise<boolean> {
-    const { body } = await this.#coordinator.ask(describeGroups, { groups: [this.groupId] });
+    const { body } = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });
     const [group] = body.groups;
     if (group === undefined) return false;
     const action = groupActionFor(group.errorCode);

@@ -43,7 +43,7 @@ export class ClassicMember implements GroupMember {
   #generation = -1;
   #protocol: string | null = null;
   /** What was dealt by this member; empty where another one leads. */
-  #dealt: ReadonlyMap<string, number> = new Map();
+  #assignedCounts: ReadonlyMap<string, number> = new Map();
   /** It joined as a static member without a member ID, so its next assignment may be its predecessor's. */
   #mayInherit = false;
 
@@ -84,8 +84,8 @@ export class ClassicMember implements GroupMember {
   }
 
   /** The partition counts by which this member dealt; empty unless it leads. */
-  get dealt(): ReadonlyMap<string, number> {
-    return this.#dealt;
+  get assignedCounts(): ReadonlyMap<string, number> {
+    return this.#assignedCounts;
   }
 
   /**
@@ -101,10 +101,10 @@ export class ClassicMember implements GroupMember {
     this.#become('syncing');
     this.#protocol = joined.protocolName;
     const isLeader = joined.leader === joined.memberId;
-    const assignments = isLeader ? await this.#deal(joined.protocolName ?? '', joined.members) : [];
-    if (!isLeader) this.#dealt = new Map();
+    const assignments = isLeader ? await this.#assign(joined.protocolName ?? '', joined.members) : [];
+    if (!isLeader) this.#assignedCounts = new Map();
     const { groupId } = this.#options;
-    const { body } = await this.#coordinator.ask(
+    const { body } = await this.#coordinator.request(
       syncGroup,
       {
         groupId,
@@ -125,14 +125,14 @@ export class ClassicMember implements GroupMember {
     this.#mayInherit = false;
     // The next JoinGroup has a new generation in its metadata, and changed metadata starts a rebalance.
     if (isOutdated) return this.join(owned, loseAll);
-    if (assignment.basis !== null) this.#dealt = assignment.basis.partitionCounts;
+    if (assignment.basis !== null) this.#assignedCounts = assignment.basis.partitionCounts;
     return assignment.partitions.filter(({ topic }) => topics.includes(topic));
   }
 
   async heartbeat(): Promise<boolean> {
     const { groupId } = this.#options;
     const generation = this.#generation;
-    const { body } = await this.#coordinator.ask(heartbeat, {
+    const { body } = await this.#coordinator.request(heartbeat, {
       groupId,
       generationId: generation,
       memberId: this.#memberId,
@@ -152,7 +152,7 @@ export class ClassicMember implements GroupMember {
     const { groupId } = this.#options;
     this.#memberId = '';
     await this.#coordinator.follow(() =>
-      this.#coordinator.ask(leaveGroup, { groupId, memberId, members: [{ memberId }] }),
+      this.#coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }),
     );
   }
 
@@ -161,7 +161,7 @@ export class ClassicMember implements GroupMember {
     if (this.#state !== 'outside') this.#become('outside');
     this.#generation = -1;
     this.#protocol = null;
-    this.#dealt = new Map();
+    this.#assignedCounts = new Map();
   }
 
   async #join(owned: readonly TopicPartition[]) {
@@ -175,8 +175,8 @@ export class ClassicMember implements GroupMember {
       protocolType,
       protocols: protocolNames.map((name) => ({ name, metadata })),
     };
-    const ask = async () => {
-      const { body } = await this.#coordinator.ask(
+    const send = async () => {
+      const { body } = await this.#coordinator.request(
         joinGroup,
         { ...request, memberId: this.#memberId },
         { connection: 'join', timeoutMs: joinTimeoutMs },
@@ -184,10 +184,10 @@ export class ClassicMember implements GroupMember {
       return body;
     };
     if (this.#memberId === '' && this.groupInstanceId !== null) this.#mayInherit = true;
-    let joined = await ask();
+    let joined = await send();
     if (joined.errorCode === protocolErrorCodes.MEMBER_ID_REQUIRED) {
       this.#memberId = joined.memberId;
-      joined = await ask();
+      joined = await send();
     }
     this.#check(joined.errorCode, 'JoinGroup');
     this.#memberId = joined.memberId;
@@ -196,17 +196,20 @@ export class ClassicMember implements GroupMember {
   }
 
   /** This member was chosen to deal the partitions to all. */
-  async #deal(protocol: string, members: readonly JoinedMember[]): Promise<{ memberId: string; assignment: Buffer }[]> {
+  async #assign(
+    protocol: string,
+    members: readonly JoinedMember[],
+  ): Promise<{ memberId: string; assignment: Buffer }[]> {
     checkGroupSize(members.length, 0);
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
-    this.#dealt = await this.#countPartitions([...new Set(subscribers.flatMap(({ topics }) => topics))]);
-    const assigned = assignPartitions(protocol, subscribers, this.#dealt);
+    this.#assignedCounts = await this.#countPartitions([...new Set(subscribers.flatMap(({ topics }) => topics))]);
+    const assigned = assignPartitions(protocol, subscribers, this.#assignedCounts);
     return subscribers.map(({ memberId, topics, owned }, index) => {
       const partitions = assigned.get(memberId)!;
       const kept = new Set(partitions.map(nameOf));
       // What it revokes is assigned only when it rejoins. If it stops before that, its successor has to.
       const isFinal = owned.every((partition) => kept.has(nameOf(partition)));
-      const partitionCounts = memberId === this.#memberId ? this.#dealt : new Map<string, number>();
+      const partitionCounts = memberId === this.#memberId ? this.#assignedCounts : new Map<string, number>();
       const basis = members[index]!.groupInstanceId !== null && isFinal ? { topics, partitionCounts } : null;
       return { memberId, assignment: encodeAssignment(partitions, basis) };
     });

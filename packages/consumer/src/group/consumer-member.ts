@@ -1,7 +1,7 @@
 import { consumerGroupHeartbeat } from '@sendonce/kafka-protocol';
 import { ProtocolError, protocolErrorCodes, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { groupByTopic, type TopicPartition, toldPartitions } from '../model/topic-partition.ts';
+import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';
 import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
@@ -10,17 +10,17 @@ const idBytes = 16;
 /** The epochs by which a member says that it comes, and that it goes. */
 const joining = 0;
 const leaving = -1;
-const leavingForAWhile = -2;
+const leavingTemporarily = -2;
 
-type Answer = ReturnType<typeof consumerGroupHeartbeat.decodeResponse>['body'];
-type Assignment = NonNullable<Answer['assignment']>;
+type HeartbeatResponse = ReturnType<typeof consumerGroupHeartbeat.decodeResponse>['body'];
+type Assignment = NonNullable<HeartbeatResponse['assignment']>;
 
 /** A member of a group by KIP-848: the broker deals the partitions, and every answer to a heartbeat may change what this member shall have. */
 export class ConsumerMember implements GroupMember {
   readonly groupProtocol = 'consumer';
   readonly keepsPartitions = true;
   readonly confirms = true;
-  readonly dealt: ReadonlyMap<string, number> = new Map();
+  readonly assignedCounts: ReadonlyMap<string, number> = new Map();
   readonly memberId: string;
   readonly #coordinator: Coordinator;
   readonly #options: MemberOptions;
@@ -63,7 +63,7 @@ export class ConsumerMember implements GroupMember {
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
     this.#state = nextState(this.#state, 'joining');
     if (this.#isEpochRefused) {
-      await this.#sayGoodbye();
+      await this.#sendLeave();
       this.#isEpochRefused = false;
       // It was closed meanwhile.
       if (this.#state === 'outside') return [];
@@ -71,7 +71,7 @@ export class ConsumerMember implements GroupMember {
     const { rebalanceTimeoutMs } = this.#options;
     this.#subscribed = this.#allowedTopics;
     this.#mayHaveMissed = false;
-    await this.#say({
+    await this.#send({
       memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
       rebalanceTimeoutMs,
       subscribedTopicNames: this.#subscribed,
@@ -85,7 +85,7 @@ export class ConsumerMember implements GroupMember {
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
     // The group forgives the epoch before the present one only to who says what it has.
     const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
-    const isChanged = await this.#say({ memberEpoch: this.#epoch, topicPartitions });
+    const isChanged = await this.#send({ memberEpoch: this.#epoch, topicPartitions });
     return isChanged || this.#mayHaveMissed || this.#allowedTopics.some((topic) => !this.#subscribed.includes(topic));
   }
 
@@ -93,7 +93,7 @@ export class ConsumerMember implements GroupMember {
     // The group may have taken it in, with partitions, though its answer has not come.
     const mayBeMember = this.#state !== 'outside' || this.#isEpochRefused;
     this.#lose();
-    if (mayBeMember) await this.#sayGoodbye();
+    if (mayBeMember) await this.#sendLeave();
   }
 
   /** One topic without rights has the whole request refused. Where none is left, that refusal is what people should hear. */
@@ -103,22 +103,22 @@ export class ConsumerMember implements GroupMember {
     return allowed.length > 0 ? allowed : topics;
   }
 
-  async #sayGoodbye(): Promise<void> {
+  async #sendLeave(): Promise<void> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
-    const memberEpoch = instanceId === null ? leaving : leavingForAWhile;
+    const memberEpoch = instanceId === null ? leaving : leavingTemporarily;
     await this.#coordinator.follow(() =>
-      this.#coordinator.ask(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch }),
+      this.#coordinator.request(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch }),
     );
   }
 
   /** Resolves with whether the answer changed what this member shall have. */
-  async #say(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
+  async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const { body } = await this.#coordinator
-      .ask(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId })
+      .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId })
       .catch((error) => {
         this.#mayHaveMissed = true;
-        return asAnswer(error);
+        return rethrowUnsupported(error);
       });
     // It doesn't say which.
     if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#cluster.refresh();
@@ -130,7 +130,7 @@ export class ConsumerMember implements GroupMember {
   }
 
   /** @throws {GroupError} */
-  #check({ errorCode }: Answer): void {
+  #check({ errorCode }: HeartbeatResponse): void {
     const action = groupActionFor(errorCode);
     if (action === 'fine') return;
     // A coordinator that gives up waiting for its replicas may have written the change all the same.
@@ -167,12 +167,12 @@ export class ConsumerMember implements GroupMember {
         });
       return { topic, partitions };
     });
-    return toldPartitions(named.filter(({ topic }) => this.#options.topics.includes(topic)));
+    return sanitizedPartitions(named.filter(({ topic }) => this.#options.topics.includes(topic)));
   }
 }
 
 /** A broker that doesn't know the request says so before it is asked. */
-function asAnswer(error: unknown): never {
+function rethrowUnsupported(error: unknown): never {
   const { UNSUPPORTED_VERSION } = protocolErrorCodes;
   const isUnknown = error instanceof ProtocolError && error.errorCode === UNSUPPORTED_VERSION;
   throw isUnknown ? new GroupError(UNSUPPORTED_VERSION, 'ConsumerGroupHeartbeat') : error;

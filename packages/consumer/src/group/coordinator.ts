@@ -32,7 +32,7 @@ export class Coordinator {
   }
 
   /** `connection`: one that waits for other members must not hold up the rest. */
-  async ask<Q extends Fields, R extends Fields>(
+  async request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
     options: Partial<ProtocolRequestOptions> = {},
@@ -49,11 +49,11 @@ export class Coordinator {
   }
 
   /** For a last word, which no later request makes up for: said once more when the broker that was known is away, or coordinates no more. */
-  async follow(say: () => Promise<{ readonly body: { readonly errorCode: number } }>): Promise<void> {
-    const answer = await say().catch(() => null);
-    if (answer !== null && groupActionFor(answer.body.errorCode) !== 'move') return;
+  async follow(send: () => Promise<{ readonly body: { readonly errorCode: number } }>): Promise<void> {
+    const response = await send().catch(() => null);
+    if (response !== null && groupActionFor(response.body.errorCode) !== 'move') return;
     this.forget();
-    await say();
+    await send();
   }
 
   forget(): void {
@@ -71,14 +71,14 @@ export class Coordinator {
   }
 
   /** A broker that is frozen would hold up the group until the request's time is over, long after another one has taken its place. */
-  #unlessMoved<T>(brokerId: number, answer: Promise<T>): Promise<T> {
+  #unlessMoved<T>(brokerId: number, response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
-      let isAnswered = false;
-      const look = async (): Promise<void> => {
+      let hasResponded = false;
+      const checkCoordinator = async (): Promise<void> => {
         const found = await this.#lookUp().catch(() => brokerId);
-        if (isAnswered) return;
+        if (hasResponded) return;
         if (found === brokerId) {
-          timer = this.#runtime.schedule(lateAfterMs, look);
+          timer = this.#runtime.schedule(lateAfterMs, checkCoordinator);
           return;
         }
         this.#finding = Promise.resolve(found);
@@ -89,9 +89,9 @@ export class Coordinator {
           }),
         );
       };
-      let timer = this.#runtime.schedule(lateAfterMs, look);
-      answer.then(resolve, reject).finally(() => {
-        isAnswered = true;
+      let timer = this.#runtime.schedule(lateAfterMs, checkCoordinator);
+      response.then(resolve, reject).finally(() => {
+        hasResponded = true;
         this.#runtime.cancel(timer);
       });
     });

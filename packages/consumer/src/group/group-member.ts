@@ -48,7 +48,7 @@ export interface GroupMember {
   /** Whether the group wants to hear what it has after each change, by another round. */
   readonly confirms: boolean;
   /** The partition counts by which this member dealt; empty unless it did. */
-  readonly dealt: ReadonlyMap<string, number>;
+  readonly assignedCounts: ReadonlyMap<string, number>;
   /**
    * One round: resolves with all that this member shall have now. `loseAll` is called when the group turns out to deal in a way that keeps
    * nothing, as when a member of another client joined.

@@ -1,5 +1,5 @@
 import { consumerAssignment, consumerSubscription } from '@sendonce/kafka-protocol';
-import { groupByTopic, type TopicPartition, toldPartitions } from '../model/topic-partition.ts';
+import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import type { Subscriber } from './assignment.ts';
 
 /** The first version that carries a generation, which every client of today reads. */
@@ -31,7 +31,7 @@ export function encodeSubscription({ topics, owned, generation }: Omit<Subscribe
 /** @throws {MalformedMessageError} for the words of another kind of client. */
 export function decodeSubscription(memberId: string, bytes: Uint8Array): Subscriber {
   const { topics, ownedPartitions, generationId } = consumerSubscription.decode(bytes);
-  return { memberId, topics, owned: toldPartitions(ownedPartitions), generation: generationId };
+  return { memberId, topics, owned: sanitizedPartitions(ownedPartitions), generation: generationId };
 }
 
 /**
@@ -60,7 +60,7 @@ export function encodeAssignment(partitions: readonly TopicPartition[], basis: A
 export function decodeAssignment(bytes: Uint8Array): Assignment {
   if (bytes.length === 0) return { partitions: [], basis: null };
   const { assignedPartitions, userData } = consumerAssignment.decode(bytes);
-  return { partitions: toldPartitions(assignedPartitions), basis: userData && decodeBasis(userData) };
+  return { partitions: sanitizedPartitions(assignedPartitions), basis: userData && decodeBasis(userData) };
 }
 
 function decodeBasis(userData: Uint8Array): AssignmentBasis | null {

@@ -1,5 +1,5 @@
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { delayedFrom, delayedPrefix } from '../failure/parked-message.ts';
+import { delayedFrom, delayedPrefix } from '../failure/dead-letter-record.ts';
 import { Waits } from '../failure/waits.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPlace } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
@@ -22,16 +22,16 @@ import { OffsetGuard } from './offset-guard.ts';
 export function withDedup(options: ResolvedOptions, cluster: ClusterView, storeWatch: StoreWatch): ResolvedOptions {
   const { dedup, handle, handleBatch, onFailure } = options;
   if (dedup === undefined) return options;
-  const once = new Once(dedup, options, cluster, storeWatch);
+  const deduplication = new Deduplication(dedup, options, cluster, storeWatch);
   return {
     ...options,
-    handle: handle && ((message, context) => once.handle(message, context, handle)),
-    handleBatch: handleBatch && ((messages, context) => once.handleBatch(messages, context, handleBatch)),
-    onFailure: (failure) => once.waits.judge(failure, onFailure),
+    handle: handle && ((message, context) => deduplication.handle(message, context, handle)),
+    handleBatch: handleBatch && ((messages, context) => deduplication.handleBatch(messages, context, handleBatch)),
+    onFailure: (failure) => deduplication.waits.judge(failure, onFailure),
   };
 }
 
-class Once {
+class Deduplication {
   /** Of messages whose keys can't be looked up, or belong to another consumer now. */
   readonly waits: Waits;
   readonly #dedup: MessageDeduplicator<object, object>;

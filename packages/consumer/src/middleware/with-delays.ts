@@ -1,4 +1,4 @@
-import { delayedPrefix } from '../failure/parked-message.ts';
+import { delayedPrefix } from '../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';

@@ -145,7 +145,7 @@ async function runIn(
 /** Codes of sends that fail for what the record is, however often they are tried. */
 const recordCodes: readonly unknown[] = ['CONFIG', 'RECORD_TOO_LARGE', 'UNKNOWN_PARTITION'];
 /** Of the answers that refuse a batch for good, those that are about its records. */
-const recordAnswers: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
+const recordErrorNames: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
 
 /**
  * Whether a transaction failed because of its message, so that the failure policy decides. All else is Kafka's, and passes or needs a person:
@@ -160,7 +160,7 @@ function isOfMessage(run: Run | null): boolean {
   // One that waited for its records to be stored was not slow itself: they fail with that code when the transaction's time is over.
   const wasSlow = isLate && codeOf(failure?.error) !== 'TRANSACTION_ABORTED';
   const errorName = fieldOf(fieldOf(reason, 'cause'), 'errorName');
-  const isRefused = recordCodes.includes(lostBy) || (lostBy === 'REFUSED' && recordAnswers.includes(errorName));
+  const isRefused = recordCodes.includes(lostBy) || (lostBy === 'REFUSED' && recordErrorNames.includes(errorName));
   return isRefused || (lostBy === 'TRANSACTION_TIMEOUT' && wasSlow);
 }
 

@@ -25,9 +25,9 @@ export function groupByTopic<T extends TopicPartition>(partitions: Iterable<T>):
  * Partitions as a broker or another member tells them, without what can't be: each once, and none that no topic has. To tell of one takes four
  * bytes, and to have one takes hundreds.
  */
-export function toldPartitions(told: readonly ByTopic<number>[]): TopicPartition[] {
+export function sanitizedPartitions(received: readonly ByTopic<number>[]): TopicPartition[] {
   const byTopic = new Map<string, Set<number>>();
-  for (const { topic, partitions } of told) {
+  for (const { topic, partitions } of received) {
     const known = byTopic.get(topic) ?? new Set();
     byTopic.set(topic, known);
     for (const partition of partitions) if (partition >= 0 && partition < maxPartitions) known.add(partition);

@@ -6,8 +6,8 @@ import type { MemberState } from '../group/group-member.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
-import { placeOf } from '../observe/places.ts';
-import type { Troubles } from '../observe/troubles.ts';
+import { placeOf } from '../observe/error-sources.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
@@ -23,7 +23,7 @@ export interface Identity {
 
 const place = 'committing';
 /** A rebalance takes a moment, and during it the group takes no commits. */
-const patienceMs = 10_000;
+const graceMs = 10_000;
 /** The shortest interval between commits that repeat an offset. */
 const repeatMs = 1_000;
 /** The shortest pause after a failed commit: a transaction can fail without any I/O. */
@@ -43,14 +43,14 @@ export class Committer {
   readonly #intervalMs: number | null;
   readonly #transactions: TransactionRunner | undefined;
   readonly #runtime: Runtime;
-  readonly #troubles: Troubles;
+  readonly #errors: OngoingErrors;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
   /** The generation of an OffsetCommit that got no response. The broker accepts it, however late, until that generation ends. */
-  #unansweredIn: number | null = null;
+  #unacknowledgedIn: number | null = null;
   /** Partitions whose records wait for a commit that fails. */
   readonly #blocked = new WeakSet<Partition>();
 
@@ -61,7 +61,7 @@ export class Committer {
     intervalMs: number | null,
     transactions: TransactionRunner | undefined,
     runtime: Runtime,
-    troubles: Troubles,
+    errors: OngoingErrors,
     partitions: ReadonlyMap<string, Partition>,
   ) {
     this.#coordinator = coordinator;
@@ -70,7 +70,7 @@ export class Committer {
     this.#intervalMs = intervalMs;
     this.#transactions = transactions;
     this.#runtime = runtime;
-    this.#troubles = troubles;
+    this.#errors = errors;
     this.#partitions = partitions;
     this.#alarm = new Alarm(runtime);
   }
@@ -86,7 +86,7 @@ export class Committer {
     while (this.#committing !== null) await this.#committing;
     const dirty = partitions.filter((partition) => partition.isDirty || this.#mayBeMovedBack(partition));
     if (dirty.length === 0) {
-      this.#troubles.ended(place);
+      this.#errors.ended(place);
       return 'fine';
     }
     for (const partition of dirty) partition.isCommitting = true;
@@ -123,7 +123,7 @@ export class Committer {
 
   /** Where handlers run their own transactions, plain commits cannot be avoided. What a late one may overwrite is committed repeatedly. */
   #mayBeMovedBack({ isInTransactions, isCommittable }: Partition): boolean {
-    return this.#unansweredIn !== null && isInTransactions === true && isCommittable;
+    return this.#unacknowledgedIn !== null && isInTransactions === true && isCommittable;
   }
 
   async #transact(transactions: TransactionRunner, partitions: readonly Partition[]): Promise<GroupAction> {
@@ -134,8 +134,8 @@ export class Committer {
     try {
       if (memberOf() !== null) await commitInTransaction(transactions, partitions, memberOf);
       if (memberOf() === null) return 'lost';
-      this.#troubles.ended(place);
-      for (const partition of partitions) if (this.#blocked.delete(partition)) this.#troubles.ended(placeOf(partition));
+      this.#errors.ended(place);
+      for (const partition of partitions) if (this.#blocked.delete(partition)) this.#errors.ended(placeOf(partition));
       return 'fine';
     } catch (error) {
       const isStopped = stoppedCodes.includes(fieldOf(error, 'code'));
@@ -143,8 +143,7 @@ export class Committer {
         ({ committedTo, hasWork, isWorkedOn }) => committedTo < 0 && hasWork && isWorkedOn,
       );
       for (const partition of blocked) this.#blocked.add(partition);
-      for (const each of [place, ...blocked.map(placeOf)])
-        this.#troubles.failed(each, error, isStopped ? 0 : patienceMs);
+      for (const each of [place, ...blocked.map(placeOf)]) this.#errors.failed(each, error, isStopped ? 0 : graceMs);
       return isStopped ? 'refused' : 'again';
     }
   }
@@ -161,7 +160,7 @@ export class Committer {
     );
     let worst: GroupAction = 'fine';
     try {
-      const { body } = await this.#coordinator.ask(
+      const { body } = await this.#coordinator.request(
         offsetCommit,
         {
           groupId: this.#groupId,
@@ -195,21 +194,21 @@ export class Committer {
           }
           worst = action;
           if (action === 'move') this.#coordinator.forget();
-          this.#troubles.failed(
+          this.#errors.failed(
             place,
             new SendonceError(groupErrorText(errorCode), { code: 'COMMIT', retriable: true }),
-            patienceMs,
+            graceMs,
           );
         }
       }
-      if (worst === 'fine') this.#troubles.ended(place);
-      if (worst === 'fine' && this.#unansweredIn !== generation) this.#unansweredIn = null;
+      if (worst === 'fine') this.#errors.ended(place);
+      if (worst === 'fine' && this.#unacknowledgedIn !== generation) this.#unacknowledgedIn = null;
       // While it joins, the group may be a generation ahead of what this member has heard. Only the answer to that says whether it is still in.
-      const isDealtAnew = this.#identity.state !== 'stable' || this.#identity.generation !== generation;
-      return worst === 'lost' && isDealtAnew ? 'rejoin' : worst;
+      const isRebalancing = this.#identity.state !== 'stable' || this.#identity.generation !== generation;
+      return worst === 'lost' && isRebalancing ? 'rejoin' : worst;
     } catch (error) {
-      this.#unansweredIn = generation;
-      this.#troubles.failed(place, error, patienceMs);
+      this.#unacknowledgedIn = generation;
+      this.#errors.failed(place, error, graceMs);
       return 'again';
     }
   }

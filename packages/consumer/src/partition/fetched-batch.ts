@@ -7,5 +7,5 @@ export interface FetchedBatch {
   /** Of the leader that appended it; -1: unknown. */
   readonly leaderEpoch: number;
   /** Nothing in it is a message: a transaction's marker, or records of one that was aborted. */
-  readonly isSilent: boolean;
+  readonly isSkipped: boolean;
 }

@@ -61,7 +61,7 @@ export class Partition implements TopicPartition {
   /** The consumer itself commits an offset of it. */
   isCommitting = false;
   /** The broker that was asked for it and has not answered yet. */
-  askedBroker: number | null = null;
+  inFlightBroker: number | null = null;
   /** When it last got records, among the partitions of this member. */
   filledAt = 0;
   /** What the group has committed, as far as this member knows; -1: nothing. */
@@ -228,7 +228,7 @@ export class Partition implements TopicPartition {
   }
 
   /** It isn't known how far a transaction brought the group: the group is asked, by the next owner where the partition is given up. */
-  askAnew(): void {
+  resetToCommitted(): void {
     this.handled(-1);
     if (this.#state === 'running') this.restart();
   }
@@ -249,7 +249,7 @@ export class Partition implements TopicPartition {
     this.#change();
   }
 
-  letGoOn(): void {
+  releaseHold(): void {
     if (!this.#isHeld) return;
     this.#isHeld = false;
     this.#change();

@@ -4,10 +4,10 @@ import type { Coordinator } from '../group/coordinator.ts';
 import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import { nameOf } from '../model/topic-partition.ts';
+import { placeOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
-import { placeOf } from '../observe/places.ts';
-import type { Troubles } from '../observe/troubles.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { within } from '../time/within.ts';
@@ -56,17 +56,17 @@ function verifiable(offset: number, committed: Position | undefined, end: Positi
 }
 
 /** Rejects with the first failure, but not before the others have ended. */
-async function allEnded(asked: readonly Promise<void>[]): Promise<void> {
-  await Promise.allSettled(asked);
-  await Promise.all(asked);
+async function allEnded(lookups: readonly Promise<void>[]): Promise<void> {
+  await Promise.allSettled(lookups);
+  await Promise.all(lookups);
 }
 
 const place = 'finding out where partitions begin';
-const patienceMs = 5_000;
+const graceMs = 5_000;
 const longestPauseMs = 5_000;
 /** A leader that takes longer may be frozen, and another one lead by now. It gets more time when it is asked again, up to the second. */
-const answerMs = 5_000;
-const answerMaxMs = 30_000;
+const initialTimeoutMs = 5_000;
+const maxTimeoutMs = 30_000;
 
 /** Finds out where partitions begin: after what the group committed or a deduplicator stored, or where the consumer was told to begin. */
 export class StartFinder {
@@ -75,14 +75,14 @@ export class StartFinder {
   readonly #cluster: ClusterView;
   readonly #runtime: Runtime;
   readonly #observer: Observer;
-  readonly #troubles: Troubles;
+  readonly #errors: OngoingErrors;
   readonly #options: StartOptions;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
   #isFinding = false;
   /** Asked about, and not begun. */
   #failing: ReadonlySet<Partition> = new Set();
-  #timeoutMs = answerMs;
+  #timeoutMs = initialTimeoutMs;
   #isClosed = false;
 
   constructor(
@@ -91,7 +91,7 @@ export class StartFinder {
     cluster: ClusterView,
     runtime: Runtime,
     observer: Observer,
-    troubles: Troubles,
+    errors: OngoingErrors,
     options: StartOptions,
     partitions: ReadonlyMap<string, Partition>,
   ) {
@@ -100,7 +100,7 @@ export class StartFinder {
     this.#cluster = cluster;
     this.#runtime = runtime;
     this.#observer = observer;
-    this.#troubles = troubles;
+    this.#errors = errors;
     this.#options = options;
     this.#partitions = partitions;
     this.#alarm = new Alarm(runtime);
@@ -116,10 +116,10 @@ export class StartFinder {
     for (let failures = 0; ; ) {
       const starting = this.#starting;
       if (starting.length === 0 || this.#isClosed) break;
-      this.#timeoutMs = Math.min(answerMaxMs, answerMs * 2 ** failures);
-      const error = await this.#ask(starting);
-      if (error === null) this.#troubles.ended(place);
-      else if (!this.#isClosed) this.#troubles.failed(place, error, patienceMs);
+      this.#timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
+      const error = await this.#find(starting);
+      if (error === null) this.#errors.ended(place);
+      else if (!this.#isClosed) this.#errors.failed(place, error, graceMs);
       this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
       failures = this.#failing.size > 0 ? failures + 1 : 0;
       if (failures > 0 && !this.#isAnyNew) await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
@@ -128,7 +128,7 @@ export class StartFinder {
     }
     this.#isFinding = false;
     this.#failing = new Set();
-    this.#troubles.ended(place);
+    this.#errors.ended(place);
   }
 
   /** Starts at an offset whose leader epoch is not known. */
@@ -147,7 +147,7 @@ export class StartFinder {
       partition.committedTo = -1;
     }
     partition.startAt(position.offset, position.leaderEpoch);
-    this.#troubles.ended(placeOf(partition));
+    this.#errors.ended(placeOf(partition));
   }
 
   /** Reads a running partition again from `offset`, because the database has lost transactions and now has `stored`. */
@@ -174,34 +174,34 @@ export class StartFinder {
   }
 
   /** Resolves with what went wrong, if anything did: some may have begun all the same. */
-  async #ask(starting: readonly Partition[]): Promise<unknown> {
+  async #find(starting: readonly Partition[]): Promise<unknown> {
     const removed = starting.filter(({ handledTo }) => handledTo >= 0);
     const ofNewTopics = starting.filter(({ isOfNewTopic }) => isOfNewTopic);
     const fresh = starting.filter(({ handledTo, isOfNewTopic }) => handledTo < 0 && !isOfNewTopic);
-    const asked = await Promise.allSettled([
+    const lookups = await Promise.allSettled([
       ...this.#ofEachLeader(removed, (led) => this.#goOn(led)),
       ...this.#ofEachLeader(ofNewTopics, (led) => this.#beginAt(led, 'earliest')),
       ...(fresh.length > 0 ? [this.#begin(fresh)] : []),
     ]);
-    const failed = asked.find((each) => each.status === 'rejected');
+    const failed = lookups.find((each) => each.status === 'rejected');
     if (failed !== undefined) return failed.reason;
-    const silent = this.#starting.filter((each) => starting.includes(each) && !this.#isToldOf(each));
-    if (silent.length === 0) return null;
-    const names = silent.map(({ name }) => name).join(', ');
+    const unresolved = this.#starting.filter((each) => starting.includes(each) && !this.#hasOngoingError(each));
+    if (unresolved.length === 0) return null;
+    const names = unresolved.map(({ name }) => name).join(', ');
     return new SendonceError(`No leader says where ${names} begins.`, { code: 'OFFSETS_UNKNOWN', retriable: true });
   }
 
   /** Each topic at each broker by itself: one that doesn't answer, or may not be read, holds up no other. */
   #ofEachLeader(
     partitions: readonly Partition[],
-    ask: (led: readonly Partition[]) => Promise<void>,
+    find: (led: readonly Partition[]) => Promise<void>,
   ): readonly Promise<void>[] {
     const places = Map.groupBy(partitions, (each) => `${this.#cluster.leaderOf(each)} ${each.topic}`);
-    return Array.from(places.values(), ask);
+    return Array.from(places.values(), find);
   }
 
-  #isToldOf(partition: Partition): boolean {
-    return this.#troubles.find(placeOf(partition)) !== undefined;
+  #hasOngoingError(partition: Partition): boolean {
+    return this.#errors.find(placeOf(partition)) !== undefined;
   }
 
   async #begin(partitions: readonly Partition[]): Promise<void> {
@@ -280,14 +280,14 @@ export class StartFinder {
   /** `null` where the database doesn't say. The partitions wait then: begun at the group's offsets, they would cover up what it has lost. */
   async #storedOffsets(partitions: readonly Partition[]): Promise<readonly EffectOffset[] | null> {
     try {
-      const asking = this.#options.dedup!.offsets!([...new Set(partitions.map(({ topic }) => topic))]);
-      const isAnswered = await within(this.#timeoutMs, Promise.allSettled([asking]), this.#runtime);
-      if (!isAnswered) throw new Error(`no answer came within ${this.#timeoutMs} ms`);
-      return await asking;
+      const query = this.#options.dedup!.offsets!([...new Set(partitions.map(({ topic }) => topic))]);
+      const hasResponded = await within(this.#timeoutMs, Promise.allSettled([query]), this.#runtime);
+      if (!hasResponded) throw new Error(`no answer came within ${this.#timeoutMs} ms`);
+      return await query;
     } catch (cause) {
       const what = `The offsets in the database of dedup can't be read: ${textOf(cause)}`;
       const error = new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
-      for (const each of partitions) if (each.state === 'starting') this.#troubles.failed(placeOf(each), error);
+      for (const each of partitions) if (each.state === 'starting') this.#errors.failed(placeOf(each), error);
       return null;
     }
   }
@@ -306,7 +306,7 @@ export class StartFinder {
         ? 'If it has lost effects, reset the group’s offset'
         : `The partition is read again from offset ${from}`;
     const what = `The database of dedup had offset ${had} of ${name}, and has ${has ?? 'none'} now. ${action}.`;
-    this.#troubles.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
+    this.#errors.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
   }
 
   /** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */
@@ -357,8 +357,8 @@ export class StartFinder {
   /** Their next offsets are not in the log. */
   async #goOn(partitions: readonly Partition[]): Promise<void> {
     const { onRemovedMessages } = this.#options;
-    const ask = (position: StartPosition) => this.#positionsAt(partitions, position);
-    const [earliest, latest] = await Promise.all([ask('earliest'), ask('latest')]);
+    const find = (position: StartPosition) => this.#positionsAt(partitions, position);
+    const [earliest, latest] = await Promise.all([find('earliest'), find('latest')]);
     for (const partition of partitions) {
       const first = earliest.get(partition.name);
       const end = latest.get(partition.name);
@@ -372,7 +372,7 @@ export class StartFinder {
         : `Messages of ${partition.name} from offset ${from} on are gone, and nobody has handled them; the next one that is there is ${to}.`;
       if (to !== from && onRemovedMessages === 'block') {
         const advice = 'Decide where to go on with seek().';
-        this.#troubles.failed(placeOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
+        this.#errors.failed(placeOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
         continue;
       }
       if (to !== from) {
@@ -380,7 +380,7 @@ export class StartFinder {
         const isOutOfRange = from < first.offset || from > end.offset;
         if (isOutOfRange) this.#observer.event({ type: 'messages-missed', ...moved });
         if (isTruncated) this.#observer.event({ type: 'log-truncated', ...moved });
-        this.#troubles.happened(
+        this.#errors.happened(
           placeOf(partition),
           what,
           isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED',

@@ -42,13 +42,13 @@ export async function committedOffsets(
           name: topic,
           partitionIndexes: members.map(({ partition }) => partition),
         }));
-  const { version, body } = await coordinator.ask(
+  const { version, body } = await coordinator.request(
     offsetFetch,
     // A transaction that is about to commit offsets has to be waited for, or its messages would come twice.
     { groupId, topics, groups: [{ groupId, topics }], requireStable: topics !== null },
     { versions: { min: 2, max: 9 } },
   );
-  const answer = version >= 8 ? body.groups[0]! : body;
+  const response = version >= 8 ? body.groups[0]! : body;
   const found = new Map<string, GroupOffset>();
   const check = (errorCode: number): void => {
     const action = groupActionFor(errorCode);
@@ -59,8 +59,8 @@ export async function committedOffsets(
       retriable: true,
     });
   };
-  check(answer.errorCode);
-  for (const { name, partitions: members } of answer.topics) {
+  check(response.errorCode);
+  for (const { name, partitions: members } of response.topics) {
     for (const { partitionIndex, committedOffset, committedLeaderEpoch, metadata, errorCode } of members) {
       check(errorCode);
       if (committedOffset < 0n) continue;
@@ -87,7 +87,7 @@ export async function positionsAt(
 ): Promise<Map<string, Position>> {
   const timestamp = timestampOf(position);
   const found = new Map<string, Position>();
-  const ask = async (brokerId: number, led: readonly TopicPartition[]): Promise<void> => {
+  const request = async (brokerId: number, led: readonly TopicPartition[]): Promise<void> => {
     const { body } = await transport.request(
       brokerId,
       listOffsets,
@@ -117,7 +117,7 @@ export async function positionsAt(
   };
   const byLeader = Map.groupBy(partitions, (partition) => cluster.leaderOf(partition));
   byLeader.delete(-1);
-  await Promise.all([...byLeader].map(([brokerId, led]) => ask(brokerId, led)));
+  await Promise.all([...byLeader].map(([brokerId, led]) => request(brokerId, led)));
   const isTime = position instanceof Date;
   const beyond = isTime ? partitions.filter((partition) => found.get(nameOf(partition))?.offset === -1) : [];
   if (beyond.length === 0) return found;

@@ -155,7 +155,7 @@ test('after commits of an earlier release or another client, partitions above th
     await transport.connect();
     // kafkajs commits nothing for a partition that had no new record.
     const topics = [{ name: 'payments', partitions: [{ partitionIndex: 1, committedOffset: 1n }] }];
-    await new Coordinator(transport, 'ledger', group.runtime).ask(offsetCommit, { groupId: 'ledger', topics });
+    await new Coordinator(transport, 'ledger', group.runtime).request(offsetCommit, { groupId: 'ledger', topics });
     await transport.close();
     await group.grow();
     await group.consume({ from: 'latest', handle: group.handle });

@@ -59,7 +59,7 @@ class Scenario extends SimulatedGroup {
     await transport.connect();
     const topics = [{ name: 'payments', partitions: [{ partitionIndex: 0, committedOffset, committedLeaderEpoch }] }];
     const coordinator = new Coordinator(transport, 'ledger', this.runtime);
-    await coordinator.ask(offsetCommit, { groupId: 'ledger', topics });
+    await coordinator.request(offsetCommit, { groupId: 'ledger', topics });
     await transport.close();
   }
 }

@@ -201,7 +201,7 @@ test('26: aborted messages don’t appear, in whatever order the broker names th
   const named = written.map(({ producerId, baseOffset }) => ({ producerId, firstOffset: baseOffset }));
   expect(named).toHaveLength(2);
   for (const aborted of [named, named.toReversed()]) {
-    const shown = splitBatches(Buffer.concat(stored), aborted).filter(({ isSilent }) => !isSilent);
+    const shown = splitBatches(Buffer.concat(stored), aborted).filter(({ isSkipped }) => !isSkipped);
     expect(shown).toEqual([]);
   }
 });

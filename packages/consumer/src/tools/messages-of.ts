@@ -21,7 +21,7 @@ interface Offered {
   readonly handled: () => void;
 }
 
-const lookEveryMs = 100;
+const checkEveryMs = 100;
 
 /**
  * Messages one by one, for scripts: `for await (const message of messagesOf({ … }))`. A message counts as handled when the loop asks for the
@@ -53,7 +53,7 @@ export async function* messagesOf({
         yield next.message;
         next.handled();
       } else if (untilEnd && hasReached(ends, consumer.health())) return;
-      else await alarm.wait(untilEnd ? lookEveryMs : undefined);
+      else await alarm.wait(untilEnd ? checkEveryMs : undefined);
     }
   } finally {
     await consumer.close({ timeoutMs: 0 });

@@ -17,7 +17,7 @@ import {
 } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
-import { originOf, recordAgain, recordBack, type TopicState } from '../failure/parked-message.ts';
+import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
 import type { Failure, Verdict } from '../model/failure-policy.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
@@ -86,7 +86,7 @@ const readers: FieldReaders<Given> = {
   runtime,
 };
 
-const lookEveryMs = 100;
+const checkEveryMs = 100;
 /** For what passes by itself and doesn't say so, as when another run joins the group. */
 const attempts = 3;
 /** Who starts it again after a crash waits that long until the group has forgotten the one that died. */
@@ -108,7 +108,7 @@ export async function returnParked(options: ReturnParkedOptions): Promise<Return
   signal?.throwIfAborted();
   try {
     await transport.connect(signal);
-    const run = new Return(given, await endsOf(transport, topic));
+    const run = new Redrive(given, await endsOf(transport, topic));
     const abort = (): void => run.stop(signal?.reason);
     signal?.addEventListener('abort', abort);
     try {
@@ -140,7 +140,7 @@ async function endsOf(transport: ProtocolTransport, topic: string): Promise<Read
 }
 
 /** One walk through the parking topic. */
-class Return {
+class Redrive {
   /** By partition: what was parked when it began lies before. */
   readonly #ends: ReadonlyMap<string, number>;
   readonly #given: Given;
@@ -181,7 +181,7 @@ class Return {
     const consumer = new Consumer(options, { commits: false });
     try {
       while (!hasReached(this.#ends, consumer.health()))
-        await Promise.race([this.#alarm.wait(lookEveryMs), this.#stopped.promise]);
+        await Promise.race([this.#alarm.wait(checkEveryMs), this.#stopped.promise]);
       return this.#counts;
     } finally {
       await this.#last;

@@ -2,8 +2,8 @@ import type { MessageContext, MessageHandler } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';
 import { contextOf } from './context.ts';
+import type { FailureHandler } from './failure-handler.ts';
 import { type Handling, messagesPerPiece } from './handling.ts';
-import type { Settler } from './settler.ts';
 
 /** A message that was begun, or waits for an earlier one of its key. */
 interface Begun {
@@ -29,7 +29,7 @@ export class ByKey implements Handling {
   readonly wanted = messagesPerPiece;
   readonly #partition: Partition;
   readonly #handle: MessageHandler;
-  readonly #settler: Settler;
+  readonly #failureHandler: FailureHandler;
   readonly #concurrency: number;
   readonly #maxMemoryBytes: number;
   readonly #onHandled: () => void;
@@ -48,7 +48,7 @@ export class ByKey implements Handling {
   constructor(
     partition: Partition,
     handle: MessageHandler,
-    settler: Settler,
+    failureHandler: FailureHandler,
     onHandled: () => void,
     concurrency: number,
     maxMemoryBytes: number,
@@ -56,7 +56,7 @@ export class ByKey implements Handling {
     this.#partition = partition;
     partition.isInOrder = false;
     this.#handle = handle;
-    this.#settler = settler;
+    this.#failureHandler = failureHandler;
     this.#concurrency = concurrency;
     this.#maxMemoryBytes = maxMemoryBytes;
     this.#onHandled = onHandled;
@@ -132,7 +132,9 @@ export class ByKey implements Handling {
         await handle(message, this.#firstAttempt);
         begun.isDone = true;
       } catch (error) {
-        begun.isDone = await this.#settler.settle(message, error, interruptions, (context) => handle(message, context));
+        begun.isDone = await this.#failureHandler.settle(message, error, interruptions, (context) =>
+          handle(message, context),
+        );
       }
     }
     this.#running--;

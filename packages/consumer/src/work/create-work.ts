@@ -1,17 +1,17 @@
 import type { Observer } from '../observe/observer.ts';
-import { PutAside } from '../observe/put-aside.ts';
-import type { Troubles } from '../observe/troubles.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
-import { Turns } from '../time/turns.ts';
+import { TimeSlicer } from '../time/time-slicer.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
+import { FailureHandler } from './failure-handler.ts';
 import { HandlerLimit } from './handler-limit.ts';
 import type { Handling } from './handling.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
-import { Settler } from './settler.ts';
 import { Worker } from './worker.ts';
 
 /**
@@ -21,7 +21,7 @@ import { Worker } from './worker.ts';
 export function createWork(
   options: ResolvedOptions,
   observer: Observer,
-  troubles: Troubles,
+  errors: OngoingErrors,
   committer: Committer,
   onRoom: () => void,
 ): (partition: Partition) => Promise<void> {
@@ -29,38 +29,45 @@ export function createWork(
   const runsTransactions = options.transactions !== undefined;
   const onHandled = (): void => committer.schedule();
   const reader = new BatchReader(codecs, options.maxDecompressedBytes);
-  const turns = new Turns(runtime);
-  const putAside = new PutAside(runtime, observer);
+  const slicer = new TimeSlicer(runtime);
+  const unhandled = new UnhandledMessages(runtime, observer);
   const limit = new HandlerLimit(options.maxConcurrentHandlers);
-  const handlingOf = (partition: Partition, settler: Settler): Handling => {
+  const handlingOf = (partition: Partition, failureHandler: FailureHandler): Handling => {
     if (handle === undefined)
       return new InBatches(
         partition,
         limit.around(partition, handleBatch!),
-        settler,
-        turns,
+        failureHandler,
+        slicer,
         onHandled,
         maxBatchMessages,
       );
     const limited = limit.around(partition, handle);
     if (concurrency > 1)
-      return new ByKey(partition, limited, settler, onHandled, concurrency, options.maxDecompressedBytes);
-    return new InOrder(partition, limited, settler, turns, onHandled);
+      return new ByKey(partition, limited, failureHandler, onHandled, concurrency, options.maxDecompressedBytes);
+    return new InOrder(partition, limited, failureHandler, slicer, onHandled);
   };
   return (partition) => {
     if (runsTransactions) partition.isInTransactions = true;
     const delay = delays.findIndex(({ topic }) => topic === partition.topic);
     if (delay >= 0) partition.delay(delays[delay]!.afterMs, delay + 1);
-    const settler = new Settler(partition, {
+    const failureHandler = new FailureHandler(partition, {
       groupId,
       delays,
       onFailure,
       runsTransactions,
       runtime,
       observer,
-      troubles,
-      putAside,
+      errors,
+      unhandled,
     });
-    return new Worker(partition, reader, handlingOf(partition, settler), settler, committer, onRoom).run();
+    return new Worker(
+      partition,
+      reader,
+      handlingOf(partition, failureHandler),
+      failureHandler,
+      committer,
+      onRoom,
+    ).run();
   };
 }

@@ -1,33 +1,33 @@
 import type { BatchHandler, MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Turns } from '../time/turns.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
 import { contextOf } from './context.ts';
+import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
-import type { Settler } from './settler.ts';
 
 /** Many messages in one call, in the order of the log. */
 export class InBatches implements Handling {
   readonly wanted: number;
   readonly #partition: Partition;
   readonly #handle: BatchHandler;
-  readonly #settler: Settler;
-  readonly #turns: Turns;
+  readonly #failureHandler: FailureHandler;
+  readonly #slicer: TimeSlicer;
   readonly #onHandled: () => void;
   readonly #firstAttempt: MessageContext;
 
   constructor(
     partition: Partition,
     handle: BatchHandler,
-    settler: Settler,
-    turns: Turns,
+    failureHandler: FailureHandler,
+    slicer: TimeSlicer,
     onHandled: () => void,
     maxMessages: number,
   ) {
     this.#partition = partition;
     this.#handle = handle;
-    this.#settler = settler;
-    this.#turns = turns;
+    this.#failureHandler = failureHandler;
+    this.#slicer = slicer;
     this.wanted = maxMessages;
     this.#onHandled = onHandled;
     this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
@@ -37,7 +37,7 @@ export class InBatches implements Handling {
     const partition = this.#partition;
     const { interruptions } = partition;
     if (messages.length > 0 && !(await this.#work(messages, interruptions))) return;
-    if (this.#turns.isOver()) await this.#turns.next();
+    if (this.#slicer.isOver()) await this.#slicer.next();
     if (partition.interruptions !== interruptions) return;
     partition.handled(nextOffset);
     this.#onHandled();
@@ -59,7 +59,7 @@ export class InBatches implements Handling {
       await this.#handle(messages, this.#firstAttempt);
     } catch (error) {
       const isWanted = partition.interruptions === interruptions;
-      if (isWanted && messages.length > 1 && !this.#settler.isOutcomeUnknown(error)) {
+      if (isWanted && messages.length > 1 && !this.#failureHandler.isOutcomeUnknown(error)) {
         const half = messages.length >> 1;
         return (
           (await this.#work(messages.slice(0, half), interruptions)) &&
@@ -67,7 +67,7 @@ export class InBatches implements Handling {
         );
       }
       const retry = (context: MessageContext) => this.#handle(messages, context);
-      if (!(await this.#settler.settle(messages[0]!, error, interruptions, retry))) return false;
+      if (!(await this.#failureHandler.settle(messages[0]!, error, interruptions, retry))) return false;
     }
     if (partition.isCountedBy(interruptions)) partition.handled(Number(messages.at(-1)!.offset) + 1);
     return partition.interruptions === interruptions;

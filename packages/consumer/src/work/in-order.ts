@@ -1,26 +1,32 @@
 import type { MessageContext, MessageHandler } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Turns } from '../time/turns.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
 import { contextOf } from './context.ts';
+import type { FailureHandler } from './failure-handler.ts';
 import { type Handling, messagesPerPiece } from './handling.ts';
-import type { Settler } from './settler.ts';
 
 /** One message after the other (rule H2). */
 export class InOrder implements Handling {
   readonly wanted = messagesPerPiece;
   readonly #partition: Partition;
   readonly #handle: MessageHandler;
-  readonly #settler: Settler;
-  readonly #turns: Turns;
+  readonly #failureHandler: FailureHandler;
+  readonly #slicer: TimeSlicer;
   readonly #onHandled: () => void;
   readonly #firstAttempt: MessageContext;
 
-  constructor(partition: Partition, handle: MessageHandler, settler: Settler, turns: Turns, onHandled: () => void) {
+  constructor(
+    partition: Partition,
+    handle: MessageHandler,
+    failureHandler: FailureHandler,
+    slicer: TimeSlicer,
+    onHandled: () => void,
+  ) {
     this.#partition = partition;
     this.#handle = handle;
-    this.#settler = settler;
-    this.#turns = turns;
+    this.#failureHandler = failureHandler;
+    this.#slicer = slicer;
     this.#onHandled = onHandled;
     this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
   }
@@ -28,7 +34,7 @@ export class InOrder implements Handling {
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
     const partition = this.#partition;
     const handle = this.#handle;
-    const turns = this.#turns;
+    const slicer = this.#slicer;
     const { interruptions } = partition;
     let { changes } = partition;
     // No iterator and no closure in here: across an await each is an allocation a message, together a tenth of its time.
@@ -43,13 +49,18 @@ export class InOrder implements Handling {
         const handling = handle(message, this.#firstAttempt);
         if (handling !== undefined) await handling;
       } catch (error) {
-        const isSettled = await this.#settler.settle(message, error, interruptions, handle.bind(undefined, message));
+        const isSettled = await this.#failureHandler.settle(
+          message,
+          error,
+          interruptions,
+          handle.bind(undefined, message),
+        );
         if (!isSettled) return;
       }
       // One that ended in time, though its partition is given up, needs not be handled again.
       if (partition.isCountedBy(interruptions)) partition.handledMessage(message);
       this.#onHandled();
-      if (turns.isOver()) await turns.next();
+      if (slicer.isOver()) await slicer.next();
     }
     if (partition.interruptions !== interruptions) return;
     partition.handled(nextOffset);

@@ -1,13 +1,13 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
-import { placeOf } from '../observe/places.ts';
-import type { Troubles } from '../observe/troubles.ts';
+import { placeOf } from '../observe/error-sources.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Partition } from '../partition/partition.ts';
 import { Alarm } from '../time/alarm.ts';
 
-const lookEveryMs = 10_000;
+const checkEveryMs = 10_000;
 /** A handler that takes longer may have lost its way. */
 const stalledAfterMs = 60_000;
-const silent = 'HANDLER_SILENT';
+const stallCode = 'HANDLER_SILENT';
 
 interface Seen {
   readonly handledTo: number;
@@ -20,25 +20,25 @@ interface Seen {
  */
 export class StallWatch {
   readonly #runtime: Runtime;
-  readonly #troubles: Troubles;
+  readonly #errors: OngoingErrors;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #closing: Alarm;
   #seen = new Map<Partition, Seen>();
   #isClosed = false;
 
-  constructor(runtime: Runtime, troubles: Troubles, partitions: ReadonlyMap<string, Partition>) {
+  constructor(runtime: Runtime, errors: OngoingErrors, partitions: ReadonlyMap<string, Partition>) {
     this.#runtime = runtime;
-    this.#troubles = troubles;
+    this.#errors = errors;
     this.#partitions = partitions;
     this.#closing = new Alarm(runtime);
   }
 
   async run(): Promise<void> {
     while (!this.#isClosed) {
-      await this.#closing.wait(lookEveryMs);
+      await this.#closing.wait(checkEveryMs);
       if (this.#isClosed) return;
-      this.#look();
-      this.#troubles.remind();
+      this.#check();
+      this.#errors.remind();
     }
   }
 
@@ -47,7 +47,7 @@ export class StallWatch {
     this.#closing.ring();
   }
 
-  #look(): void {
+  #check(): void {
     const nowMs = this.#runtime.monotonicMs();
     const before = this.#seen;
     this.#seen = new Map();
@@ -57,24 +57,24 @@ export class StallWatch {
       const isStill = known?.handledTo === handledTo && hasWork && !isPaused;
       const seen = isStill ? known : { handledTo, sinceMs: nowMs };
       this.#seen.set(partition, seen);
-      this.#judge(partition, nowMs - seen.sinceMs);
+      this.#evaluate(partition, nowMs - seen.sinceMs);
     }
   }
 
-  #judge(partition: Partition, stillMs: number): void {
+  #evaluate(partition: Partition, stillMs: number): void {
     const place = placeOf(partition);
-    const known = this.#troubles.find(place);
+    const known = this.#errors.find(place);
     // Whoever else tells of trouble there knows better: a message is tried again, or can't be parked.
-    if (known !== undefined && !isSilence(known.error)) return;
+    if (known !== undefined && !isStall(known.error)) return;
     if (stillMs < stalledAfterMs) {
-      if (known !== undefined) this.#troubles.ended(place);
+      if (known !== undefined) this.#errors.ended(place);
       return;
     }
     const what = `A handler has not returned for ${Math.round(stillMs / 1_000)} s, and the partition waits for it at offset ${partition.handledTo}.`;
-    this.#troubles.failed(place, new SendonceError(what, { code: silent }));
+    this.#errors.failed(place, new SendonceError(what, { code: stallCode }));
   }
 }
 
-function isSilence(error: unknown): boolean {
-  return (error as Partial<SendonceError> | null)?.code === silent;
+function isStall(error: unknown): boolean {
+  return (error as Partial<SendonceError> | null)?.code === stallCode;
 }

@@ -5,8 +5,8 @@ import type { Committer } from '../partition/committer.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
+import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
-import type { Settler } from './settler.ts';
 
 /** After a commit that messages wait for has failed. */
 const commitPauseMs = 1_000;
@@ -39,7 +39,7 @@ export class Worker {
   readonly #partition: Partition;
   readonly #reader: BatchReader;
   readonly #handling: Handling;
-  readonly #settler: Settler;
+  readonly #failureHandler: FailureHandler;
   readonly #committer: Committer;
   readonly #onRoom: () => void;
   /** The partition's, when what follows was read. */
@@ -52,14 +52,14 @@ export class Worker {
     partition: Partition,
     reader: BatchReader,
     handling: Handling,
-    settler: Settler,
+    failureHandler: FailureHandler,
     committer: Committer,
     onRoom: () => void,
   ) {
     this.#partition = partition;
     this.#reader = reader;
     this.#handling = handling;
-    this.#settler = settler;
+    this.#failureHandler = failureHandler;
     this.#committer = committer;
     this.#onRoom = onRoom;
   }
@@ -98,10 +98,10 @@ export class Worker {
         const { baseOffset, nextOffset } = read.batch;
         const what = `Offsets ${baseOffset} to ${nextOffset - 1} can't be read: ${textOf(read.error)}${adviceOn(read.error)}`;
         this.#begun = null;
-        const goesOn = await this.#settler.holdUp(what, 'UNREADABLE', read.error, ++failures, interruptions);
+        const goesOn = await this.#failureHandler.block(what, 'UNREADABLE', read.error, ++failures, interruptions);
         if (goesOn) partition.refetch(baseOffset);
       } else {
-        if (failures > 0) this.#settler.recovered();
+        if (failures > 0) this.#failureHandler.recovered();
         failures = 0;
         partition.isBusy = true;
         await this.#handling.take(read.messages, read.nextOffset, read.memoryBytes);
@@ -121,7 +121,7 @@ export class Worker {
 
   /** Loads the batch's codec when it is the first of its kind. */
   async #prepare(batch: FetchedBatch): Promise<unknown> {
-    const missing = batch.isSilent ? null : this.#reader.missingCodec(batch);
+    const missing = batch.isSkipped ? null : this.#reader.missingCodec(batch);
     if (missing === null) return null;
     try {
       await this.#reader.load(missing);
@@ -149,8 +149,8 @@ export class Worker {
       const countedBytes = this.#begun?.open?.memoryBytes ?? 0;
       try {
         if (this.#begun === null) {
-          if (nextOffset >= 0 && !batch.isSilent && this.#reader.missingCodec(batch) !== null) break;
-          const open = batch.isSilent ? null : this.#reader.open(batch, partition);
+          if (nextOffset >= 0 && !batch.isSkipped && this.#reader.missingCodec(batch) !== null) break;
+          const open = batch.isSkipped ? null : this.#reader.open(batch, partition);
           this.#begun = { batch, open };
           partition.dropNext();
         }

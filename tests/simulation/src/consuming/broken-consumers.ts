@@ -14,7 +14,7 @@ export interface BrokenConsumer {
 const inOrder = 'consumer/src/work/in-order.ts';
 const byKey = 'consumer/src/work/by-key.ts';
 const inBatches = 'consumer/src/work/in-batches.ts';
-const holdings = 'consumer/src/partition/holdings.ts';
+const assignedPartitions = 'consumer/src/partition/assigned-partitions.ts';
 const committer = 'consumer/src/partition/committer.ts';
 const groupLoop = 'consumer/src/group-loop.ts';
 const assignment = 'consumer/src/group/assignment.ts';
@@ -63,8 +63,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'const isSettled = await this.#settler',
-        replace: 'const isSettled = true; void this.#settler',
+        find: 'const isSettled = await this.#failureHandler',
+        replace: 'const isSettled = true; void this.#failureHandler',
       },
     ],
   },
@@ -78,7 +78,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
         file: groupLoop,
         find: 'const lateMs = this.#runtime.monotonicMs() - dueMs;',
         replace:
-          'const lateMs = this.#runtime.monotonicMs() - dueMs; if (this.#holdings.list.some(({ isBusy }) => isBusy)) continue;',
+          'const lateMs = this.#runtime.monotonicMs() - dueMs; if (this.#assigned.list.some(({ isBusy }) => isBusy)) continue;',
       },
     ],
   },
@@ -88,7 +88,11 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     mode: 'calm',
     seedsMax,
     patches: [
-      { file: holdings, find: 'await within(timeoutMs, Promise.all(', replace: 'void within(timeoutMs, Promise.all(' },
+      {
+        file: assignedPartitions,
+        find: 'await within(timeoutMs, Promise.all(',
+        replace: 'void within(timeoutMs, Promise.all(',
+      },
     ],
   },
   {
@@ -98,7 +102,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     seedsMax,
     patches: [
       {
-        file: holdings,
+        file: assignedPartitions,
         find: 'const action = await this.#committer.commit(partitions);',
         replace: "const action = 'fine';",
       },
@@ -122,7 +126,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     rule: 'H5',
     mode: 'rough',
     seedsMax,
-    patches: [{ file: groupLoop, find: 'if (isOut) this.#holdings.lose(error.message);', replace: '' }],
+    patches: [{ file: groupLoop, find: 'if (isOut) this.#assigned.lose(error.message);', replace: '' }],
   },
   {
     name: 'a member that is still in its group commits a partition that it has given up',
@@ -186,7 +190,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inBatches,
-        find: 'if (!(await this.#settler.settle(messages[0]!, error, interruptions, retry))) return false;',
+        find: 'if (!(await this.#failureHandler.settle(messages[0]!, error, interruptions, retry))) return false;',
         replace: '',
       },
     ],
@@ -199,7 +203,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: fetcher,
-        find: 'if (this.#isAsked(partition, leader) || partition.bufferedBytes',
+        find: 'if (this.#isInFlight(partition, leader) || partition.bufferedBytes',
         replace: 'if (partition.bufferedBytes',
       },
       {
@@ -219,7 +223,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     name: 'the leader ignores topics that only other members subscribe to',
     rule: 'H1',
     ...operations,
-    patches: [{ file: groupLoop, find: 'this.#cluster.watch(dealt.keys());', replace: '' }],
+    patches: [{ file: groupLoop, find: 'this.#cluster.watch(assignedCounts.keys());', replace: '' }],
   },
   {
     name: 'a static leader misses partitions that were added while it was down',
@@ -228,7 +232,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: classicMember,
-        find: 'if (assignment.basis !== null) this.#dealt = assignment.basis.partitionCounts;',
+        find: 'if (assignment.basis !== null) this.#assignedCounts = assignment.basis.partitionCounts;',
         replace: '',
       },
     ],
@@ -287,7 +291,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
         find: 'if (partition !== undefined) partition.committedTo = Number(last.offset) + 1;',
         replace: '',
       },
-      { file: committer, find: 'this.#unansweredIn = generation;', replace: '' },
+      { file: committer, find: 'this.#unacknowledgedIn = generation;', replace: '' },
     ],
   },
 ];

@@ -1,9 +1,9 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { GroupMetadata } from '../model/handler.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { groupPlace, placeOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
-import { groupPlace, placeOf } from '../observe/places.ts';
-import type { Troubles } from '../observe/troubles.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { within } from '../time/within.ts';
 import type { Committer } from './committer.ts';
@@ -14,12 +14,12 @@ const lastCommitMs = 2_000;
 const commitAgainMs = 100;
 
 /** The partitions that this member has, each with its worker: taken, given up in order, or lost. */
-export class Holdings {
+export class AssignedPartitions {
   /** By name. */
   readonly partitions: Map<string, Partition>;
   readonly #runtime: Runtime;
   readonly #observer: Observer;
-  readonly #troubles: Troubles;
+  readonly #errors: OngoingErrors;
   readonly #committer: Committer;
   /** Resolves when the partition is given up and no handler runs any more. */
   readonly #work: (partition: Partition) => Promise<void>;
@@ -32,14 +32,14 @@ export class Holdings {
     committer: Committer,
     runtime: Runtime,
     observer: Observer,
-    troubles: Troubles,
+    errors: OngoingErrors,
     work: (partition: Partition) => Promise<void>,
     onChange: () => void,
   ) {
     this.partitions = partitions;
     this.#runtime = runtime;
     this.#observer = observer;
-    this.#troubles = troubles;
+    this.#errors = errors;
     this.#committer = committer;
     this.#work = work;
     this.#onChange = onChange;
@@ -101,7 +101,7 @@ export class Holdings {
     if (lost.length === 0) return;
     this.#drop(lost);
     this.#observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
-    this.#troubles.happened(
+    this.#errors.happened(
       groupPlace,
       `The group gave ${lost.length} partitions of this consumer to others: ${reason} What was handled and not committed is handled again.`,
       'SENDONCE_PARTITIONS_LOST',
@@ -112,7 +112,7 @@ export class Holdings {
     for (const partition of partitions) {
       partition.leave();
       this.partitions.delete(partition.name);
-      this.#troubles.forget(placeOf(partition));
+      this.#errors.forget(placeOf(partition));
     }
   }
 }

@@ -6,17 +6,17 @@ import type { Observer } from './observer.ts';
 const repeatAfterMs = 60_000;
 
 /** Something that fails, and has done so since its last success. */
-export interface Trouble {
+export interface OngoingError {
   readonly place: string;
   readonly sinceMs: number;
   readonly reason: string;
   readonly error: unknown;
 }
 
-interface Known extends Trouble {
+interface Known extends OngoingError {
   /** What ends before is nobody's concern. */
-  readonly patientUntilMs: number;
-  toldAtMs: number | null;
+  readonly graceEndMs: number;
+  reportedAtMs: number | null;
 }
 
 /** Something that went wrong, and was over when anybody could hear of it. */
@@ -27,7 +27,7 @@ export interface Incident {
 }
 
 /** Hears of each failure, and of the success that ends a series of them, and tells people at once and again while it lasts (rule H1). */
-export class Troubles {
+export class OngoingErrors {
   readonly #runtime: Runtime;
   readonly #observer: Observer;
   readonly #known = new Map<string, Known>();
@@ -40,26 +40,26 @@ export class Troubles {
   }
 
   /** `patienceMs`: what ends sooner is nobody's concern, such as a leader that moves. */
-  failed(place: string, error: unknown, patienceMs = 0): void {
+  failed(place: string, error: unknown, graceMs = 0): void {
     const known = this.#known.get(place);
     const sinceMs = known?.sinceMs ?? this.#runtime.monotonicMs();
-    const trouble: Known = {
+    const ongoing: Known = {
       place,
       sinceMs,
       reason: messageOf(error),
       error,
-      patientUntilMs: sinceMs + patienceMs,
-      toldAtMs: known?.toldAtMs ?? null,
+      graceEndMs: sinceMs + graceMs,
+      reportedAtMs: known?.reportedAtMs ?? null,
     };
-    this.#known.set(place, trouble);
-    if (this.isLasting(place)) this.#tell(trouble);
+    this.#known.set(place, ongoing);
+    if (this.isLasting(place)) this.#report(ongoing);
   }
 
   ended(place: string): void {
     const known = this.#known.get(place);
     if (known === undefined) return;
     this.#known.delete(place);
-    if (known.toldAtMs === null) return;
+    if (known.reportedAtMs === null) return;
     const lastedMs = this.#runtime.monotonicMs() - known.sinceMs;
     this.#observer.event({ type: 'trouble-ended', place, lastedMs });
     this.#observer.info(`The trouble with ${place} is over, after ${inSeconds(lastedMs)}.`);
@@ -79,11 +79,11 @@ export class Troubles {
 
   /** Says again what was said and lasts, also where nothing is tried meanwhile. */
   remind(): void {
-    for (const trouble of this.#known.values()) if (trouble.toldAtMs !== null) this.#tell(trouble);
+    for (const ongoing of this.#known.values()) if (ongoing.reportedAtMs !== null) this.#report(ongoing);
   }
 
   /** The oldest first. */
-  get all(): readonly Trouble[] {
+  get all(): readonly OngoingError[] {
     return [...this.#known.values()].sort((one, other) => one.sinceMs - other.sinceMs);
   }
 
@@ -92,21 +92,21 @@ export class Troubles {
     return [...this.#incidents.values()].reverse();
   }
 
-  find(place: string): Trouble | undefined {
+  find(place: string): OngoingError | undefined {
     return this.#known.get(place);
   }
 
   /** Whether it has lasted for longer than anybody need not know of it. */
   isLasting(place: string): boolean {
     const known = this.#known.get(place);
-    return known !== undefined && this.#runtime.monotonicMs() >= known.patientUntilMs;
+    return known !== undefined && this.#runtime.monotonicMs() >= known.graceEndMs;
   }
 
-  #tell(trouble: Known): void {
-    const { place, sinceMs, reason, error, toldAtMs } = trouble;
+  #report(ongoing: Known): void {
+    const { place, sinceMs, reason, error, reportedAtMs } = ongoing;
     const nowMs = this.#runtime.monotonicMs();
-    if (toldAtMs !== null && nowMs - toldAtMs < repeatAfterMs) return;
-    trouble.toldAtMs = nowMs;
+    if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
+    ongoing.reportedAtMs = nowMs;
     this.#observer.event({ type: 'trouble', place, reason, lastsMs: nowMs - sinceMs, error });
     const duration = nowMs > sinceMs ? ` for ${inSeconds(nowMs - sinceMs)}` : '';
     this.#observer.warn(`There is trouble with ${place}${duration}: ${reason}`, 'SENDONCE_CONSUMER_TROUBLE');

@@ -7,7 +7,7 @@ const shrink = 0.9;
  * How long a broker's answer is waited for. One that got lost, or a broker that is frozen, should cost a moment and not half a minute. One that
  * is slow, or far away, gets twice what it last needed, so that it isn't asked for the same again and again.
  */
-export class Patience {
+export class AdaptiveTimeout {
   #ms = shortestMs;
   /** Answers that did not come in time, since the last one that came. */
   #missing = 0;
@@ -16,7 +16,7 @@ export class Patience {
     return this.#ms;
   }
 
-  answered(afterMs: number): void {
+  succeeded(afterMs: number): void {
     // The first answer after some that did not come tells whether they were lost, or the broker is slow.
     const learnedMs = this.#missing > 0 ? 0 : shrink * this.#ms;
     this.#ms = Math.min(longestMs, Math.max(shortestMs, growth * afterMs, learnedMs));

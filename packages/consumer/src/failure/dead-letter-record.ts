@@ -54,7 +54,7 @@ function movedRecord(topic: string, failure: Failure): MovedRecord {
   const code = fieldOf(error, 'code');
   const isDelayed = delays.some((delay) => delay.topic === topic);
   const prefix = isDelayed ? delayedPrefix : parkedPrefix;
-  const story: (readonly [name: string, value: string])[] = [
+  const provenance: (readonly [name: string, value: string])[] = [
     ['topic', from.topic],
     ['partition', String(from.partition)],
     ['offset', String(from.offset)],
@@ -63,13 +63,13 @@ function movedRecord(topic: string, failure: Failure): MovedRecord {
     ['attempts', String(attempt)],
     ['error', namedMessageOf(error).slice(0, errorTextMax)],
   ];
-  if (typeof code === 'string') story.push(['error-code', code]);
+  if (typeof code === 'string') provenance.push(['error-code', code]);
   const own = message.headers.filter(
     ([name]) =>
       name !== positionsHeader && !name.startsWith(delayedPrefix) && (isDelayed || !name.startsWith(parkedPrefix)),
   );
   const positions = from === message ? positionsAfter(message, failure.topicId) : positionsKept(message);
-  const headers = [...own, ...positions, ...story.map(([name, value]) => [`${prefix}${name}`, value] as const)];
+  const headers = [...own, ...positions, ...provenance.map(([name, value]) => [`${prefix}${name}`, value] as const)];
   return { topic, key: message.key, value: message.value, headers };
 }
 

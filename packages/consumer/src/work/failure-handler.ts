@@ -7,16 +7,16 @@ import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { printed } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
+import { placeOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
-import { placeOf } from '../observe/places.ts';
-import type { PutAside } from '../observe/put-aside.ts';
-import type { Troubles } from '../observe/troubles.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { Partition } from '../partition/partition.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
 import { contextOf } from './context.ts';
 
-export interface SettlerSurroundings {
+export interface FailureHandlerDependencies {
   readonly groupId: string;
   readonly delays: readonly DelayTopic[];
   readonly onFailure: FailurePolicy;
@@ -24,23 +24,23 @@ export interface SettlerSurroundings {
   readonly runsTransactions: boolean;
   readonly runtime: Runtime;
   readonly observer: Observer;
-  readonly troubles: Troubles;
-  readonly putAside: PutAside;
+  readonly errors: OngoingErrors;
+  readonly unhandled: UnhandledMessages;
 }
 
 /** Whoever parks a message is heard of when it takes longer. */
 const slowVerdictMs = 5_000;
 
 /** Sees to it that a message that failed gets its outcome all the same, and that people hear of it meanwhile (rules H1, H3). */
-export class Settler {
+export class FailureHandler {
   readonly #partition: Partition;
-  readonly #around: SettlerSurroundings;
+  readonly #dependencies: FailureHandlerDependencies;
   /** Messages that are in trouble now. */
-  #troubled = 0;
+  #failingCount = 0;
 
-  constructor(partition: Partition, around: SettlerSurroundings) {
+  constructor(partition: Partition, dependencies: FailureHandlerDependencies) {
     this.#partition = partition;
-    this.#around = around;
+    this.#dependencies = dependencies;
   }
 
   /**
@@ -56,29 +56,29 @@ export class Settler {
     const partition = this.#partition;
     // What a handler throws because it was told to stop is no failure, and where the partition was set elsewhere it concerns nobody.
     if (this.#isInterrupted(interruptions, firstError)) return false;
-    this.#troubled++;
+    this.#failingCount++;
     const isSettled = await this.#settle(message, firstError, interruptions, retry);
     // Where the partition was set elsewhere, the message concerns nobody any more. One that is given up is its next owner's trouble.
     const isOver = isSettled || partition.isWorkedOn;
-    if (--this.#troubled === 0 && isOver) this.#around.troubles.ended(placeOf(partition));
+    if (--this.#failingCount === 0 && isOver) this.#dependencies.errors.ended(placeOf(partition));
     return isSettled;
   }
 
   /** Says that something of the partition can't be worked on, and waits. False when the partition was interrupted since `interruptions`. */
-  async holdUp(what: string, code: string, cause: unknown, failures: number, interruptions: number): Promise<boolean> {
+  async block(what: string, code: string, cause: unknown, failures: number, interruptions: number): Promise<boolean> {
     if (this.#partition.interruptions !== interruptions) return false;
     this.#failed(what, code, cause);
-    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#around.runtime), interruptions);
+    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#dependencies.runtime), interruptions);
   }
 
   /** Whether a transaction may have committed this partition's offset. A transaction that has none of its offsets is the handler's own matter. */
   isOutcomeUnknown(error: unknown): boolean {
-    if (this.#around.runsTransactions) return isUnknownCommitOfConsumer(error);
+    if (this.#dependencies.runsTransactions) return isUnknownCommitOfConsumer(error);
     return this.#partition.isInTransactions === true && isUnknownCommit(error);
   }
 
   recovered(): void {
-    this.#around.troubles.ended(placeOf(this.#partition));
+    this.#dependencies.errors.ended(placeOf(this.#partition));
   }
 
   async #settle(
@@ -87,7 +87,7 @@ export class Settler {
     interruptions: number,
     retry: (context: MessageContext) => unknown,
   ): Promise<boolean> {
-    const { delays, groupId, observer, putAside, runtime } = this.#around;
+    const { delays, groupId, observer, unhandled, runtime } = this.#dependencies;
     const { topic, partition, offset } = message;
     const { triesBefore, topicId } = this.#partition;
     let error = firstError;
@@ -95,12 +95,12 @@ export class Settler {
       const attempt = triesBefore + failures;
       if (this.isOutcomeUnknown(error)) {
         // Tried again, its effect might be there twice. If the transaction was committed, the group's offset says so.
-        this.#partition.askAnew();
+        this.#partition.resetToCommitted();
         return false;
       }
-      const judged = await this.#judge({ message, error, attempt, groupId, topicId, delays }, interruptions);
-      if (judged === null) return false;
-      const valid = readVerdict(judged.returned);
+      const result = await this.#runPolicy({ message, error, attempt, groupId, topicId, delays }, interruptions);
+      if (result === null) return false;
+      const valid = readVerdict(result.returned);
       const verdict = valid ?? { outcome: 'retry' };
       if (verdict.outcome !== 'retry') {
         // One that was put elsewhere in time, though its partition is given up, needs not be put there again.
@@ -112,7 +112,7 @@ export class Settler {
         }
         const type = verdict.outcome === 'parked' ? 'message-parked' : 'message-skipped';
         observer.event({ type, topic, partition, offset, attempts: attempt, error });
-        putAside.tell(`The message at offset ${offset} of ${nameOf(message)} was ${verdict.outcome}`, textOf(error));
+        unhandled.report(`The message at offset ${offset} of ${nameOf(message)} was ${verdict.outcome}`, textOf(error));
         return true;
       }
       if (this.#partition.interruptions !== interruptions) return false;
@@ -121,7 +121,7 @@ export class Settler {
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
       const what = `The message at offset ${offset} failed: ${textOf(error)}`;
       if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error);
-      else this.#failed(`${what}. ${invalidVerdictText(judged.returned)}`, 'INVALID_VERDICT', error);
+      else this.#failed(`${what}. ${invalidVerdictText(result.returned)}`, 'INVALID_VERDICT', error);
       // Without a timer, a handler that keeps failing would starve the event loop.
       if (!(await this.#pause(retryInMs || 1, interruptions))) return false;
       try {
@@ -138,32 +138,32 @@ export class Settler {
   #isInterrupted(interruptions: number, error: unknown): boolean {
     const partition = this.#partition;
     if (partition.interruptions === interruptions) return false;
-    if (this.isOutcomeUnknown(error) && partition.isCountedBy(interruptions)) partition.askAnew();
+    if (this.isOutcomeUnknown(error) && partition.isCountedBy(interruptions)) partition.resetToCommitted();
     return true;
   }
 
   /** Asks until there is a verdict: a parking topic may be missing for a while. `null` when the partition was interrupted before. */
-  async #judge(failure: Failure, interruptions: number): Promise<{ readonly returned: unknown } | null> {
+  async #runPolicy(failure: Failure, interruptions: number): Promise<{ readonly returned: unknown } | null> {
     for (let failures = 1; ; failures++) {
       try {
-        const verdict = this.#around.onFailure(failure);
+        const verdict = this.#dependencies.onFailure(failure);
         // Later on people know already, and why.
-        return { returned: await (failures === 1 ? this.#tellIfSlow(verdict, failure) : verdict) };
+        return { returned: await (failures === 1 ? this.#reportIfSlow(verdict, failure) : verdict) };
       } catch (error) {
         if (this.isOutcomeUnknown(error)) {
           // It may have been put elsewhere. The group's offset says so.
-          if (!this.#isInterrupted(interruptions, error)) this.#partition.askAnew();
+          if (!this.#isInterrupted(interruptions, error)) this.#partition.resetToCommitted();
           return null;
         }
         const what = `The message at offset ${failure.message.offset} failed (${textOf(failure.error)}), and onFailure did, too: ${textOf(error)}`;
-        if (!(await this.holdUp(what, 'NOT_PARKED', error, failures, interruptions))) return null;
+        if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions))) return null;
       }
     }
   }
 
   /** A producer tries for a minute or two before it says that a topic is missing, or takes nothing. */
-  async #tellIfSlow(verdict: Verdict | Promise<Verdict>, { message, error }: Failure): Promise<Verdict> {
-    const { runtime } = this.#around;
+  async #reportIfSlow(verdict: Verdict | Promise<Verdict>, { message, error }: Failure): Promise<Verdict> {
+    const { runtime } = this.#dependencies;
     const timer = runtime.schedule(slowVerdictMs, () => {
       // One that is given up is its next owner's trouble.
       if (!this.#partition.isWorkedOn) return;
@@ -178,13 +178,13 @@ export class Settler {
   }
 
   #failed(what: string, code: string, cause: unknown): void {
-    this.#around.troubles.failed(placeOf(this.#partition), new SendonceError(what, { code, cause }));
+    this.#dependencies.errors.failed(placeOf(this.#partition), new SendonceError(what, { code, cause }));
   }
 
   /** False when the partition was interrupted: what was to be done then is out of date. */
   async #pause(ms: number, interruptions: number): Promise<boolean> {
     const { alarm } = this.#partition;
-    const { runtime } = this.#around;
+    const { runtime } = this.#dependencies;
     const endMs = runtime.monotonicMs() + ms;
     for (let leftMs = ms; leftMs > 0 || this.#partition.isPaused; leftMs = endMs - runtime.monotonicMs()) {
       await alarm.wait(leftMs > 0 ? leftMs : undefined);

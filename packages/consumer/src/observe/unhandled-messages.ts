@@ -5,10 +5,10 @@ import type { Observer } from './observer.ts';
 const repeatAfterMs = 60_000;
 
 /** Tells people that messages were parked or skipped: at once, and then once a minute while it goes on (rule H1). */
-export class PutAside {
+export class UnhandledMessages {
   readonly #runtime: Runtime;
   readonly #observer: Observer;
-  #toldAtMs = Number.NEGATIVE_INFINITY;
+  #reportedAtMs = Number.NEGATIVE_INFINITY;
   #untold = 0;
 
   constructor(runtime: Runtime, observer: Observer) {
@@ -16,14 +16,14 @@ export class PutAside {
     this.#observer = observer;
   }
 
-  tell(what: string, why: string): void {
+  report(what: string, why: string): void {
     const nowMs = this.#runtime.monotonicMs();
-    if (nowMs - this.#toldAtMs < repeatAfterMs) {
+    if (nowMs - this.#reportedAtMs < repeatAfterMs) {
       this.#untold++;
       return;
     }
     const others = this.#untold > 0 ? `, as ${this.#untold} others since this was last said` : '';
-    this.#toldAtMs = nowMs;
+    this.#reportedAtMs = nowMs;
     this.#untold = 0;
     this.#observer.warn(`${what}${others}: ${why}`, 'SENDONCE_PUT_ASIDE');
   }
