@@ -46,6 +46,11 @@ export class ClassicMember implements GroupMember {
   #assignedCounts: ReadonlyMap<string, number> = new Map();
   /** It joined as a static member without a member ID, so its next assignment may be its predecessor's. */
   #mayInherit = false;
+  /**
+   * Such JoinGroup requests without a response, since the last successful heartbeat. The coordinator takes one that arrives late for a
+   * successor's, and fences this member. Each excuses one fencing, so two processes with the same ID do not displace each other for ever.
+   */
+  #strayJoins = 0;
 
   constructor(
     coordinator: Coordinator,
@@ -142,6 +147,7 @@ export class ClassicMember implements GroupMember {
     if (this.#state !== 'stable' || generation !== this.#generation) return false;
     if (groupActionFor(body.errorCode) === 'rejoin') return true;
     this.#check(body.errorCode, 'Heartbeat');
+    this.#strayJoins = 0;
     return false;
   }
 
@@ -183,8 +189,12 @@ export class ClassicMember implements GroupMember {
       );
       return body;
     };
-    if (this.#memberId === '' && this.groupInstanceId !== null) this.#mayInherit = true;
-    let joined = await send();
+    const claimsInstance = this.#memberId === '' && this.groupInstanceId !== null;
+    if (claimsInstance) this.#mayInherit = true;
+    let joined = await send().catch((error: unknown) => {
+      if (claimsInstance) this.#strayJoins++;
+      throw error;
+    });
     if (joined.errorCode === protocolErrorCodes.MEMBER_ID_REQUIRED) {
       this.#memberId = joined.memberId;
       joined = await send();
@@ -219,6 +229,10 @@ export class ClassicMember implements GroupMember {
   #check(errorCode: number, request: string): void {
     const action = groupActionFor(errorCode);
     if (action === 'fine') return;
+    if (action === 'fenced' && this.#strayJoins > 0) {
+      this.#strayJoins--;
+      this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
+    }
     if (action === 'move') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') {
       this.lose();
