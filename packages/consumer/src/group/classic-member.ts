@@ -51,6 +51,8 @@ export class ClassicMember implements GroupMember {
    * successor's, and fences this member. Each excuses one fencing, so two processes with the same ID do not displace each other for ever.
    */
   #strayJoins = 0;
+  /** Until SyncGroup succeeds, a coordinator that restarts may forget the new member ID and fence it. That is excused once, too. */
+  #mayReclaim = true;
 
   constructor(
     coordinator: Coordinator,
@@ -148,6 +150,7 @@ export class ClassicMember implements GroupMember {
     if (groupActionFor(body.errorCode) === 'rejoin') return true;
     this.#check(body.errorCode, 'Heartbeat');
     this.#strayJoins = 0;
+    this.#mayReclaim = true;
     return false;
   }
 
@@ -229,16 +232,21 @@ export class ClassicMember implements GroupMember {
   #check(errorCode: number, request: string): void {
     const action = groupActionFor(errorCode);
     if (action === 'fine') return;
-    if (action === 'fenced' && this.#strayJoins > 0) {
-      this.#strayJoins--;
-      this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
-    }
+    if (action === 'fenced' && this.#excusesFencing()) this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
     if (action === 'move') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') {
       this.lose();
       if (errorCode === protocolErrorCodes.UNKNOWN_MEMBER_ID) this.#memberId = '';
     }
     throw new GroupError(errorCode, request);
+  }
+
+  /** Whether this member may have been fenced without a successor. Uses up the reason. */
+  #excusesFencing(): boolean {
+    if (this.#strayJoins > 0) this.#strayJoins--;
+    else if (this.#mayInherit && this.#mayReclaim) this.#mayReclaim = false;
+    else return false;
+    return true;
   }
 
   #become(next: MemberState): void {

@@ -192,3 +192,22 @@ test('a static member that is fenced by its own late JoinGroup joins again, and 
     expect([countOf('payments', first), countOf('payments', successor)]).toEqual([0, 2]);
   });
 });
+
+test('a restarted static member joins again when the coordinator restarts before it has stored the new member ID', async () => {
+  const group = new SimulatedGroup(2, { brokers: 1, topics });
+  await group.play(async () => {
+    const { pods, start } = await startPods(group, {});
+    await pods[0]!.close();
+    // A member that joins starts a rebalance, during which the replacement is only in the coordinator's memory.
+    await group.consume({ groupProtocol: 'classic', handle });
+    await group.pause(100);
+    const lost = group.cluster.faults.loseRequest({ api: 'syncGroup', times: Number.POSITIVE_INFINITY });
+    const successor = await start(0, { topics: ['refunds'] });
+    await group.until(() => lost.strikes === 3);
+    lost.cancel();
+    group.cluster.broker(1).kill();
+    group.cluster.broker(1).restart();
+    await group.pause(120_000);
+    expect(countOf('refunds', successor)).toBe(2);
+  });
+});
