@@ -107,16 +107,6 @@ export class Consumer implements AsyncDisposable {
       this.#changes.ring();
     };
     this.#fetcher = new Fetcher(transport, runtime, cluster, observer, this.#errors, options, partitions);
-    this.#committer = new Committer(
-      coordinator,
-      groupId,
-      this.#member,
-      commits ? options.commitIntervalMs : null,
-      options.transactions,
-      runtime,
-      this.#errors,
-      partitions,
-    );
     this.#starts = new StartFinder(
       transport,
       coordinator,
@@ -128,14 +118,19 @@ export class Consumer implements AsyncDisposable {
       partitions,
     );
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
-    const work = createWork(
-      // Another group's message is refused before it can claim a key.
-      withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch))),
-      observer,
+    // Another group's message is refused before it can claim a key.
+    const layered = withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch)));
+    this.#committer = new Committer(
+      coordinator,
+      groupId,
+      this.#member,
+      commits ? options.commitIntervalMs : null,
+      layered.transactions,
+      runtime,
       this.#errors,
-      this.#committer,
-      () => this.#fetcher.wake(),
+      partitions,
     );
+    const work = createWork(layered, observer, this.#errors, this.#committer, () => this.#fetcher.wake());
     this.#assigned = new AssignedPartitions(
       partitions,
       this.#committer,

@@ -52,6 +52,7 @@ export {
   type BegunTransaction,
   type Transaction,
   TransactionalProducer,
+  type TransactionOptions,
 } from './transaction/abstract-transactional-producer.ts';
 export type { ConsumedRecord, ConsumerGroupMetadata } from './transaction/consumed-offsets.ts';
 export {

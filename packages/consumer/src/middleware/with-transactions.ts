@@ -21,7 +21,7 @@ export function withTransactions(options: ResolvedOptions): ResolvedOptions {
   return {
     ...options,
     // The consumer's own commits take their turn with the handlers' transactions.
-    transactions: { transaction: (work) => around.run(work) },
+    transactions: { transaction: (work) => around.run(work, { background: true }) },
     handle: handle && ((message, context) => around.work([message], context, (given) => handle(message, given))),
     handleBatch:
       handleBatch && ((messages, context) => around.work(messages, context, (given) => handleBatch(messages, given))),
@@ -92,21 +92,25 @@ class InTransactions {
     noteCommitted(context, message);
   }
 
-  run(work: (tx: OffsetTransaction) => Promise<void>): Promise<unknown> {
+  run(...[work, options]: Parameters<TransactionRunner['transaction']>): Promise<unknown> {
     const transactions = this.#transactions;
+    const isSingle = transactions.begin !== undefined;
     const transact = async (): Promise<void> => {
       let isCommitting = false;
       try {
-        await transactions.transaction(async (tx) => {
-          await work(tx);
-          isCommitting = true;
-        });
+        await transactions.transaction(
+          async (tx) => {
+            await work(tx);
+            isCommitting = true;
+          },
+          isSingle ? options : undefined,
+        );
       } catch (error) {
         if (isCommitting) noteCommitFailure(error);
         throw error;
       }
     };
-    if (transactions.begin === undefined) return transact();
+    if (!isSingle) return transact();
     const run = this.#last.then(transact);
     this.#last = run.catch(() => {});
     return run;

@@ -17,8 +17,11 @@ export interface OffsetTransaction {
 
 /** A producer with a `transactionalId`, or a pool of them: what is needed of it. */
 export interface TransactionRunner<Transaction extends OffsetTransaction = OffsetTransaction> {
-  /** Rejects with an error whose `outcome` is `unknown` if the commit got no response. */
-  transaction(work: (tx: Transaction) => Promise<void>): Promise<unknown>;
+  /**
+   * Rejects with an error whose `outcome` is `unknown` if the commit got no response. A single producer gets `background` for a
+   * transaction that only commits offsets.
+   */
+  transaction(work: (tx: Transaction) => Promise<void>, options?: { readonly background?: boolean }): Promise<unknown>;
   /** A single producer has it, and one transaction at a time. A pool has not, and several. */
   readonly begin?: unknown;
 }

@@ -144,3 +144,38 @@ test('committed() survives the connection that a stuck commit takes down', async
     expect(await consumer.committed()).toMatchObject([partition]);
   });
 });
+
+test('a skipped record is committed while other partitions keep the single producer busy', async () => {
+  const group = new SimulatedGroup(3);
+  await group.play(async () => {
+    const { cluster, runtime } = group;
+    await using transactions = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'a' });
+    for (const index of [0, 1]) await group.send(numbers(100), index);
+    const consumer = await group.consume({
+      transactions,
+      handle: ({ partition }) => (partition === 2 ? Promise.reject(new Error('never')) : group.pause(1_000)),
+      onFailure: () => ({ outcome: 'skipped' }),
+    });
+    await group.pause(5_000);
+    await group.send(['bad'], 2);
+    await group.pause(30_000);
+    expect(group.committed(2)).toBe(1);
+    await consumer.close();
+  });
+});
+
+test('the application’s transactions on the same producer wait for the consumer’s offset commits', async () => {
+  const group = new SimulatedGroup(1, { topics: { ...topics, audit: {} }, latencyMs: 5 });
+  await group.play(async () => {
+    const { cluster, runtime } = group;
+    await using transactions = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'a' });
+    const consumer = await group.consume({ transactions, handle: () => {} });
+    while (group.committed() !== 0) {
+      await transactions.transaction((tx) => tx.send({ topic: 'audit', value: 'whole' }));
+      await group.pause(20);
+      await (await transactions.begin()).commit();
+      await group.pause(20);
+    }
+    await consumer.close();
+  });
+});

@@ -44,6 +44,15 @@ export interface BegunTransaction extends Transaction, AsyncDisposable {
   abort(): Promise<void>;
 }
 
+export interface TransactionOptions {
+  /**
+   * Makes other calls of `transaction()` and `begin()` wait for this transaction instead of rejecting with `TRANSACTION_OPEN`. For short
+   * transactions that the rest of the application cannot foresee, such as a consumer's offset commits. `work` must not begin another.
+   * @defaultValue false
+   */
+  readonly background?: boolean | undefined;
+}
+
 /**
  * Writes to several partitions and commits consumed offsets atomically. Systems outside Kafka do not take part.
  *
@@ -66,7 +75,7 @@ export abstract class TransactionalProducer implements AsyncDisposable {
    *
    * Only one transaction can be open at a time; a concurrent or nested call rejects. Use `createTransactionPool` to run several.
    */
-  abstract transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T>;
+  abstract transaction<T>(work: (tx: Transaction) => Promise<T> | T, options?: TransactionOptions): Promise<T>;
 
   /**
    * Begins a transaction that the caller must commit or abort. {@link transaction} is safer, since it always ends it. A

@@ -8,7 +8,12 @@ import type { ProducerHealth } from '../health.ts';
 import { describe } from '../option-reader.ts';
 import type { ProducerRecord, RecordMetadata } from '../record.ts';
 import type { ProducerState, ProducerStats } from '../stats/stats.ts';
-import { type BegunTransaction, type Transaction, TransactionalProducer } from './abstract-transactional-producer.ts';
+import {
+  type BegunTransaction,
+  type Transaction,
+  TransactionalProducer,
+  type TransactionOptions,
+} from './abstract-transactional-producer.ts';
 import type { ConsumedRecord, ConsumerGroupMetadata } from './consumed-offsets.ts';
 import type { OpenTransaction } from './open-transaction.ts';
 import { abandonedError, abortOnlyError, endedError, outsideError } from './transaction-failures.ts';
@@ -133,6 +138,8 @@ export class SessionTransactionalProducer extends TransactionalProducer {
   readonly #transactions: TransactionManager;
   readonly #deliveryTimeoutMs: number;
   readonly #closing = new Closing();
+  /** Resolves when the background transaction that is open has ended. */
+  #background: Promise<void> | null = null;
 
   constructor(records: Producer, transactions: TransactionManager, deliveryTimeoutMs: number) {
     super();
@@ -149,10 +156,23 @@ export class SessionTransactionalProducer extends TransactionalProducer {
     return this.#records.guarantees;
   }
 
-  async transaction<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T> {
+  async transaction<T>(work: (tx: Transaction) => Promise<T> | T, options?: TransactionOptions): Promise<T> {
     if (typeof work !== 'function') {
       throw new ConfigError(`transaction needs a function (tx) => …, not ${describe(work)}.`, ['work']);
     }
+    while (this.#background !== null) await this.#background;
+    if (options?.background !== true) return this.#run(work);
+    const ended = Promise.withResolvers<void>();
+    this.#background = ended.promise;
+    try {
+      return await this.#run(work);
+    } finally {
+      this.#background = null;
+      ended.resolve();
+    }
+  }
+
+  async #run<T>(work: (tx: Transaction) => Promise<T> | T): Promise<T> {
     const open = await this.#transactions.begin();
     const tx = new TransactionHandle(open, this.#transactions, this.#records);
     let result: T;
@@ -168,6 +188,7 @@ export class SessionTransactionalProducer extends TransactionalProducer {
   }
 
   async begin(): Promise<BegunTransaction> {
+    while (this.#background !== null) await this.#background;
     const open = await this.#transactions.begin();
     return new BegunHandle(open, this.#transactions, this.#records);
   }

@@ -285,7 +285,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     rule: 'X7',
     ...operations,
     patches: [
-      { file: 'consumer/src/consumer.ts', find: '      options.transactions,\n', replace: '      undefined,\n' },
+      { file: 'consumer/src/consumer.ts', find: '      layered.transactions,\n', replace: '      undefined,\n' },
       {
         file: 'consumer/src/middleware/with-transactions.ts',
         find: 'if (partition !== undefined) partition.committedTo = Number(last.offset) + 1;',
