@@ -4,7 +4,8 @@ import { Waits } from '../failure/waits.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPlace } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import type { BatchHandler, MessageContext, MessageHandler } from '../model/handler.ts';
-import type { ConsumerMessage } from '../model/message.ts';
+import { type ConsumerMessage, shallowCopyOf } from '../model/message.ts';
+import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -62,12 +63,10 @@ class Deduplication {
 
   async handle(message: ConsumerMessage, given: MessageContext, handle: MessageHandler): Promise<void> {
     const context = this.#contextOf(message, given);
+    // The deduplicator shows it to the application's key functions and hooks.
+    const copy = shallowCopyOf(message);
     const outcomes = await this.#guarded([message], given, async (at) => [
-      await this.#dedup.process(
-        message,
-        (_, claim) => withClaim(claim, context, (claimed) => handle(message, claimed)),
-        at,
-      ),
+      await this.#dedup.process(copy, (_, claim) => withClaim(claim, context, (claimed) => handle(copy, claimed)), at),
     ]);
     const outcome = outcomes[0]!;
     if (this.#passes(message, outcome)) return;
@@ -88,9 +87,10 @@ class Deduplication {
     this.waits.passOn(first, given.attempt);
     let last: readonly ConsumerMessage[] = [];
     const context = this.#contextOf(first, given);
+    const copies = open.map(shallowCopyOf);
     const outcomes = await this.#guarded(open, given, (at) =>
       this.#dedup.processBatch(
-        open,
+        copies,
         (fresh, claim) => {
           last = fresh;
           return withClaim(claim, context, async (claimed) => void (await handle(fresh, claimed)));
@@ -103,7 +103,7 @@ class Deduplication {
       const outcome = outcomes[index]!;
       if (this.#passes(message, outcome)) this.#passed.add(message);
       else refused.push(outcome);
-      const isAlone = messages.length > 1 && last.length === 1 && last[0] === message;
+      const isAlone = messages.length > 1 && last.length === 1 && last[0] === copies[index];
       if (isAlone && outcome.status === 'failed' && outcome.reason === 'handler')
         this.#failedAlone.set(message, outcome);
     }
@@ -158,8 +158,8 @@ function errorOf(outcome: Refused): unknown {
   const isUnprocessable =
     outcome.status === 'conflict' || (outcome.status === 'failed' && outcome.reason === 'message');
   if (!isUnprocessable) return error;
-  const { message, code } = error as Partial<NodeJS.ErrnoException>;
-  return new UnprocessableError(message ?? String(error), { code, cause: error });
+  const code = fieldOf(error, 'code');
+  return new UnprocessableError(messageOf(error), { code: typeof code === 'string' ? code : undefined, cause: error });
 }
 
 /** Gives a handler its claim beside what it gets without one. It is to stop when its partition is given up, and when its claim is lost. */
@@ -170,7 +170,11 @@ async function withClaim<T>(
 ): Promise<T> {
   const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
   const { attempt } = context;
-  if (claimSignal === undefined) return handle(changedContext(context, { ...claim, attempt }));
+  if (claimSignal === undefined) {
+    // The transaction may have waited long for a connection, and its partition been revoked meanwhile.
+    context.signal.throwIfAborted();
+    return handle(changedContext(context, { ...claim, attempt }));
+  }
   return withEither(context.signal, claimSignal, (signal) =>
     handle(changedContext(context, { ...claim, attempt, signal })),
   );

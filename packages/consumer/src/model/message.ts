@@ -41,19 +41,13 @@ export function shallowCopyOf(message: ConsumerMessage): ConsumerMessage {
   return { topic, partition, offset, leaderEpoch, timestamp, key, value, headers };
 }
 
-/** Shares nothing with the original. */
+/** Shares no bytes with the original. Keeps what a deduplicator's key function has added or decoded for the handler. */
 export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
-  const { topic, partition, offset, leaderEpoch, timestamp, key, value } = message;
   const headers = new MessageHeaders();
-  for (const [name, bytes] of message.headers) headers.push([name, bytes && Buffer.from(bytes)]);
-  return {
-    topic,
-    partition,
-    offset,
-    leaderEpoch,
-    timestamp,
-    key: key && Buffer.from(key),
-    value: value && Buffer.from(value),
-    headers,
-  };
+  for (const [name, bytes] of message.headers) headers.push([name, copied(bytes)]);
+  return { ...message, key: copied(message.key), value: copied(message.value), headers };
+}
+
+function copied(bytes: Buffer | null): Buffer | null {
+  return bytes instanceof Uint8Array ? Buffer.from(bytes) : bytes;
 }

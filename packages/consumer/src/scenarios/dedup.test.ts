@@ -336,3 +336,68 @@ test('a handler under a deduplicator can commit its offsets in a transaction, to
   expect(cluster.committedOffset('ledger', 'payments', 0)).toBe(1);
   await consumer.close();
 });
+
+test.each(['handle', 'handleBatch'])(
+  'what a key function does to a message reaches %s, and neither the offset nor onFailure',
+  async (kind) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const key = (message: object): string => {
+        const body = JSON.parse(textOf(message as ConsumerMessage));
+        Object.assign(message, { body, value: body, offset: 50n });
+        if (body.id === undefined) throw null;
+        return body.id;
+      };
+      const seen: unknown[] = [];
+      const failed: unknown[] = [];
+      await group.send(['{}', '{"id":"a"}']);
+      const consumer = await group.consume({
+        dedup: createDeduplicator({ store: memoryStore(), namespace: 'n', key, fingerprint: false }),
+        [kind]: (given: unknown) => void seen.push(...[given].flat()),
+        onFailure: ({ message, error }) => {
+          failed.push([message.offset, textOf(message), error instanceof UnprocessableError]);
+          return { outcome: 'skipped' };
+        },
+      });
+      await group.pause(10_000);
+      await consumer.close();
+      expect(seen).toMatchObject([{ body: { id: 'a' }, value: { id: 'a' } }]);
+      expect([failed, group.committed()]).toEqual([[[0n, '{}', true]], 2]);
+    });
+  },
+);
+
+test(
+  'a message that waits for its database transaction does not start its handler after close()',
+  patience,
+  async () => {
+    await using db = await PGlite.create();
+    const store = pgliteStore({ db });
+    await store.ensureSchema();
+    const cluster = createMemoryCluster({ topics: { payments: { partitions: 2 } } });
+    await using producer = await createProducer({ transport: cluster.transport() });
+    for (const partition of [0, 1])
+      await producer.send({ topic: 'payments', partition, ...keyed(`${partition}`), value: 'pay' });
+    const [bothArrived, started, mayEnd] = [0, 1, 2].map(() => Promise.withResolvers<void>());
+    let arrived = 0;
+    let calls = 0;
+    const onMessage = (): undefined => void (++arrived === 2 && bothArrived!.resolve());
+    const dedup = createDeduplicator({ store, namespace: 'ledger', hooks: { onMessage } });
+    const consumer = await createConsumer({
+      transport: cluster.transport(),
+      groupId: 'ledger',
+      topics: ['payments'],
+      dedup,
+      handle: () => {
+        calls++;
+        started!.resolve();
+        return mayEnd!.promise;
+      },
+    });
+    await Promise.all([bothArrived!.promise, started!.promise]);
+    await consumer.close({ timeoutMs: 0 });
+    mayEnd!.resolve();
+    await dedup.close();
+    expect(calls).toBe(1);
+  },
+);
