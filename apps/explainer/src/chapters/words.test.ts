@@ -18,11 +18,19 @@ it.each([
   ['key', 'a name: its'],
   ['ledger', 'which takes the money'],
   ['transaction', 'counts before all is stored'],
-  ['producer', 'The part that sends'],
+  ['producer(?! id)', 'The part that sends'],
 ])('says what a “%s” is where the word first comes', (word, explanation) => {
-  expect(sentences.find((say) => say.includes(word))).toContain(explanation);
+  expect(sentences.find((say) => say.match(word))).toContain(explanation);
 });
 
-it('calls a payment a payment, and needs no word from Kafka', () => {
-  expect(sentences.filter((say) => /letter|kafka|offset|partition|idempoten/i.test(say))).toEqual([]);
+it.each([
+  ['producer id', 'gives each service a name'],
+  ['sequence number', '0–3'],
+  ['offset', 'a place in the list'],
+])('introduces Kafka’s term “%s” once, with its meaning', (term, meaning) => {
+  expect(sentences.filter((say) => say.includes(term))).toEqual([expect.stringContaining(meaning)]);
+});
+
+it('calls a payment a payment, and needs no other word from Kafka', () => {
+  expect(sentences.filter((say) => /letter|kafka|partition|idempoten/i.test(say))).toEqual([]);
 });

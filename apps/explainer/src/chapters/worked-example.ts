@@ -41,9 +41,12 @@ export const notebook: Scene = {
     lengthMs: 10_500,
   },
   lines: (news) => [
-    { atMs: 0, say: 'The broker gives each service a name. This one is called 5001.' },
-    { atMs: news.sent(1), say: 'Four payments leave together, as one batch. It shows their numbers: 0–3.' },
-    { atMs: news.judged(1, 'stored'), say: 'The broker stores them.' },
+    { atMs: 0, say: 'The broker gives each service a name, its producer id. This one is called 5001.' },
+    { atMs: news.sent(1), say: 'Four payments leave together, as one batch. It shows their sequence numbers: 0–3.' },
+    {
+      atMs: news.judged(1, 'stored'),
+      say: 'The broker stores them. Each gets a place in the list, called its offset.',
+    },
     { atMs: news.judged(1, 'stored') + 600, say: 'The green row is its notebook. There it notes: 5001 sent 0–3.' },
     { atMs: news.sent(2), say: 'Two more leave: 4 and 5.' },
     { atMs: news.lost(2), say: 'Their reply gets lost. The service can only ask again.' },

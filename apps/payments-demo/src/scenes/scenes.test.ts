@@ -1,7 +1,7 @@
 import type { Producer, ProducerOptions } from '@sendonce/producer-core';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { readingTimeMs } from '../narration/reader.ts';
-import { scenes } from './index.ts';
+import { scenes, storyLength } from './index.ts';
 import { playScene, type Scene } from './stage.ts';
 import { storm } from './storm.ts';
 import { theBoundaryClosed } from './the-boundary-closed.ts';
@@ -105,6 +105,16 @@ describe.each(scenes.map(({ title }, index) => ({ title, index, number: index + 
     });
   },
 );
+
+it('the default walkthrough introduces producer id, sequence number and offset once each', async () => {
+  const scripts = await Promise.all(scenes.slice(0, storyLength).map((scene) => asWritten(scene, 2026)));
+  const sentences = scripts.flat().flatMap((item) => (item.type === 'say' ? [item.text] : []));
+  expect(sentences.join(' ').match(/producer id|sequence number|offset/g)).toEqual([
+    'producer id',
+    'sequence number',
+    'offset',
+  ]);
+});
 
 it('the same seed shows the same, to the last offset', async () => {
   expect(await playScene(storm, 1)).toEqual(await asWritten(storm, 1));
