@@ -27,7 +27,7 @@ export interface FieldOptions<T> {
   readonly nullable?: Versions;
   /**
    * The value used when the version lacks the field or the sender omits it.
-   * @defaultValue `0`, `false`, `''` or an empty array
+   * @defaultValue zero or empty: `0`, `false`, `''` or `[]`
    */
   readonly default?: T | null;
   /**

@@ -178,7 +178,7 @@ it('a number that its field has no room for is an error of the caller, and no pa
   expect(withoutSize(fetch.encodeRequest(11, header, { maxWaitMs: 1 }))).toEqual(right);
 });
 
-it('a broker that is older than the question for its versions answers in the first one', () => {
+it('a broker that does not support the ApiVersions version responds in v0', () => {
   const refused = { errorCode: unsupportedVersion, apiKeys: [{ apiKey: 18, minVersion: 0, maxVersion: 2 }] };
   const frame = withoutSize(apiVersions.encodeResponse(0, 1, refused));
   expect(apiVersions.decodeResponse(4, frame).body).toMatchObject(refused);

@@ -29,7 +29,7 @@ async function answerBy(socketFactory: ISocketFactory): Promise<string> {
   }
 }
 
-test('a socket factory written for kafkajs is asked for TCP, and TLS is put on what it makes', async () => {
+test('a kafkajs socket factory is called for TCP, and TLS is added to its socket', async () => {
   const factory: ISocketFactory = ({ host, port, ssl: wanted, onConnect }) =>
     wanted ? connectTls({ host, port, ...wanted }, onConnect) : connect({ host, port }, onConnect);
   expect(await answerBy(factory)).toBe('hello');

@@ -79,7 +79,7 @@ describe('createKafkaTransport', () => {
     await transport.close();
   });
 
-  test('a broker that tells its versions and then serves nobody is passed over, and alone it is told what may be wrong', async () => {
+  test('a broker that disconnects after ApiVersions is skipped; if it is the only one, the error suggests a cause', async () => {
     await using closing = await startScriptedBroker();
     await using serving = await startScriptedBroker();
     closing.onRequest = ({ socket }) => socket.destroy();
@@ -92,7 +92,7 @@ describe('createKafkaTransport', () => {
     await one.close();
   });
 
-  test('when none is alive the error tells each address and its reason', async () => {
+  test('when no broker is reachable, the error lists each address and its failure', async () => {
     const [first, second] = await deadAddresses();
     const transport = transportTo([first, second]);
     const error: Error = await transport.connect().then(
@@ -140,7 +140,7 @@ describe('createKafkaTransport', () => {
     await transport.close();
   });
 
-  test('after a metadata request without an answer the next one goes to another address', async () => {
+  test('after a Metadata request times out, the next one goes to another address', async () => {
     await using silent = await startScriptedBroker();
     await using answering = await startScriptedBroker();
     answering.onRequest = ({ reply }) => reply(metadataReply(answering));
@@ -170,7 +170,7 @@ describe('createKafkaTransport', () => {
     await transport.close();
   });
 
-  test('close ends the search for a broker at once, also where a connection takes its time to be given up', async () => {
+  test('close ends the broker search immediately, even if a connection attempt is slow to abort', async () => {
     let tried = 0;
     const runtime = createSimulatedRuntime({ seed: 1 });
     const transport = createKafkaTransport({
@@ -239,7 +239,7 @@ describe('createKafkaTransport', () => {
     await transport.close();
   });
 
-  test('of thousands of addresses that lead nowhere a few are tried at a time, and told in the error', async () => {
+  test('of many unreachable addresses, only a few are tried and listed in the error', async () => {
     await using rogue = await startScriptedBroker();
     const invented = Array.from({ length: 120 }, (_, i) => ({ host: '127.0.0.1', port: i + 1 }));
     rogue.onRequest = ({ reply }) => reply(metadataReply(...invented));
@@ -285,14 +285,14 @@ describe('createKafkaTransport', () => {
     await transport.close();
   });
 
-  test('a broker whose address nobody told: nothing sent', async () => {
+  test('a request to a broker with an unknown address is not sent', async () => {
     const transport = transportTo(await deadAddresses());
     await expect(transport.produce(7, request)).rejects.toMatchObject({ code: 'UNKNOWN_BROKER', sent: 'no' });
     await transport.close();
   });
 });
 
-describe('brokers that accept connections and never answer', () => {
+describe('brokers that accept connections and never respond', () => {
   const headStartMs = 250;
   const speed = 20;
 
@@ -324,7 +324,7 @@ describe('brokers that accept connections and never answer', () => {
     return { transport, seen };
   }
 
-  test('do not cost their whole time limit: the next address is tried beside them', async () => {
+  test('do not delay the search by a full timeout: the next address is tried in parallel', async () => {
     await using broker = await startScriptedBroker();
     broker.onRequest = ({ reply }) => reply(metadataReply(broker));
     const { transport, seen } = await transportPast(8, broker);
@@ -332,7 +332,7 @@ describe('brokers that accept connections and never answer', () => {
     expect(seen.headStarts).toBe(9);
   });
 
-  test('do not take the place of a broker that answers “not yet”', async () => {
+  test('do not displace a broker that returns a retriable error', async () => {
     await using broker = await startScriptedBroker();
     const { transport, seen } = await transportPast(8, broker);
     const coordinatorLoadInProgress = 14;

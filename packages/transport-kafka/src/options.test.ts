@@ -80,7 +80,7 @@ describe('options', () => {
     });
   });
 
-  test('what the caller allowed is told in the producer’s guarantees', () => {
+  test('insecure settings are reported in the producer’s guarantees', () => {
     const sasl = { mechanism: 'plain', username: 'a', password: 'hunter2' } as const;
     const limits = (options: Partial<KafkaTransportOptions>) => createKafkaTransport({ brokers, ...options }).limits;
     expect(limits({ sasl, unencryptedCredentialsTo: ['kafka-1', '.internal'] })).toEqual([

@@ -113,22 +113,22 @@ export interface KafkaTransportOptions {
 
   /**
    * kafkajs alias of `connectionTimeoutMs`.
-   * @defaultValue `5000`
+   * @defaultValue the value of `connectionTimeoutMs`
    */
   readonly connectionTimeout?: number | undefined;
   /**
    * kafkajs alias of `authenticationTimeoutMs`.
-   * @defaultValue `5000`
+   * @defaultValue the value of `authenticationTimeoutMs`
    */
   readonly authenticationTimeout?: number | undefined;
   /**
    * kafkajs alias of `reauthenticationThresholdMs`.
-   * @defaultValue `10000`
+   * @defaultValue the value of `reauthenticationThresholdMs`
    */
   readonly reauthenticationThreshold?: number | undefined;
   /**
    * kafkajs alias of `requestTimeoutMs`.
-   * @defaultValue `5000`
+   * @defaultValue the value of `requestTimeoutMs`
    */
   readonly requestTimeout?: number | undefined;
   /**

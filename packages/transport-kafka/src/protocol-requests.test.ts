@@ -40,7 +40,7 @@ test('T4: a request that the broker holds back is not taken for one on a dead co
   expect(broker.connections).toBe(1);
 });
 
-test('a coordinator can be asked when an answer told where it lives; one without a usable address can’t', async () => {
+test('a coordinator is reachable once a response gave its address, unless the address is invalid', async () => {
   await using broker = await startScriptedBroker();
   await using coordinator = await startScriptedBroker();
   const transport = transportTo(broker);
@@ -57,7 +57,7 @@ test('a coordinator can be asked when an answer told where it lives; one without
   await expect(transport.request(6, fetch, {}, options)).rejects.toMatchObject({ code: 'UNKNOWN_BROKER', sent: 'no' });
 });
 
-test('records that were read stay as they are when the next answer comes', async () => {
+test('decoded records are not overwritten by the next response', async () => {
   await using broker = await startScriptedBroker();
   const transport = transportTo(broker);
   let answered = 0;

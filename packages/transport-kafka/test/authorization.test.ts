@@ -56,7 +56,7 @@ function producerOf(username: string, idempotence = true) {
 }
 
 describe('authorization', () => {
-  test('a client that may not write anywhere may not write idempotently: told at once, with what to grant', async () => {
+  test('a client without any WRITE permission fails immediately, and the error names the ACL to grant', async () => {
     const error: Error = await producerOf('stranger').then(
       () => expect.unreachable(),
       (reason) => reason,

@@ -131,19 +131,19 @@ describe('TLS and SASL on a real broker', () => {
     });
   });
 
-  test('a client without SASL on a SASL listener is told so', async () => {
+  test('a client without SASL on a SASL listener gets a hint', async () => {
     expect((await refusal('sasl', {})).message).toContain('may require SASL');
   });
 
-  test('plain text to a TLS port is told so', async () => {
+  test('plaintext to a TLS port gets a hint', async () => {
     expect((await refusal('tls', {})).message).toContain('set `ssl`');
   });
 
-  test('TLS to a plain port is told so', async () => {
+  test('TLS to a plaintext port gets a hint', async () => {
     expect((await refusal('plain', { ssl: true })).message).toContain('does not use TLS');
   });
 
-  test('an authority that nobody trusts, and a name that the certificate does not have', async () => {
+  test('an untrusted CA and a host name mismatch each get a hint', async () => {
     expect((await refusal('tls', { ssl: true })).message).toContain('`ssl.ca`');
     const otherName = { ssl: { ...trusted().ssl, servername: 'kafka.example.net' } };
     expect((await refusal('tls', otherName)).message).toContain('certificate does not match the host name');

@@ -96,7 +96,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       expect(await serialsIn(topic)).toEqual(acknowledged);
     });
 
-    test('a topic is deleted and made again with another leader and lower leader epochs: sending goes on there', async () => {
+    test('a topic is recreated with another leader and lower leader epochs: sending continues', async () => {
       const topic = 'made-again';
       const create = (leader: number) =>
         withAdmin(cluster.kafka.bootstrap, (admin) =>
@@ -125,7 +125,7 @@ describe.each(clusters)('on $name', ({ start }) => {
     });
   });
 
-  test('KIP-320, KIP-951: a reader that believes in another leader epoch is told so, and who leads', async () => {
+  test('KIP-320, KIP-951: a fetch with a wrong leader epoch gets an error and the current leader', async () => {
     const topic = 'terms';
     await cluster.kafka.createTopic({ topic, replicationFactor: 2 });
     const { leader: former, replicas } = await untilPlaced(cluster.kafka, topic, (place) => place.leader > 0);
@@ -222,7 +222,7 @@ describe.each(clusters)('on $name', ({ start }) => {
     });
   });
 
-  describe('what brokers answer to who places partitions', () => {
+  describe('broker responses to partition placement requests', () => {
     const done = [0, null];
     const includes = 'The manual partition assignment includes';
 
@@ -383,7 +383,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       });
     });
 
-    test('what a member gets wrong is told in these words', async () => {
+    test('invalid heartbeats get these error messages', async () => {
       await cluster.kafka.createTopic({ topic: 'membership' });
       const complete = { ...joining, subscribedTopicNames: ['membership'] };
       expect(await say({ memberEpoch: 3 })).toEqual([69, 'Consumer group g not found.']);

@@ -51,7 +51,7 @@ describe('a topic that changes while records are sent', () => {
     expect((await serialsIn(topic)).sort((a, b) => a - b)).toEqual(acknowledged);
   });
 
-  test('is deleted and made again: the new one gets what is acknowledged from then on, once and in order', async () => {
+  test('is recreated: the new topic gets every record acknowledged from then on, once and in order', async () => {
     const topic = 'made-again';
     await kafka.createTopic({ topic });
     // A restart raises the leader epoch; that of the new topic begins at 0 again.

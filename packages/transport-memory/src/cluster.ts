@@ -26,23 +26,26 @@ import type { WireContext } from './wire/served/served-api.ts';
 import { SharedMemory } from './wire/shared-memory.ts';
 import { WireConnection, type WireSocket } from './wire/wire-connection.ts';
 
-/** One broker of the cluster, as a process. */
+/** Controls one broker's simulated process. */
 export interface BrokerHandle {
   readonly brokerId: number;
   readonly state: BrokerState;
-  /** SIGKILL: its connections break, what it had not worked on is gone, its logs stay. */
+  /** Simulates SIGKILL: connections break and unprocessed requests are lost. The logs survive. */
   kill(): void;
-  /** Starts it when it was killed; otherwise stops it cleanly and starts it again. It reads its logs before it serves. */
+  /**
+   * Starts a killed broker, or shuts a running one down cleanly and starts it again. It recovers its logs before
+   * serving.
+   */
   restart(): void;
-  /** SIGSTOP: nothing breaks, nothing is answered, and what clients write waits in the sockets. */
+  /** Simulates SIGSTOP: connections stay open, requests queue up and no responses are sent. */
   pause(): void;
-  /** SIGCONT: it works through what waited, and hears of new leaders only then. */
+  /** Simulates SIGCONT: the broker processes its queued requests before it learns of leader changes. */
   resume(): void;
 }
 
-/** A Kafka cluster in this process. */
+/** An in-memory Kafka cluster that runs in this process. */
 export class MemoryCluster {
-  /** Things that go wrong on purpose. */
+  /** Fault injection. */
   readonly faults: Faults;
   readonly #settings: ClusterSettings;
   readonly #codecs: Codecs;
@@ -82,13 +85,13 @@ export class MemoryCluster {
     for (const [name, topic] of settings.topics) this.#controller.addTopic(name, topic);
   }
 
-  /** A new client's transport, with connections of its own. */
+  /** Creates a transport for one client, with its own connections. */
   transport(options: MemoryTransportOptions = {}): ProtocolTransport {
     return new MemoryTransport({ ...this.#network, brokers: this.#brokers, context: this.#wireContext }, options);
   }
 
   /**
-   * Speaks Kafka's protocol with a client on a connection that somebody else made, as a simulation does in the process.
+   * Serves the Kafka protocol on a caller-provided socket, for in-process simulations.
    * @internal
    */
   serve(brokerId: number, socket: WireSocket): void {
@@ -97,9 +100,9 @@ export class MemoryCluster {
   }
 
   /**
-   * Opens a port for each broker, where Kafka clients in any language can connect. `faults` strike their requests as those of
-   * {@link transport}. Close it when the test ends, or write `await using`. The cluster needs the platform's runtime.
-   * @throws {ConfigError} when a port is taken.
+   * Opens a TCP port per broker for Kafka clients in any language. `faults` apply to their requests as they do to
+   * {@link transport}. Close the result when the test ends, or use `await using`. Requires the platform runtime.
+   * @throws {ConfigError} if a port is in use.
    */
   async listen(options: ListenOptions = {}): Promise<ClusterAddress> {
     return listen(this.#brokers, readListenOptions(options), {
@@ -109,7 +112,7 @@ export class MemoryCluster {
   }
 
   /**
-   * Where metadata says that a broker lives: for who makes connections in the process.
+   * A broker's address as advertised in metadata, for in-process connections.
    * @internal
    */
   addressOf(brokerId: number): { readonly host: string; readonly port: number } {
@@ -125,7 +128,7 @@ export class MemoryCluster {
     };
   }
 
-  /** What lies between clients and brokers. */
+  /** The simulated network between clients and brokers. */
   get #network() {
     const { runtime, latency } = this.#settings;
     return {
@@ -136,54 +139,66 @@ export class MemoryCluster {
     };
   }
 
-  /** @throws {ConfigError} when there is no such broker. Ids begin at 1. */
+  /**
+   * Returns a broker by ID, starting at 1.
+   * @throws {ConfigError} if the broker does not exist.
+   */
   broker(brokerId: number): BrokerHandle {
     const broker = this.#brokers.get(wholeNumber(undefined, { min: 1 })(brokerId, 'brokerId'));
     if (broker !== undefined) return broker;
-    throw new ConfigError(`there is no broker ${brokerId}, only 1 to ${this.#brokers.size}`, ['brokerId']);
+    throw new ConfigError(`broker ${brokerId} does not exist; broker IDs are 1 to ${this.#brokers.size}`, ['brokerId']);
   }
 
-  /** @throws {ConfigError} when there is no such partition. */
+  /**
+   * Returns a handle for inspecting and manipulating a partition.
+   * @throws {ConfigError} if the partition does not exist.
+   */
   partition(topic: string, partition: number): PartitionHandle {
     return new PartitionHandle(this.#controller, topic, partition, () => this.#settings.runtime.random());
   }
 
-  /** The leader's batch headers, as Kafka's log dump shows them. */
+  /** Returns the batch headers in the leader's log, like `kafka-dump-log`. */
   dump(topic: string, partition: number): DumpRow[] {
     return this.partition(topic, partition).log();
   }
 
-  /** @throws {ConfigError} when the topic exists, or an option is wrong. */
+  /**
+   * Creates a topic.
+   * @throws {ConfigError} if the topic already exists or an option is invalid.
+   */
   createTopic(topic: string, options: TopicOptions = {}): void {
     this.#controller.createTopic(topic, options);
   }
 
-  /** With its records and its producer state. Made again under the same name it is another topic, with another id. */
+  /** Deletes a topic with its records and producer state. A topic recreated under the same name gets a new topic ID. */
   deleteTopic(topic: string): void {
     this.#controller.deleteTopic(topic);
   }
 
-  /** @param partitions How many the topic has then. */
+  /**
+   * Increases a topic's partition count.
+   * @param partitions The new total.
+   */
   addPartitions(topic: string, partitions: number): void {
     this.#controller.addPartitions(topic, partitions);
   }
 
-  /** Blocks of producer ids that were on their way are lost with it; none is given twice (M1). */
+  /** Restarts the controller. Producer ID blocks in transit are lost; no ID is allocated twice. */
   restartController(): void {
     this.#controller.producerIds.restart();
   }
 
   /**
-   * Tells clients from now on to speak this version of transactions, as an upgrade of the feature `transaction.version` does.
-   * @throws {ConfigError} when it is not 1 or 2.
+   * Changes the transaction protocol version advertised to clients, like updating the `transaction.version` feature.
+   * @throws {ConfigError} if the version is not 1 or 2.
    */
   setTransactionVersion(version: 1 | 2): void {
     this.#controller.setTransactionVersion(readTransactionVersion(version, 'version'));
   }
 
   /**
-   * Joins a consumer group, which is rebalanced at once.
-   * @throws {ConfigError} naming the option that is wrong or unknown.
+   * Creates a consumer and joins its group, which rebalances immediately.
+   * @throws {ConfigError} naming the invalid or unknown option.
    */
   consumer(options: ConsumerOptions): MemoryConsumer {
     const read = readConsumerOptions(options);
@@ -195,24 +210,27 @@ export class MemoryCluster {
     });
   }
 
-  /** The offset of the next record that a group has to process; null when it committed nothing. */
+  /** Returns a group's committed offset (the next record to process), or `null` if there is none. */
   committedOffset(groupId: string, topic: string, partition: number): number | null {
     return this.#groups.committed(groupId, { topic, partition });
   }
 
-  /** What happened, oldest first: the last ten thousand events or more. A copy. Requests, connections and stored batches are not among them. */
+  /**
+   * A copy of the event history, oldest first: at least the last 10,000 events. It omits `request-sent`,
+   * `connection-opened` and `batch-stored`.
+   */
   get events(): readonly ClusterEvent[] {
     return [...this.#eventLog.kept];
   }
 
-  /** How often each kind of event happened since the cluster was made, those that `events` does not keep included. */
+  /** The number of events of each type since the cluster was created, including those that `events` omits. */
   get eventCounts(): Readonly<Partial<Record<ClusterEventType, number>>> {
     return Object.fromEntries(this.#eventLog.counts);
   }
 
   /**
-   * Tells of events while they happen, of requests, connections and stored batches too. Returns how to stop.
-   * @param types Which ones; all of them where it is left out.
+   * Subscribes to events, including those that `events` omits. Returns a function that unsubscribes.
+   * @param types The event types to receive; all if omitted.
    */
   onEvent(listener: ClusterEventListener, types?: readonly ClusterEventType[]): () => void {
     return this.#eventLog.listen(listener, types);
@@ -220,8 +238,8 @@ export class MemoryCluster {
 }
 
 /**
- * Makes a cluster: brokers, topics, a network between them and their clients.
- * @throws {ConfigError} naming the option that is wrong or unknown.
+ * Creates an in-memory cluster: brokers, topics and a simulated network.
+ * @throws {ConfigError} naming the invalid or unknown option.
  */
 export function createMemoryCluster(options: MemoryClusterOptions = {}): MemoryCluster {
   return new MemoryCluster(readClusterOptions(options));

@@ -346,8 +346,8 @@ export const brokenProducers: readonly BrokenProducer[] = [
     patches: [
       {
         file: connection,
-        find: "answer in time`, 'REQUEST_TIMEOUT');\n      return;",
-        replace: "answer in time`, 'REQUEST_TIMEOUT', 'end', late);",
+        find: "respond in time`, 'REQUEST_TIMEOUT');\n      return;",
+        replace: "respond in time`, 'REQUEST_TIMEOUT', 'end', late);",
       },
       {
         file: connection,

@@ -122,7 +122,7 @@ describe.each<[string, TlsOptions | undefined, KafkaConfig['ssl']]>([
   ['TCP', undefined, false],
   ['TLS', tlsServer, tlsClient],
 ])('T4: bytes on their way by %s when the connection ends', (_, tls, ssl) => {
-  test('arrive when nobody waits for an answer: the close is an orderly one', async () => {
+  test('arrive when no response is pending: the close is graceful', async () => {
     await using broker = await startScriptedBroker({ tls });
     await using path = await startPath(broker);
     const link = linkTo(path.port, ssl);
@@ -134,7 +134,7 @@ describe.each<[string, TlsOptions | undefined, KafkaConfig['ssl']]>([
     expect(broker.seen).toHaveLength(1);
   });
 
-  test.each(waysToGiveUp)('do not arrive when it was given up because %s', async (_name, timeoutMs, giveUp) => {
+  test.each(waysToGiveUp)('do not arrive when it was dropped because %s', async (_name, timeoutMs, giveUp) => {
     await using broker = await startScriptedBroker({ tls });
     await using path = await startPath(broker);
     const link = linkTo(path.port, ssl);

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { AdaptiveTimeout } from './adaptive-timeout.ts';
 
-test('a connection that was given up buys the next one twice the time', () => {
+test('dropping a connection doubles the timeout', () => {
   const timeout = new AdaptiveTimeout();
   expect(timeout.ms).toBe(3_000);
   timeout.backOff();
@@ -9,7 +9,7 @@ test('a connection that was given up buys the next one twice the time', () => {
   expect(timeout.ms).toBe(12_000);
 });
 
-test('a fast answer after that proves that giving up was right, a slow one that it was not', () => {
+test('a fast response after a drop resets the timeout, and a slow one keeps it long', () => {
   const timeout = new AdaptiveTimeout();
   timeout.backOff();
   timeout.onResponse(10);

@@ -83,7 +83,7 @@ describe('BrokerLink', () => {
     link.close();
   });
 
-  test('T4: a timeout costs the connection: bystanders end as maybe sent, and the late reply reaches nobody', async () => {
+  test('T4: a timeout drops the connection: other requests fail as maybe sent, and the late response is discarded', async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
     const timedOut = rejection(produce(link, 'a', 100));
@@ -100,7 +100,7 @@ describe('BrokerLink', () => {
     link.close();
   });
 
-  test('T4: an answer that lies in the socket while the event loop is blocked is read before its request is given up', async () => {
+  test('T4: a response received while the event loop is blocked is read before its request times out', async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
     await link.connect();
@@ -114,7 +114,7 @@ describe('BrokerLink', () => {
     link.close();
   });
 
-  test('T2: when nobody listens, nothing was sent', async () => {
+  test('T2: a refused connection means that nothing was sent', async () => {
     const broker = await startScriptedBroker();
     await broker[Symbol.asyncDispose]();
     const link = linkTo(broker);
@@ -140,7 +140,7 @@ describe('BrokerLink', () => {
     link.close();
   });
 
-  test('a broker that accepts and never answers costs no more than the time to open a connection', async () => {
+  test('a broker that accepts and never responds fails within the connection timeout', async () => {
     await using broker = await startScriptedBroker();
     const silent = { open: plainOpener().open };
     const link = new BrokerLink({

@@ -60,7 +60,7 @@ function openerWith(later: ConnectionOpener['open']): ConnectionOpener & { reado
   };
 }
 
-test('T4: a connection that says nothing is dropped long before the request’s time limit when the broker answers on another', async () => {
+test('T4: a silent connection is dropped long before the request timeout if the broker responds on another', async () => {
   await using broker = await startScriptedBroker();
   const link = linkTo(broker, plainOpener());
   const lost = await outcome(produce(link, 'a'));
@@ -91,7 +91,7 @@ test('an event loop that was blocked is not taken for a silent broker', async ()
   link.close();
 });
 
-test('an answer that comes while another connection is opened keeps the old one', async () => {
+test('a response that arrives during the probe keeps the old connection', async () => {
   await using broker = await startScriptedBroker();
   const opener = openerWith(async (address, signal) => {
     (await broker.request(0)).reply(produceReply('payments', { baseOffset: 3n }));
@@ -108,7 +108,7 @@ test('an answer that comes while another connection is opened keeps the old one'
   link.close();
 });
 
-test('a broker that answers neither on the old connection nor on another loses it, so that another leader is looked for', async () => {
+test('the connection is dropped if the probe fails too, so that callers look for another leader', async () => {
   await using broker = await startScriptedBroker();
   const never: ConnectionOpener['open'] = (_, signal) =>
     new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
@@ -120,7 +120,7 @@ test('a broker that answers neither on the old connection nor on another loses i
   link.close();
 });
 
-test('credentials that are refused meanwhile do not cost the session that was let in before', async () => {
+test('an authentication failure of the probe does not close the existing session', async () => {
   await using broker = await startScriptedBroker();
   const refused = new TransportError('refused', { sent: 'no', code: 'AUTHENTICATION_FAILED', retriable: false });
   const opener = openerWith(() => Promise.reject(refused));

@@ -53,7 +53,7 @@ describe('FrameReader', () => {
   test.each([
     [0x15030300, 'set `ssl`'],
     [0x48545450, 'web server'],
-  ])('tells what the first bytes %d are', (length, hint) => {
+  ])('identifies the protocol from the first bytes %d', (length, hint) => {
     expect(() => framesOf(int32(length))).toThrow(hint);
   });
 });

@@ -39,7 +39,7 @@ test('brokers, ids, epochs, partitions in order, errors of topics', () => {
   });
 });
 
-test('as many bytes are taken as the largest clusters need for what was asked, and not many more', () => {
+test('the response size limit fits the largest clusters for the requested topics, with little to spare', () => {
   const replicas = [1_000_001, 1_000_002, 1_000_003, 1_000_004, 1_000_005, 1_000_006];
   const partitions = Array.from({ length: 20_000 }, (_, partitionIndex) => ({
     partitionIndex,
@@ -58,7 +58,7 @@ test('as many bytes are taken as the largest clusters need for what was asked, a
   expect(longest(...new Array<string>(1_000).fill('a'))).toBe(16 * 1024 * 1024);
 });
 
-test('an error of the whole request is one, and can be retried where the client should start anew', () => {
+test('a top-level error is thrown, and is retriable if the client should rebootstrap', () => {
   expect(() => read({ errorCode: 129 }, 13)).toThrow(expect.objectContaining({ errorCode: 129, retriable: true }));
   expect(() => read({ errorCode: 42 }, 13)).toThrow(expect.objectContaining({ errorCode: 42, retriable: false }));
 });

@@ -103,7 +103,7 @@ describe('a produce request', () => {
   });
 });
 
-describe('its answer', () => {
+describe('its response', () => {
   test('comes back in the request’s order, with the leader’s hint and its address (KIP-951)', () => {
     const { results, hints } = read(bytesOf(answer));
     expect(results).toEqual([
@@ -144,7 +144,7 @@ describe('its answer', () => {
   });
 });
 
-describe('a hostile answer', () => {
+describe('an invalid response', () => {
   const whole = bytesOf(answer);
 
   test('cut anywhere is malformed, never half read', () => {
@@ -166,7 +166,7 @@ describe('a hostile answer', () => {
     }
   });
 
-  test('for a partition that was not asked for, or twice, or missing is malformed', () => {
+  test('with an unrequested, duplicate or missing partition is malformed', () => {
     const of = (...partitions: number[]) =>
       read(
         bytesOf({ responses: [{ name: 'a', partitionResponses: partitions.map((index) => answered(index, 1n)) }] }),

@@ -32,7 +32,7 @@ describe('mechanisms', () => {
     expect(await messages(sasl)).toEqual(['\0u\0p']);
   });
 
-  test('OAUTHBEARER sends the token with its extensions, and asks a broker that refuses it why', async () => {
+  test('OAUTHBEARER sends the token with its extensions, and reports why the broker rejected it', async () => {
     const sasl: SaslOptions = {
       mechanism: 'oauthbearer',
       oauthBearerProvider: async () => ({ value: 'jwt', extensions: { logicalCluster: 'lkc-1' } }),
@@ -41,7 +41,7 @@ describe('mechanisms', () => {
     await expect(messages(sasl, Buffer.from('{"status":"invalid_token"}'))).rejects.toThrow('invalid_token');
   });
 
-  test('a token provider that gives nothing is told so', async () => {
+  test('a token provider that returns no token gets a clear error', async () => {
     const nothing = { mechanism: 'oauthbearer', oauthBearerProvider: async () => undefined } as unknown as SaslOptions;
     await expect(messages(nothing)).rejects.toThrow('{ value: string }');
   });
@@ -53,7 +53,7 @@ describe('mechanisms', () => {
     return bytes;
   };
 
-  test('a mechanism that was made for kafkajs goes on working: messages and answers with their length in front', async () => {
+  test('a kafkajs mechanism works unchanged, with length-prefixed messages', async () => {
     const heard: unknown[] = [];
     const mechanism: Mechanism = {
       mechanism: 'AWS_MSK_IAM',
@@ -72,7 +72,7 @@ describe('mechanisms', () => {
     expect(heard).toEqual(['well', undefined]);
   });
 
-  test('one that forgets the length is told so, and nothing is sent', async () => {
+  test('one that omits the length prefix gets a clear error, and nothing is sent', async () => {
     const forgetful: SaslPlugIn = {
       mechanism: 'X',
       authenticationProvider: ({ saslAuthenticate }) => ({

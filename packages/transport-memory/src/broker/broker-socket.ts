@@ -4,35 +4,35 @@ import type { EventLog } from '../config/events.ts';
 import type { FaultPlan } from '../config/fault-plan.ts';
 import { type ClusterReply, type ClusterRequest, detach, isSilent, requestFields } from './requests.ts';
 
-/** A request as it travels. */
+/** A request in transit. */
 export interface Envelope {
-  /** Ties the reply to its request. */
+  /** Matches the response to its request. */
   readonly correlationId: number;
   readonly request: ClusterRequest;
   readonly plan: FaultPlan | null;
   /** Whether the request's bytes are a copy of the sender's. */
   readonly isDetached: boolean;
-  /** For a copy that the network made: what was planned for the first one, and came of it. */
+  /** For an injected duplicate: the original's fault plan and outcome. */
   readonly copyOf?: FaultPlan;
 }
 
-/** The client's end, as far as the broker sees it. */
+/** The client's end, as seen by the broker. */
 export interface SocketClient {
-  /** Of a request that wants no answer: that it was worked on. */
+  /** For an acks=0 request, signals only that it was processed. */
   deliver(envelope: Envelope, reply: ClusterReply): void;
-  /** The broker closed the connection, or the system did that for a process that died. */
+  /** The broker closed the connection, or its process died. */
   end(why: string): void;
   /** The connection was reset. */
   reset(why: string): void;
 }
 
-/** The broker, as far as its connections need it. */
+/** What a connection needs from its broker. */
 export interface SocketBroker {
   readonly brokerId: number;
   readonly events: EventLog;
   readonly codecs: Codecs;
   readonly isRunning: boolean;
-  /** Counts the processes that this broker has been. */
+  /** The broker's incarnation, incremented on each restart. */
   readonly life: number;
   handle(envelope: Envelope, done: (reply: ClusterReply) => void): void;
   remember(socket: BrokerSocket): void;
@@ -40,9 +40,9 @@ export interface SocketBroker {
 }
 
 /**
- * The broker's end of a connection. One request at a time is worked on, in the order of arrival, and the next one only after
- * its reply, as Kafka does. A client that goes away takes nothing back: what it wrote is still worked on, maybe much later
- * when the broker was frozen, and nobody hears the answer.
+ * The broker's end of a connection. As in Kafka, requests are processed one at a time in arrival order, each after the
+ * previous response. Requests from a disconnected client are still processed, possibly much later if the broker is
+ * paused, and their responses are discarded.
  */
 export class BrokerSocket {
   readonly #broker: SocketBroker;
@@ -50,7 +50,7 @@ export class BrokerSocket {
   #inbox: Envelope[] = [];
   #isBusy = false;
   #isDead = false;
-  /** The process that accepted the connection. The next one knows nothing of it. */
+  /** The broker incarnation that accepted the connection. */
   readonly #life: number;
 
   constructor(broker: SocketBroker, client: SocketClient | null) {
@@ -61,7 +61,7 @@ export class BrokerSocket {
 
   receive(envelope: Envelope): void {
     if (this.#isDead || this.#life !== this.#broker.life) return;
-    // The broker forgot it when its client had left and nothing was under way, as far as it knew.
+    // The broker dropped this socket when its client disconnected with no request pending.
     if (this.#client === null) this.#broker.remember(this);
     const mustWait = this.#isBusy || !this.#broker.isRunning;
     const isReady = !mustWait || envelope.isDetached;
@@ -69,7 +69,7 @@ export class BrokerSocket {
     if (!mustWait) this.work();
   }
 
-  /** Works through what has arrived. */
+  /** Processes the queued requests. */
   work(): void {
     while (this.#inbox.length > 0 && !this.#isBusy && !this.#isDead && this.#broker.isRunning) {
       const envelope = this.#inbox[0]!;
@@ -88,7 +88,7 @@ export class BrokerSocket {
       let isSynchronous = true;
       this.#broker.handle(envelope, (reply) => {
         this.#isBusy = false;
-        this.#answer(envelope, reply);
+        this.#respond(envelope, reply);
         if (!isSynchronous) this.work();
       });
       isSynchronous = false;
@@ -96,7 +96,9 @@ export class BrokerSocket {
     this.#leaveWhenDone();
   }
 
-  /** Looking into the first batch of a codec has to wait for it. What the sender may change meanwhile is copied. */
+  /**
+   * The first batch of a codec waits for it to load. Queued requests are copied, since senders may reuse their buffers.
+   */
   async #loadCodecs(codecIds: readonly number[]): Promise<void> {
     const first = this.#inbox[0]!;
     if (!first.isDetached) this.#inbox[0] = { ...first, request: detach(first.request), isDetached: true };
@@ -111,7 +113,7 @@ export class BrokerSocket {
     this.#leaveWhenDone();
   }
 
-  /** The process died: what it had not worked on is gone, and the client sees the connection break. */
+  /** The broker died: unprocessed requests are lost and the connection breaks. */
   die(why: string): void {
     this.#isDead = true;
     this.#inbox = [];
@@ -120,10 +122,10 @@ export class BrokerSocket {
     client?.end(why);
   }
 
-  #answer(envelope: Envelope, reply: ClusterReply): void {
+  #respond(envelope: Envelope, reply: ClusterReply): void {
     const { request, plan } = envelope;
     if (plan !== null) {
-      const wasDone = plan.answers.some(({ when }) => when === 'after');
+      const wasDone = plan.errors.some(({ when }) => when === 'after');
       plan.wasRefused = !wasDone && hasError(reply, storedAllTheSame);
     }
     const client = this.#client;
@@ -134,12 +136,12 @@ export class BrokerSocket {
         when: 'after',
         ...requestFields(this.#broker.brokerId, request),
       });
-      client.reset('the connection was reset before the answer came');
+      client.reset('the connection was reset before the response arrived');
       return;
     }
     if (isSilent(request) && hasError(reply)) {
-      // There is no reply that could carry an error: Kafka cuts the connection instead.
-      client.end('a batch with acks "none" was refused');
+      // With acks=0 there is no response to carry an error, so Kafka closes the connection.
+      client.end('a batch with acks "none" was rejected');
       return;
     }
     if (plan?.loseReply && !isSilent(request)) {
@@ -154,7 +156,7 @@ export class BrokerSocket {
   }
 }
 
-/** Answers that say no, although the leader has the batch. */
+/** Errors returned even though the leader appended the batch. */
 const storedAllTheSame: readonly number[] = [
   protocolErrorCodes.REQUEST_TIMED_OUT,
   protocolErrorCodes.NOT_ENOUGH_REPLICAS_AFTER_APPEND,

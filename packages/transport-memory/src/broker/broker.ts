@@ -7,7 +7,7 @@ import {
 } from '@sendonce/producer-core/transport';
 import type { Codecs } from '../config/codecs.ts';
 import type { EventLog } from '../config/events.ts';
-import type { FaultPlan, InjectedAnswer } from '../config/fault-plan.ts';
+import type { FaultPlan, InjectedError } from '../config/fault-plan.ts';
 import { isInternal } from '../config/internal-topics.ts';
 import type { GroupCoordinator } from '../group/coordinator.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';
@@ -41,7 +41,7 @@ export interface BrokerSurroundings {
   readonly runtime: Runtime;
 }
 
-/** One broker: a process that can be killed, frozen and started again, its connections, and what it answers. */
+/** One broker: a process that can be killed, paused and restarted, with its connections and request handlers. */
 export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   readonly brokerId: number;
   readonly events: EventLog;
@@ -49,7 +49,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   readonly #controller: Controller;
   readonly #producerIds: ProducerIdAllocator;
   readonly #sockets = new Set<BrokerSocket>();
-  /** Clients that connect to a frozen broker: the kernel lets them in, and nobody speaks to them. */
+  /** Clients connecting to a paused broker: the kernel accepts them, but they get no response. */
   readonly #knocking = new Map<SocketClient, () => void>();
   readonly #findPartition = (topic: string, partition: number) => this.#controller.partition(topic, partition);
   readonly #fetches: WaitingFetches;
@@ -58,7 +58,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   readonly #transactions: TransactionCoordinators;
   readonly #transactionCoordinator: TransactionCoordinator;
   readonly #admission: TransactionAdmission;
-  /** What a frozen process does when it goes on. */
+  /** Work to run when the broker resumes. */
   #postponed: (() => void)[] = [];
   #state: BrokerState = 'running';
   #life = 0;
@@ -80,7 +80,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
 
   readonly nextProducerId = (): bigint | null => this.#producerIds.next();
 
-  /** Calls `work` now, or when this process goes on; never when it died. */
+  /** Runs `work` now or on resume; never if the broker dies first. */
   whenRunning(work: () => void): void {
     if (this.#state === 'running') work();
     else if (this.#state === 'paused') this.#postponed.push(work);
@@ -94,14 +94,14 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     return this.#state === 'running';
   }
 
-  /** Counts the processes that this broker has been. */
+  /** The broker's incarnation, incremented on each restart. */
   get life(): number {
     return this.#life;
   }
 
   // ---- the process
 
-  /** SIGKILL: its connections break, what it had not worked on is gone, its logs stay. */
+  /** SIGKILL: connections break and unprocessed requests are lost. The logs survive. */
   kill(): void {
     if (this.#state === 'killed') return;
     this.events.record({ type: 'broker-killed', brokerId: this.brokerId });
@@ -109,7 +109,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     this.#controller.brokerKilled(this.brokerId);
   }
 
-  /** Starts a killed broker; stops a running one cleanly first, its partitions moving to other leaders before. */
+  /** Starts a killed broker. A running one first does a controlled shutdown, which moves its leaderships. */
   restart(): void {
     const cleanStop = this.#state === 'running';
     if (cleanStop) {
@@ -124,7 +124,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     this.#controller.brokerStarted(this.brokerId);
   }
 
-  /** SIGSTOP: nothing breaks, nothing is answered, and what clients write waits in the sockets. */
+  /** SIGSTOP: connections stay open, requests queue up and no responses are sent. */
   pause(): void {
     if (this.#state !== 'running') return;
     this.#state = 'paused';
@@ -132,10 +132,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     this.#controller.brokerPaused(this.brokerId);
   }
 
-  /**
-   * SIGCONT. It first works through what waits in its sockets, believing what it believed when it was frozen, and hears of
-   * other leaders only then.
-   */
+  /** SIGCONT: processes queued requests with its stale metadata, and only then learns of leader changes. */
   resume(): void {
     if (this.#state !== 'paused') return;
     this.#state = 'running';
@@ -149,9 +146,9 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     for (const knock of knocking) knock();
   }
 
-  /** Its clients have gone for good: no fetch needs to wait for records any more. */
-  answerWaitingFetches(): void {
-    this.#fetches.answerAll();
+  /** Completes all delayed fetches, once their clients are gone. */
+  completeWaitingFetches(): void {
+    this.#fetches.completeAll();
   }
 
   #end(how: string): void {
@@ -172,7 +169,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
 
   // ---- connections
 
-  /** `hangs`: `knock` is called when asking again makes sense. */
+  /** After `hangs`, `knock` is called when the client should try again. */
   accept(client: SocketClient, knock: () => void): BrokerSocket | 'refused' | 'hangs' {
     if (this.#state === 'killed') return 'refused';
     if (this.#state === 'paused') {
@@ -188,13 +185,13 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     this.#knocking.delete(client);
   }
 
-  /** A request that arrives by itself, on no client's connection: a copy that the network made. */
+  /** Receives an injected duplicate, which belongs to no client connection. */
   receiveStray(envelope: Envelope): void {
     if (this.#state === 'killed') return;
     new BrokerSocket(this, null).receive(envelope);
   }
 
-  /** Only sockets that it knows are worked through when it wakes up. */
+  /** Registers a socket, so that it is processed on resume. */
   remember(socket: BrokerSocket): void {
     this.#sockets.add(socket);
   }
@@ -205,14 +202,14 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
 
   // ---- requests
 
-  /** Works on one request. `done` is called once; never when the process dies over it. */
+  /** Processes one request. `done` is called once, unless the broker dies first. */
   handle({ request, plan }: Envelope, done: (reply: ClusterReply) => void): void {
     if (plan?.kill === 'before') {
       this.kill();
       return;
     }
-    const failure = request.api === 'produce' ? undefined : plan?.answers.find(({ where }) => where === null);
-    const fail = (injected: InjectedAnswer): ClusterReply => {
+    const failure = request.api === 'produce' ? undefined : plan?.errors.find(({ where }) => where === null);
+    const fail = (injected: InjectedError): ClusterReply => {
       this.#reportInjected(injected, request);
       return { api: 'error', errorCode: injected.errorCode };
     };
@@ -244,11 +241,11 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
         finish({ api, transaction: reply }),
       );
     } else {
-      finish(this.#answerAtOnce(request));
+      finish(this.#respondAtOnce(request));
     }
   }
 
-  #answerAtOnce(
+  #respondAtOnce(
     request: Extract<
       ClusterRequest,
       {
@@ -314,14 +311,14 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     { transactional }: Extract<ClusterRequest, { api: 'initProducerId' }>,
     done: (reply: ClusterReply) => void,
   ): void {
-    const answer = (errorCode: number, identity: ProducerIdentity | null): void =>
+    const respond = (errorCode: number, identity: ProducerIdentity | null): void =>
       done(identity === null ? { api: 'error', errorCode } : { api: 'initProducerId', identity });
     if (transactional !== undefined) {
-      this.#transactionCoordinator.initialise(transactional.transactionalId, transactional, answer);
+      this.#transactionCoordinator.initialise(transactional.transactionalId, transactional, respond);
       return;
     }
     const producerId = this.#producerIds.next();
-    answer(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, producerId === null ? null : { producerId, epoch: 0 });
+    respond(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, producerId === null ? null : { producerId, epoch: 0 });
   }
 
   #metadata(request: Extract<ClusterRequest, { api: 'metadata' }>, plan: FaultPlan | null): ClusterMetadata {
@@ -330,7 +327,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     return {
       brokers,
       topics: topics.map((found) => {
-        const injected = plan === null ? undefined : answerFor(plan, found.topic, null);
+        const injected = plan === null ? undefined : injectedErrorFor(plan, found.topic, null);
         if (injected === undefined) return found;
         this.#reportInjected(injected, request);
         return { topic: found.topic, errorCode: injected.errorCode, partitions: [] };
@@ -354,27 +351,27 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
         results[index] = result;
         if (--left === 0) done(results);
       };
-      const injected = plan === null ? undefined : answerFor(plan, topic, partition);
+      const injected = plan === null ? undefined : injectedErrorFor(plan, topic, partition);
       if (injected?.when === 'before') {
         settle(this.#inject(injected, { topic, partition }));
         continue;
       }
-      const answer =
+      const respond =
         injected === undefined
           ? settle
-          : // What was refused was not stored: saying that it was, would be a lie that no client can see through.
+          : // An injected `after` error implies that the batch was appended, so it must not replace a real rejection.
             (result: PartitionResult) =>
               settle(result.errorCode === 0 ? this.#inject(injected, { topic, partition }) : result);
       const found = this.#controller.partition(topic, partition);
       if (this.#controller.isOtherTopic(topic, topicId)) {
-        answer(refusedResult({ topic, partition }, UNKNOWN_TOPIC_ID));
-      } else if (found === undefined) answer(refusedResult({ topic, partition }, UNKNOWN_TOPIC_OR_PARTITION));
-      else if (isInternal(topic)) answer(refusedResult({ topic, partition }, INVALID_TOPIC_EXCEPTION));
-      else this.#admission.append(found, batch, terms, answer);
+        respond(refusedResult({ topic, partition }, UNKNOWN_TOPIC_ID));
+      } else if (found === undefined) respond(refusedResult({ topic, partition }, UNKNOWN_TOPIC_OR_PARTITION));
+      else if (isInternal(topic)) respond(refusedResult({ topic, partition }, INVALID_TOPIC_EXCEPTION));
+      else this.#admission.append(found, batch, terms, respond);
     }
   }
 
-  #inject(injected: InjectedAnswer, where: PartitionName): PartitionResult {
+  #inject(injected: InjectedError, where: PartitionName): PartitionResult {
     const { errorCode, when } = injected;
     this.events.record({
       type: 'error-injected',
@@ -387,13 +384,13 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     return { ...refusedResult(where, errorCode), logStartOffset: injected.logStartOffset };
   }
 
-  #reportInjected({ errorCode, when }: InjectedAnswer, request: Envelope['request']): void {
+  #reportInjected({ errorCode, when }: InjectedError, request: Envelope['request']): void {
     this.events.record({ type: 'error-injected', errorCode, when, ...requestFields(this.brokerId, request) });
   }
 }
 
-function answerFor(plan: FaultPlan, topic: string, partition: number | null): InjectedAnswer | undefined {
-  return plan.answers.find(({ where }) => where?.topic === topic && where.partition === partition);
+function injectedErrorFor(plan: FaultPlan, topic: string, partition: number | null): InjectedError | undefined {
+  return plan.errors.find(({ where }) => where?.topic === topic && where.partition === partition);
 }
 
 function refusedResult({ topic, partition }: PartitionName, errorCode: number): PartitionResult {

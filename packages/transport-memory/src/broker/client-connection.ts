@@ -26,14 +26,14 @@ export interface ClientConnectionOptions {
   readonly runtime: Runtime;
   readonly latency: DelayRange;
   readonly connectTimeoutMs: number;
-  /** When `send` resolves a request that wants no answer. Who only passes requests on must know how many are under way. */
+  /** When `send` resolves an acks=0 request. A proxy needs `when-done` to count requests in flight. */
   readonly silentEnds: 'when-written' | 'when-done';
   readonly events: EventLog;
   readonly planFaults: (brokerId: number, request: ClusterRequest) => FaultPlan | null;
   readonly onClosed: (connection: ClientConnection, ending: Ending) => void;
 }
 
-/** How a connection closes: in order, or by a reset. */
+/** A graceful close or a reset. */
 type Ending = 'end' | 'reset';
 
 interface Pending {
@@ -48,8 +48,8 @@ interface Pending {
 type State = 'opening' | 'open' | 'closed';
 
 /**
- * The client's end of one connection (T3, T4). Requests leave in the order of the calls at the end of the event-loop turn, and
- * are answered in a later turn than the call, as over a socket. A request that times out ends the connection.
+ * The client's end of a connection (T3, T4). As over a socket, requests are written in call order at the end of the
+ * event-loop turn and get their responses in a later turn. A request timeout closes the connection.
  */
 export class ClientConnection implements SocketClient {
   readonly brokerId: number;
@@ -62,7 +62,7 @@ export class ClientConnection implements SocketClient {
   #state: State = 'opening';
   #socket: BrokerSocket | null = null;
   #outbox: Pending[] = [];
-  /** What a proxy keeps until the connection has ended, oldest first. Nothing else goes wrong with it: a fault strikes near its time. */
+  /** Requests held by a simulated proxy until the connection closes, oldest first. No further faults apply to them. */
   #heldBack: { readonly afterCloseMs: number; readonly envelopes: Envelope[] } | null = null;
   #nextCorrelationId = 1;
   #isWriteScheduled = false;
@@ -79,7 +79,7 @@ export class ClientConnection implements SocketClient {
     this.#replies = new DelayLine(runtime, ({ correlationId, reply }) => this.#settle(correlationId, reply));
     if (connectTimeoutMs !== Number.POSITIVE_INFINITY) {
       this.#connectTimer = runtime.schedule(connectTimeoutMs, () =>
-        this.close(`no connection to broker ${this.brokerId} within ${connectTimeoutMs} ms`, 'CONNECT_TIMEOUT'),
+        this.close(`connecting to broker ${this.brokerId} timed out after ${connectTimeoutMs} ms`, 'CONNECT_TIMEOUT'),
       );
     }
     const roundTripMs = 2 * drawDelayMs(latency, runtime);
@@ -118,16 +118,16 @@ export class ClientConnection implements SocketClient {
 
   #knock(): void {
     if (this.#state !== 'opening') return;
-    const answer = this.#broker.accept(this, () => this.#knock());
-    if (answer === 'refused')
+    const accepted = this.#broker.accept(this, () => this.#knock());
+    if (accepted === 'refused')
       this.close(`broker ${this.brokerId} refused the connection`, 'CONNECTION_REFUSED', 'reset');
-    else if (answer !== 'hangs') this.#open(answer);
+    else if (accepted !== 'hangs') this.#open(accepted);
   }
 
   #open(socket: BrokerSocket): void {
     this.#state = 'open';
     this.#socket = socket;
-    this.#options.events.tell({ type: 'connection-opened', brokerId: this.brokerId });
+    this.#options.events.emit({ type: 'connection-opened', brokerId: this.brokerId });
     this.#cancelConnectTimer();
     for (const { resolve } of this.#whenOpen.splice(0)) resolve();
     this.#write();
@@ -151,7 +151,8 @@ export class ClientConnection implements SocketClient {
   #writeOne(pending: Pending): void {
     const { correlationId, request } = pending;
     const { latency, runtime, planFaults, silentEnds, events } = this.#options;
-    if (events.isHeard('request-sent')) events.tell({ type: 'request-sent', ...requestFields(this.brokerId, request) });
+    if (events.hasListener('request-sent'))
+      events.emit({ type: 'request-sent', ...requestFields(this.brokerId, request) });
     else events.count('request-sent');
     const plan = planFaults(this.brokerId, request);
     pending.isWritten = true;
@@ -222,7 +223,7 @@ export class ClientConnection implements SocketClient {
     else plan.holder.hold(send);
   }
 
-  /** With acks `none` nobody answers: it is out, and that is all. */
+  /** With acks=0 there is no response: the request completes once it is sent. */
   #settleSilent(correlationId: number, request: ClusterRequest): void {
     if (!isSilent(request)) return;
     this.#settle(correlationId, { api: 'produce', results: request.produce.partitions.map(unknownResult) });
@@ -255,7 +256,7 @@ export class ClientConnection implements SocketClient {
     if (late !== undefined) {
       const { api } = late.request;
       this.#options.events.record({ type: 'request-timed-out', brokerId: this.brokerId, api });
-      this.close(`broker ${this.brokerId} did not answer in time`, 'REQUEST_TIMEOUT');
+      this.close(`broker ${this.brokerId} did not respond in time`, 'REQUEST_TIMEOUT');
       return;
     }
     for (const pending of expired) {
@@ -291,7 +292,7 @@ export class ClientConnection implements SocketClient {
     this.close(`${why} (broker ${this.brokerId})`, 'CONNECTION_LOST', 'reset');
   }
 
-  /** Ends the connection; every request that waits on it rejects (T4). What was written may still be worked on. */
+  /** Closes the connection and rejects all pending requests (T4). Requests already written may still be processed. */
   close(why: string, code: string, ending: Ending = 'end'): void {
     if (this.#state === 'closed') return;
     this.#state = 'closed';

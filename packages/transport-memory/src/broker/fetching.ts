@@ -17,7 +17,10 @@ const {
 
 export type FindPartition = (topic: string, partition: number) => Partition | undefined;
 
-/** The broker's member of a partition, if it leads; else the error to answer. Who is wrong about the leader epoch hears of that first (KIP-320). */
+/**
+ * Returns the broker's replica if it is the leader, otherwise an error code. The leader epoch is checked first
+ * (KIP-320).
+ */
 export function leaderFor(
   brokerId: number,
   partition: Partition | undefined,
@@ -32,18 +35,21 @@ export function leaderFor(
   return member.believesItLeads ? member : NOT_LEADER_OR_FOLLOWER;
 }
 
-/** Errors that come with the name of the leader (KIP-951). */
+/** Errors that include the current leader (KIP-951). */
 const errorsAboutLeader: readonly number[] = [NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH];
 
-/** What a fetch finds now: whole batches below the high watermark. The first one comes however large it is, so that a consumer gets on. */
+/**
+ * Reads whole batches below the high watermark. The first is returned whatever its size, so that consumers make
+ * progress.
+ */
 function readNow(
   brokerId: number,
   find: FindPartition,
   { partitions, maxBytes, isReadCommitted }: FetchRequest,
 ): { readonly found: FetchedPartition[]; readonly bytes: number } {
   let bytes = 0;
-  const found = partitions.map((asked): FetchedPartition => {
-    const { topic, partition, currentLeaderEpoch, fetchOffset, maxBytes: partitionMaxBytes } = asked;
+  const found = partitions.map((requested): FetchedPartition => {
+    const { topic, partition, currentLeaderEpoch, fetchOffset, maxBytes: partitionMaxBytes } = requested;
     const known = find(topic, partition);
     const member = leaderFor(brokerId, known, currentLeaderEpoch);
     const nothing = {
@@ -82,7 +88,7 @@ function readNow(
   return { found, bytes };
 }
 
-/** Fetches that wait on one broker for records to come. */
+/** A broker's delayed fetches (Kafka's fetch purgatory). */
 export class WaitingFetches {
   readonly #brokerId: number;
   readonly #find: FindPartition;
@@ -99,9 +105,9 @@ export class WaitingFetches {
     this.#runtime = runtime;
   }
 
-  /** Answers at once when there is enough, or something is wrong; else as soon as that is so, or when the time is over. */
+  /** Responds once `minBytes` are available, an error occurs or `maxWaitMs` has passed. */
   fetch(request: FetchRequest, isRunning: () => boolean, done: (found: readonly FetchedPartition[]) => void): void {
-    // Not by the clock: a platform's timer may run a moment before its time.
+    // A flag rather than the clock: platform timers can fire slightly early.
     let isOver = request.maxWaitMs === 0;
     const isAnswered = (): boolean => {
       const { found, bytes } = readNow(this.#brokerId, this.#find, request);
@@ -113,7 +119,7 @@ export class WaitingFetches {
     let timer: TimerHandle | null = null;
     let unwatch: (() => void)[] = [];
     const look = (): void => {
-      // A frozen process looks again when it wakes up.
+      // A paused broker rechecks on resume.
       if (isRunning()) isAnswered();
     };
     const waitNoLonger = (): void => {
@@ -132,30 +138,30 @@ export class WaitingFetches {
     unwatch = request.partitions.map(({ topic, partition }) => this.#find(topic, partition)!.watch(look));
   }
 
-  /** The process was frozen, and goes on. */
+  /** Rechecks the delayed fetches after a resume. */
   lookAgain(): void {
     for (const { look } of [...this.#waiting]) look();
   }
 
-  /** Answers with what there is. */
-  answerAll(): void {
+  /** Completes every fetch with the data available. */
+  completeAll(): void {
     for (const { waitNoLonger } of [...this.#waiting]) waitNoLonger();
   }
 
-  /** The process died: nobody is answered. */
+  /** The broker died: no responses are sent. */
   die(): void {
     for (const { stop } of [...this.#waiting]) stop();
   }
 }
 
-/** Kafka's numbers for places in a log that are not times. */
+/** ListOffsets' special timestamps. */
 const atTheEnd = -1;
 const atTheBeginning = -2;
 const atTheNewestRecord = -3;
 const atTheLocalBeginning = -4;
 const atTheTieredEnd = -5;
 
-/** Where in a partition the first record is that is not older than a time. */
+/** Finds the first record at or after a timestamp. */
 export function findOffset(
   brokerId: number,
   find: FindPartition,
@@ -187,7 +193,7 @@ export function findOffset(
       timestampMs === atTheNewestRecord ? maxTimestampMs <= (newest?.timestampMs ?? -1) : maxTimestampMs < timestampMs
     )
       continue;
-    // A broker has looked into every batch before it stored it: the codec is loaded.
+    // The broker validated this batch, so its codec is loaded.
     const records = decodeRecords(batch.bytes, batch.header, { codecs: codecs.loaded });
     const atLeast = timestampMs === atTheNewestRecord ? maxTimestampMs : timestampMs;
     const record = records.find(({ timestamp, offset }) => timestamp >= atLeast && offset >= log.logStartOffset);

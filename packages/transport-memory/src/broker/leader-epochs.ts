@@ -2,7 +2,7 @@ import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { type FindPartition, leaderFor } from './fetching.ts';
 import type { EpochQuery, FoundEpochEnd } from './requests.ts';
 
-/** Where the records of a leader's term end: a reader that has more must have read what was lost since (KIP-320). */
+/** Finds a leader epoch's end offset, by which a consumer detects log truncation (KIP-320). */
 export function findEpochEnd(brokerId: number, find: FindPartition, query: EpochQuery): FoundEpochEnd {
   const { topic, partition, currentLeaderEpoch, leaderEpoch } = query;
   const nothing = { topic, partition, errorCode: protocolErrorCodes.NONE, leaderEpoch: -1, endOffset: -1 };
@@ -13,6 +13,6 @@ export function findEpochEnd(brokerId: number, find: FindPartition, query: Epoch
   if (leaderEpoch > own) return nothing;
   if (leaderEpoch === own) return { ...nothing, leaderEpoch, endOffset: log.logEndOffset };
   const end = log.endOfEpoch(leaderEpoch);
-  // Before the first term that the log knows, the one that was asked for had no record.
+  // The requested epoch precedes the log's first epoch, so it had no records.
   return { ...nothing, leaderEpoch: end.leaderEpoch < 0 ? leaderEpoch : end.leaderEpoch, endOffset: end.endOffset };
 }

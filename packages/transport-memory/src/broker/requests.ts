@@ -17,7 +17,7 @@ import type {
 
 export type { PartitionName };
 
-/** Those that only the coordinator of their group answers. */
+/** APIs served by the group coordinator. */
 export type GroupApiName =
   | 'joinGroup'
   | 'syncGroup'
@@ -32,7 +32,7 @@ export type GroupApiName =
   | 'deleteGroups'
   | 'txnOffsetCommit';
 
-/** Those that only the coordinator of their transactional id answers. */
+/** APIs served by the transaction coordinator. */
 export type TransactionApiName =
   | 'addPartitionsToTxn'
   | 'addOffsetsToTxn'
@@ -40,40 +40,40 @@ export type TransactionApiName =
   | 'describeTransactions'
   | 'listTransactions';
 
-/** Those that are between a client and the place where it got in: the broker's part is to be there. */
+/** APIs handled by the listener; the broker only has to be running. */
 export type ConnectionApiName = 'apiVersions' | 'saslHandshake' | 'saslAuthenticate';
 
 export interface FetchRequest {
-  /** The answer waits until there are so many bytes, or `maxWaitMs` are over. */
+  /** The response is delayed until this many bytes are available or `maxWaitMs` has passed. */
   readonly minBytes: number;
   readonly maxWaitMs: number;
   readonly maxBytes: number;
-  /** Whether the answer ends before the first transaction that is open. */
+  /** Whether the response stops at the last stable offset. */
   readonly isReadCommitted: boolean;
   readonly partitions: readonly (PartitionInTerm & { readonly fetchOffset: number; readonly maxBytes: number })[];
 }
 
-/** A partition as a client knows it. */
+/** A partition with the client's view of its leader epoch. */
 export interface PartitionInTerm extends PartitionName {
-  /** The leader epoch in which the client believes that the partition is; -1: it does not say. */
+  /** -1 if the client did not specify it. */
   readonly currentLeaderEpoch: number;
 }
 
 export interface FetchedPartition extends PartitionName {
   readonly errorCode: number;
-  /** Where the reader is wrong about the leader: the one that the broker knows of. */
+  /** The leader known to the broker, if the client's is stale. */
   readonly currentLeader?: PartitionResult['currentLeader'];
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
-  /** Transactions whose records the reader has to leave out. */
+  /** Aborted transactions, whose records the consumer must skip. */
   readonly aborted: readonly { readonly producerId: bigint; readonly firstOffset: number }[];
-  /** Whole batches, the first of which may begin before the offset that was asked for. */
+  /** Whole batches; the first may start before the requested offset. */
   readonly batches: readonly Uint8Array[];
 }
 
 export interface OffsetQuery extends PartitionInTerm {
-  /** Milliseconds since 1970, or one of Kafka's negative numbers: -1 for the end, -2 for the beginning. */
+  /** Milliseconds since the Unix epoch, or a special value: -1 for latest, -2 for earliest. */
   readonly timestampMs: number;
 }
 
@@ -91,7 +91,7 @@ export interface EpochQuery extends PartitionInTerm {
 
 export interface FoundEpochEnd extends PartitionName {
   readonly errorCode: number;
-  /** The newest term that had records and is not newer than what was asked for; -1: there is none. */
+  /** The largest epoch with records that is at most the requested one; -1 if there is none. */
   readonly leaderEpoch: number;
   readonly endOffset: number;
 }
@@ -99,24 +99,24 @@ export interface FoundEpochEnd extends PartitionName {
 export interface NewTopic {
   readonly topic: string;
   readonly options: TopicOptions;
-  /** Broker ids by partition, where the client chose them. */
+  /** A manual replica assignment: broker IDs by partition. */
   readonly assignments: readonly { readonly partition: number; readonly brokerIds: readonly number[] }[];
 }
 
-/** The brokers that a partition shall have; null: those that it had before it began to move. */
+/** A partition's target replicas; null cancels its reassignment. */
 export interface NewPlace extends PartitionName {
   readonly replicas: readonly number[] | null;
 }
 
 export type MovingPartition = PartitionName & Placement;
 
-/** What became of one of the partitions that a request was about. */
-export interface PartitionVerdict extends PartitionName {
+/** The result for one partition of a request. */
+export interface PartitionOutcome extends PartitionName {
   readonly errorCode: number;
   readonly errorMessage: string | null;
 }
 
-/** What became of one topic that was to be created or deleted. */
+/** The result of creating or deleting one topic. */
 export interface TopicResult {
   readonly topic: string;
   readonly errorCode: number;
@@ -124,18 +124,18 @@ export interface TopicResult {
 }
 
 export interface NewTopicResult extends TopicResult {
-  /** What the topic is like; null: it was refused. */
+  /** The topic's configuration; null if the request was rejected. */
   readonly made: Topic | null;
 }
 
 type OfConnection = { [K in ConnectionApiName]: { readonly api: K } }[ConnectionApiName];
 
-/** What a client can ask a broker. */
+/** A decoded client request. */
 export type ClusterRequest =
   | {
       readonly api: 'produce';
       readonly produce: ProduceRequest;
-      /** Whether nobody else uses the batches' bytes, so that a log may keep them. Left out: somebody may. */
+      /** If true, nothing else uses the batches' bytes, so the log may keep them without copying. */
       readonly isOwned?: boolean;
     }
   | {
@@ -144,14 +144,14 @@ export type ClusterRequest =
       readonly transactional?: {
         readonly transactionalId: string;
         readonly timeoutMs: number;
-        /** Of a producer that goes on after an error; null for a new one. */
+        /** The current identity of a producer recovering from an error; null for a new producer. */
         readonly identity: ProducerIdentity | null;
       };
     }
   | {
       readonly api: 'metadata';
       readonly topics: readonly string[];
-      /** Whether a topic that is missing may be created, where the cluster does that. */
+      /** Whether a missing topic may be auto-created. */
       readonly mayCreate?: boolean;
     }
   | OfConnection
@@ -161,7 +161,7 @@ export type ClusterRequest =
   | { readonly api: 'createTopics'; readonly topics: readonly NewTopic[]; readonly validateOnly: boolean }
   | { readonly api: 'deleteTopics'; readonly topics: readonly string[] }
   | { readonly api: 'electLeaders'; readonly partitions: readonly PartitionName[]; readonly isUnclean: boolean }
-  /** `mayResize`: whether a partition may get more or fewer replicas than it has. */
+  /** `mayResize`: whether the replication factor may change. */
   | {
       readonly api: 'alterPartitionReassignments';
       readonly partitions: readonly NewPlace[];
@@ -185,9 +185,9 @@ export type ClusterReply =
   | { readonly api: 'offsetForLeaderEpoch'; readonly partitions: readonly FoundEpochEnd[] }
   | { readonly api: 'createTopics'; readonly topics: readonly NewTopicResult[] }
   | { readonly api: 'deleteTopics'; readonly topics: readonly TopicResult[] }
-  | { readonly api: 'electLeaders' | 'alterPartitionReassignments'; readonly partitions: readonly PartitionVerdict[] }
+  | { readonly api: 'electLeaders' | 'alterPartitionReassignments'; readonly partitions: readonly PartitionOutcome[] }
   | { readonly api: 'listPartitionReassignments'; readonly partitions: readonly MovingPartition[] }
-  /** A broker id for each group or transactional id; -1 where no broker is up. */
+  /** A broker ID per group or transactional ID; -1 if no coordinator is available. */
   | { readonly api: 'findCoordinator'; readonly brokerIds: readonly number[] }
   | { readonly api: GroupApiName; readonly groups: readonly GroupReply[] }
   | { readonly api: 'listGroups'; readonly groups: readonly ListedGroup[] }
@@ -195,7 +195,7 @@ export type ClusterReply =
   | { readonly api: 'describeProducers'; readonly partitions: readonly DescribedPartition[] }
   /** For each marker, for each of its partitions. */
   | { readonly api: 'writeTxnMarkers'; readonly errorCodes: readonly (readonly number[])[] }
-  /** An error of the request as a whole. */
+  /** A top-level error. */
   | { readonly api: 'error'; readonly errorCode: number };
 
 /** The partitions that a request names. */
@@ -223,12 +223,12 @@ function namedBy(request: ClusterRequest): readonly PartitionName[] {
   return [];
 }
 
-/** Whether the client wants no answer (acks 0). */
+/** Whether the request has no response (acks=0). */
 export function isSilent(request: ClusterRequest): request is Extract<ClusterRequest, { api: 'produce' }> {
   return request.api === 'produce' && request.produce.acks === 'none';
 }
 
-/** A copy that stays as it is when the sender uses its buffers again: what a socket buffer holds. */
+/** Copies the request's bytes, as a socket buffer does, so that the sender can reuse its buffers. */
 export function detach(request: ClusterRequest): ClusterRequest {
   if (request.api !== 'produce') return request;
   const { produce } = request;
@@ -236,7 +236,7 @@ export function detach(request: ClusterRequest): ClusterRequest {
   return { api: 'produce', produce: { ...produce, partitions } };
 }
 
-/** What an event tells of a request. */
+/** The request's fields for events. */
 export function requestFields(brokerId: number, request: ClusterRequest) {
   return { brokerId, api: request.api, partitions: partitionsOf(request) };
 }

@@ -4,14 +4,14 @@ import type { Controller } from '../replication/controller.ts';
 import { wrongReplicas } from './placement-requests.ts';
 import type { NewTopic, NewTopicResult, TopicResult } from './requests.ts';
 
-type Refusal = Pick<TopicResult, 'errorCode' | 'errorMessage'>;
+type TopicError = Pick<TopicResult, 'errorCode' | 'errorMessage'>;
 
 const inOrder = (assignments: NewTopic['assignments']): (readonly number[])[] =>
   [...assignments].sort((one, other) => one.partition - other.partition).map(({ brokerIds }) => brokerIds);
 
-/** What is wrong with the brokers that a client chose for a new topic; null: nothing. */
-function wrongAssignments(controller: Controller, { options, assignments }: NewTopic): Refusal | null {
-  const refuse = (errorCode: number, errorMessage: string): Refusal => ({ errorCode, errorMessage });
+/** Validates a new topic's manual replica assignment; returns the error or null. */
+function wrongAssignments(controller: Controller, { options, assignments }: NewTopic): TopicError | null {
+  const refuse = (errorCode: number, errorMessage: string): TopicError => ({ errorCode, errorMessage });
   const chosen = 'A manual partition assignment was specified, but';
   if (options.partitions !== undefined)
     return refuse(code.INVALID_REQUEST, `${chosen} numPartitions was not set to -1.`);
@@ -47,10 +47,10 @@ function wrongAssignments(controller: Controller, { options, assignments }: NewT
     : refuse(code.INVALID_REPLICA_ASSIGNMENT, 'partitions should be a consecutive 0-based integer sequence');
 }
 
-/** Names of metrics have "_" in place of ".": topics that differ in nothing else would share theirs. */
+/** Metric names replace "." with "_", so topics that differ only in these would collide. */
 const nameInMetrics = (topic: string): string => topic.replaceAll('.', '_');
 
-/** A name that is there more than once is refused, and answered once. */
+/** A duplicate name is rejected and appears once in the response. */
 export function createTopics(
   controller: Controller,
   topics: readonly NewTopic[],
@@ -84,7 +84,7 @@ function createTopic(controller: Controller, wanted: NewTopic, validateOnly: boo
   if (!controller.hasRoomFor(options.partitions ?? 1))
     return refuse(
       code.INVALID_PARTITIONS,
-      `Clients can make topics up to ${partitionsForClientsMax} partitions in all. Delete some.`,
+      `Clients can create at most ${partitionsForClientsMax} partitions in this cluster. Delete some topics first.`,
     );
   try {
     const made = validateOnly

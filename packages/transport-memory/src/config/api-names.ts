@@ -36,5 +36,5 @@ export const apiNames = [
   'writeTxnMarkers',
 ] as const;
 
-/** Kinds of requests. Those after `metadata` come from clients on the wire only. */
+/** A Kafka API name. Those after `metadata` are used only by protocol-level requests. */
 export type ApiName = (typeof apiNames)[number];

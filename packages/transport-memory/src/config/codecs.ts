@@ -4,17 +4,17 @@ import { codecPackages } from '#codec-packages';
 const names = ['gzip', 'snappy', 'lz4', 'zstd'] as const;
 const codecMask = 0b111;
 
-/** More than this a batch may not be when decompressed: brokers must not be made to allocate without end. */
+/** Limits decompression, so that a small batch cannot exhaust memory. */
 const decompressedBytesMax = 64 * 1024 * 1024;
 
 /**
- * The cluster's decoders. Brokers look into compressed batches before they store them, consumers decode them. A decoder is
- * loaded when it is first needed; whose package is not installed is not there.
+ * The cluster's codecs, used by brokers to validate compressed batches and by consumers to decode them. Each is loaded
+ * on first use, if its package is installed.
  */
 export class Codecs {
   readonly #loaded = new Map<number, CompressionCodec>();
   readonly #loading = new Map<number, Promise<void>>();
-  /** Those that could not be loaded, and why. */
+  /** Codecs that failed to load, with the error. */
   readonly #absent = new Map<number, Error>();
 
   constructor(given: readonly CompressionCodec[] = []) {
@@ -25,7 +25,7 @@ export class Codecs {
     return [...this.#loaded.values()];
   }
 
-  /** Whether to `load` it first. */
+  /** Whether `load` must be called first. */
   isMissing(codecId: number): boolean {
     const isKnown = this.#loaded.has(codecId) || this.#absent.has(codecId);
     return !isKnown && codecId >= 1 && codecId <= names.length;
@@ -42,7 +42,7 @@ export class Codecs {
     return [...missing];
   }
 
-  /** Resolves when it was tried; never rejects. */
+  /** Resolves after the attempt; never rejects. */
   load(codecId: number): Promise<void> {
     let loading = this.#loading.get(codecId);
     if (loading === undefined) {
@@ -56,10 +56,10 @@ export class Codecs {
     return loading;
   }
 
-  /** @throws when the bytes are none of the codec's, or there is no such codec. */
+  /** @throws if the data is corrupt or the codec is unavailable. */
   readonly decompress = (codecId: number, bytes: Buffer): Buffer => {
     const codec = this.#loaded.get(codecId);
-    if (codec === undefined) throw this.#absent.get(codecId) ?? new Error(`there is no codec ${codecId}`);
+    if (codec === undefined) throw this.#absent.get(codecId) ?? new Error(`unknown compression codec ${codecId}`);
     const records = codec.decompress(bytes, decompressedBytesMax);
     return Buffer.from(records.buffer, records.byteOffset, records.byteLength);
   };

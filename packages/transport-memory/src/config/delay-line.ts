@@ -1,7 +1,7 @@
 import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
 import { scheduleQuietly } from './quiet-timer.ts';
 
-/** How long something takes: each time a number between the two. */
+/** A delay in milliseconds, drawn at random from this range each time. */
 export interface DelayRange {
   readonly minMs: number;
   readonly maxMs: number;
@@ -17,8 +17,8 @@ interface Waiting<T> {
 }
 
 /**
- * Hands items on in the order in which they came, each after a delay of its own: one direction of a connection. What has to
- * wait holds up everything behind it. Bounded by what the sender may have under way.
+ * One direction of a connection: delivers items in FIFO order, each after its own delay, with head-of-line blocking.
+ * Bounded by the sender's in-flight limit.
  */
 export class DelayLine<T> {
   readonly #runtime: Runtime;
@@ -35,7 +35,7 @@ export class DelayLine<T> {
     return this.#waiting.length === 0;
   }
 
-  /** Delivers at once, before it returns, when there is neither a delay nor anything ahead. */
+  /** Delivers synchronously if there is no delay and the queue is empty. */
   push(item: T, delayMs: number): void {
     const last = this.#waiting[this.#waiting.length - 1];
     if (last === undefined && delayMs <= 0) {
@@ -47,7 +47,7 @@ export class DelayLine<T> {
     this.#arm();
   }
 
-  /** Forgets what is still under way. */
+  /** Discards undelivered items. */
   drop(): void {
     this.#waiting = [];
     if (this.#timer !== null) this.#runtime.cancel(this.#timer);
@@ -63,7 +63,7 @@ export class DelayLine<T> {
   #deliverDue(): void {
     this.#timer = null;
     const nowMs = this.#runtime.monotonicMs();
-    // An item stays in the line while it is delivered: what its delivery pushes must queue up behind the others.
+    // An item stays queued during delivery, so that anything its delivery pushes goes behind the others.
     while (this.#waiting.length > 0 && this.#waiting[0]!.dueMs <= nowMs) {
       const { item } = this.#waiting[0]!;
       this.#deliver(item);

@@ -1,7 +1,7 @@
 import { duration, type FieldReader, fail, isPlainObject } from '@sendonce/producer-core/option-reader';
 import type { DelayRange } from './delay-line.ts';
 
-/** A duration in milliseconds, or the two between which one is drawn each time. */
+/** A fixed delay in milliseconds, or a range from which it is drawn each time. */
 export type DelayOption = number | DelayRange;
 
 const readMs = duration();

@@ -12,22 +12,22 @@ it('the last ten thousand events are kept, twice as many at most, and all are co
   expect(log.counts.get('broker-killed')).toBe(50_000);
 });
 
-it('who stopped listening hears nothing more', () => {
+it('an unsubscribed listener gets no more events', () => {
   const log = new EventLog(() => 0);
   const heard: string[] = [];
   const stop = log.listen(({ type }) => void heard.push(type));
   log.record({ type: 'controller-restarted' });
   stop();
   log.record({ type: 'controller-restarted' });
-  expect([heard, log.isHeard('controller-restarted')]).toEqual([['controller-restarted'], false]);
+  expect([heard, log.hasListener('controller-restarted')]).toEqual([['controller-restarted'], false]);
 });
 
-it('who names types hears of these, and what nobody hears of need not be put together', () => {
+it('a listener gets only the types it names, and events without a listener are not built', () => {
   const log = new EventLog(() => 0);
   const heard: string[] = [];
   log.listen(({ type }) => void heard.push(type), ['controller-restarted']);
   log.record({ type: 'controller-restarted' });
   log.record({ type: 'broker-killed', brokerId: 1 });
   expect(heard).toEqual(['controller-restarted']);
-  expect([log.isHeard('controller-restarted'), log.isHeard('batch-stored')]).toEqual([true, false]);
+  expect([log.hasListener('controller-restarted'), log.hasListener('batch-stored')]).toEqual([true, false]);
 });

@@ -1,6 +1,6 @@
 import type { ApiName } from './api-names.ts';
 
-/** Something that happened in the cluster. `atMs` is the runtime's monotonic clock. */
+/** A cluster event. `atMs` is on the runtime's monotonic clock. */
 export type ClusterEvent = { readonly atMs: number } & ClusterEventBody;
 
 interface OfPartition {
@@ -27,7 +27,7 @@ interface OfBatch extends OfReplica {
 }
 
 export type ClusterEventBody =
-  // Faults that were asked for.
+  // Injected faults.
   | ({ readonly type: 'request-lost' } & OfRequest)
   | ({ readonly type: 'reply-lost' } & OfRequest)
   | ({ readonly type: 'request-delayed'; readonly delayMs: number } & OfRequest)
@@ -36,12 +36,14 @@ export type ClusterEventBody =
   | ({ readonly type: 'request-duplicated'; readonly afterMs: number } & OfRequest)
   | ({ readonly type: 'connection-reset'; readonly when: 'before' | 'after' } & OfRequest)
   | ({ readonly type: 'error-injected'; readonly errorCode: number; readonly when: 'before' | 'after' } & OfRequest)
-  // Connections. Opened ones and requests go to listeners only: they happen all the time.
+  // Connections. `connection-opened` and `request-sent` are too frequent to keep, so only listeners get them.
   | { readonly type: 'connection-opened'; readonly brokerId: number }
   | ({ readonly type: 'request-sent' } & OfRequest)
-  /** A client on the wire sent what makes no sense, or stopped halfway, or there are too many of them. */
+  /**
+   * A client was disconnected: its request was malformed or incomplete, or a connection or memory limit was reached.
+   */
   | { readonly type: 'connection-refused'; readonly brokerId: number; readonly reason: string }
-  /** A client on the wire asked nothing for so long that its connection was ended, as Kafka does (`connections.max.idle.ms`). */
+  /** An idle client connection was closed (`connections.max.idle.ms`). */
   | { readonly type: 'connection-expired'; readonly brokerId: number; readonly idleMs: number }
   | { readonly type: 'request-timed-out'; readonly brokerId: number; readonly api: OfRequest['api'] }
   // Brokers and their controller.
@@ -66,7 +68,7 @@ export type ClusterEventBody =
       readonly type: 'unclean-election';
       readonly leader: number;
       readonly logEndOffset: number;
-      /** Records that acks=all had promised to keep, and that are gone. */
+      /** Records that were acknowledged with acks=all and are now lost. */
       readonly recordsLost: number;
     } & OfPartition)
   | ({ readonly type: 'records-deleted'; readonly logStartOffset: number } & OfPartition)
@@ -91,11 +93,11 @@ export type ClusterEventBody =
       readonly type: 'transaction-ended';
       readonly transactionalId: string;
       readonly producerId: bigint;
-      /** Of the markers. */
+      /** The epoch written in the transaction markers. */
       readonly producerEpoch: number;
       readonly isCommit: boolean;
     }
-  /** It lasted longer than its producer had said, and is aborted. */
+  /** The transaction exceeded its timeout and is being aborted. */
   | {
       readonly type: 'transaction-timed-out';
       readonly transactionalId: string;
@@ -120,20 +122,20 @@ export type ClusterEventBody =
 export type ClusterEventType = ClusterEventBody['type'];
 export type ClusterEventListener = (event: ClusterEvent) => void;
 
-interface Hearing {
+interface Subscription {
   readonly listener: ClusterEventListener;
-  /** Null: all of them. */
+  /** Null: all types. */
   readonly types: readonly ClusterEventType[] | null;
 }
 export type RecordEvent = (event: ClusterEventBody) => void;
 
-/** How many events are kept: enough to tell the story of a test, bounded for those that run for hours. */
+/** Enough history to debug a test, but bounded for long runs. */
 const keptEventsMax = 10_000;
 
-/** Keeps the last events, counts all of them, and tells listeners. */
+/** Keeps recent events, counts all events and notifies listeners. */
 export class EventLog {
   readonly #nowMs: () => number;
-  readonly #hearings = new Set<Hearing>();
+  readonly #subscriptions = new Set<Subscription>();
   readonly #counts = new Map<ClusterEventType, number>();
   #kept: ClusterEvent[] = [];
 
@@ -146,33 +148,33 @@ export class EventLog {
     return this.#kept;
   }
 
-  /** Whether anybody listens to events of this type. What is too frequent to keep need not be put together otherwise. */
-  isHeard(type: ClusterEventType): boolean {
-    for (const { types } of this.#hearings) if (types?.includes(type) ?? true) return true;
+  /** Lets callers skip building frequent events that have no listener. */
+  hasListener(type: ClusterEventType): boolean {
+    for (const { types } of this.#subscriptions) if (types?.includes(type) ?? true) return true;
     return false;
   }
 
-  /** How often each type happened. */
+  /** Event counts by type. */
   get counts(): ReadonlyMap<ClusterEventType, number> {
     return this.#counts;
   }
 
-  /** Returns how to stop. */
+  /** Returns a function that unsubscribes. */
   listen(listener: ClusterEventListener, types: readonly ClusterEventType[] | null = null): () => void {
-    const hearing: Hearing = { listener, types };
-    this.#hearings.add(hearing);
-    return () => void this.#hearings.delete(hearing);
+    const subscription: Subscription = { listener, types };
+    this.#subscriptions.add(subscription);
+    return () => void this.#subscriptions.delete(subscription);
   }
 
-  /** Counts what is too frequent to keep, when nobody listens. */
+  /** Counts an event without keeping or emitting it. */
   count(type: ClusterEventType): void {
     this.#counts.set(type, (this.#counts.get(type) ?? 0) + 1);
   }
 
-  /** Counts what is too frequent to keep, and tells listeners of it. */
-  tell(body: ClusterEventBody): void {
+  /** Counts and emits an event without keeping it. */
+  emit(body: ClusterEventBody): void {
     this.count(body.type);
-    this.#tell({ atMs: this.#nowMs(), ...body });
+    this.#notify({ atMs: this.#nowMs(), ...body });
   }
 
   readonly record: RecordEvent = (body) => {
@@ -180,16 +182,16 @@ export class EventLog {
     const event = { atMs: this.#nowMs(), ...body };
     this.#kept.push(event);
     if (this.#kept.length > 2 * keptEventsMax) this.#kept = this.#kept.slice(-keptEventsMax);
-    this.#tell(event);
+    this.#notify(event);
   };
 
-  #tell(event: ClusterEvent): void {
-    for (const { listener, types } of [...this.#hearings]) {
+  #notify(event: ClusterEvent): void {
+    for (const { listener, types } of [...this.#subscriptions]) {
       if (types?.includes(event.type) === false) continue;
       try {
         listener(event);
       } catch (error) {
-        // The broker is in the middle of something: the listener's error must not end it, and must not be swallowed.
+        // Rethrow asynchronously: a listener's error must neither interrupt the broker nor be swallowed.
         queueMicrotask(() => {
           throw error;
         });

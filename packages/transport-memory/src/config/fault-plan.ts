@@ -1,31 +1,31 @@
-/** What of a request a fault strikes: a partition of a produce request, or a topic of a metadata request. */
-export interface Struck {
+/** The part of a request that a fault targets: a partition of a Produce request, or a topic of a Metadata request. */
+export interface FaultTarget {
   readonly topic: string;
-  /** Null: the topic. */
+  /** Null: the whole topic. */
   readonly partition: number | null;
 }
 
-/** An error that is answered instead of the truth: before the batch is looked at, or after it was stored. */
-export interface InjectedAnswer {
-  /** Null: for the request as a whole. */
-  readonly where: Struck | null;
+/** An error that replaces the real response, either before or after the request is processed. */
+export interface InjectedError {
+  /** Null: the whole request. */
+  readonly where: FaultTarget | null;
   readonly errorCode: number;
   readonly when: 'before' | 'after';
-  /** What the answer says the partition begins at. */
+  /** The log start offset reported with the error. */
   readonly logStartOffset: bigint;
 }
 
-/** Where replies wait that are held back. */
+/** Holds responses until they are released. */
 export interface ReplyHolder {
-  /** Takes a reply; `go` lets it go on. */
+  /** Holds a response; calling `go` delivers it. */
   hold(go: () => void): void;
 }
 
-/** What goes wrong with one request; decided when it leaves. */
+/** The faults for one request, chosen when it is sent. */
 export interface FaultPlan {
   loseRequest: boolean;
   requestDelayMs: number;
-  /** The request arrives only so long after its connection has ended; null: while it lives. */
+  /** Delivers the request this long after its connection closes; null for normal delivery. */
   afterCloseMs: number | null;
   duplicateAfterMs: number | null;
   reset: 'before' | 'after' | null;
@@ -33,8 +33,8 @@ export interface FaultPlan {
   replyDelayMs: number;
   holder: ReplyHolder | null;
   kill: 'before' | 'after' | null;
-  readonly answers: InjectedAnswer[];
-  /** What came of it: the broker refused the request, or a part of it. */
+  readonly errors: InjectedError[];
+  /** Set if the broker rejected all or part of the request. */
   wasRefused: boolean;
 }
 
@@ -49,7 +49,7 @@ export function emptyPlan(): FaultPlan {
     replyDelayMs: 0,
     holder: null,
     kill: null,
-    answers: [],
+    errors: [],
     wasRefused: false,
   };
 }

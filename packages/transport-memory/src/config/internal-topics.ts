@@ -1,17 +1,17 @@
-/** Where transaction coordinators keep what they know. */
+/** The transaction coordinators' state topic. */
 export const stateTopic = '__transaction_state';
-/** Where group coordinators keep what was committed. */
+/** The group coordinators' state topic. */
 export const offsetsTopic = '__consumer_offsets';
 
-/** Partitions of {@link offsetsTopic}: Kafka has 50, for clusters with many groups. */
+/** Partition count of {@link offsetsTopic}. Kafka's default of 50 is for clusters with many groups. */
 export const offsetsPartitions = 3;
 
-/** Topics that belong to the brokers: clients may read them, and not write. */
+/** Clients may read internal topics but not write to them. */
 export function isInternal(topic: string): boolean {
   return topic === stateTopic || topic === offsetsTopic;
 }
 
-/** Java's hash of a text, without its sign: by it Kafka finds the partition of a group or a transactional id. */
+/** Java's `String.hashCode` without the sign, which Kafka uses to map a group or transactional ID to a partition. */
 export function hashOf(text: string): number {
   let hash = 0;
   for (let index = 0; index < text.length; index++) hash = (Math.imul(hash, 31) + text.charCodeAt(index)) | 0;
@@ -20,10 +20,10 @@ export function hashOf(text: string): number {
 
 export const offsetsPartitionOf = (groupId: string): number => hashOf(groupId) % offsetsPartitions;
 
-/** What the logs of all coordinators are like. */
+/** Configuration shared by the internal topics. */
 export const internalTopicOptions = {
   segmentBytes: 128 * 1024,
-  // They are compacted instead: the oldest record may still hold.
+  // Compacted instead: the oldest record may still be current.
   retentionBytes: Number.POSITIVE_INFINITY,
   maxMessageBytes: 0x7fffffff,
 } as const;

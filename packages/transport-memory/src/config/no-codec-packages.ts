@@ -1,4 +1,4 @@
 import type * as node from './codec-packages.ts';
 
-/** In place of `codec-packages.ts`, by the condition `browser`. */
+/** Replaces `codec-packages.ts` under the `browser` condition. */
 export const codecPackages: typeof node.codecPackages = {};

@@ -86,7 +86,7 @@ describe('C15: what is wrong is called what it is', () => {
       () => cluster.broker('#1' as never),
     ],
     ['no broker', 'not undefined', () => cluster.broker(undefined as never)],
-    ['a broker that is not there', 'there is no broker 9, only 1 to 2', () => cluster.broker(9)],
+    ['a broker that is not there', 'broker 9 does not exist; broker IDs are 1 to 2', () => cluster.broker(9)],
     ['a partition by text', 'partition must be a whole number', () => cluster.partition('payments', '#0' as never)],
     ['a topic by number', 'topic must be a string that is not empty, not 5', () => cluster.partition(5 as never, 0)],
     ['a replica by text', 'brokerId must be a whole number', () => partition.log('#1' as never)],
@@ -123,7 +123,7 @@ describe('C15: what is wrong is called what it is', () => {
     ],
     [
       'topics as a Map',
-      'topics must be a plain object from topic names to options, not an object (Map)',
+      'topics must be a plain object that maps topic names to options, not an object (Map)',
       () => createMemoryCluster({ topics: new Map() as never }),
     ],
     ['an error code by text', 'not "3"', () => cluster.faults.answerWith('3' as never)],
@@ -164,7 +164,7 @@ describe('what does not exist', () => {
 });
 
 describe('topics', () => {
-  it('can be made, grown and deleted; made again it has another id', async () => {
+  it('can be created, grown and deleted; a recreated one has a new ID', async () => {
     const { runtime, cluster, transport, produce } = simulateCluster({ profile: 'tutorial' });
     const topicId = async () => (await runtime.runUntilSettled(transport.metadata(['refunds']))).topics[0]?.topicId;
     cluster.createTopic('refunds', { partitions: 2 });
@@ -183,7 +183,7 @@ describe('topics', () => {
     });
   });
 
-  it('a request that waits for replicas of a deleted topic is answered', async () => {
+  it('a request that waits for replicas of a deleted topic gets a response', async () => {
     const { runtime, cluster, send } = simulateCluster({
       brokers: 2,
       topics: { payments: { replicationFactor: 2 } },
@@ -251,7 +251,7 @@ describe('topics', () => {
     },
   );
 
-  it('what becomes of topics is told', () => {
+  it('topic changes emit events', () => {
     const { cluster, eventsOf } = simulateCluster({ topics: {} });
     cluster.createTopic('refunds', { partitions: 2 });
     cluster.addPartitions('refunds', 3);

@@ -23,95 +23,184 @@ import type { Profile } from './profile.ts';
 import { lastUsableEpoch } from './profile.ts';
 
 export interface TopicOptions {
-  /** Default 1. */
+  /**
+   * Number of partitions.
+   * @defaultValue `1`
+   */
   readonly partitions?: number | undefined;
-  /** Replicas of each partition, the leader included. Default: 3, or as many as there are brokers. */
+  /**
+   * Replicas per partition, including the leader.
+   * @defaultValue `3`, or the number of brokers if that is lower
+   */
   readonly replicationFactor?: number | undefined;
-  /** `acks: 'all'` needs at least this many in-sync replicas. Default 1. */
+  /**
+   * In-sync replicas required for `acks: 'all'` (`min.insync.replicas`).
+   * @defaultValue `1`
+   */
   readonly minInsyncReplicas?: number | undefined;
-  /** Size at which a new segment begins, and a snapshot of the producer state is taken. Default 16 MiB, or a quarter of `retentionBytes`. */
+  /**
+   * Segment size (`segment.bytes`). Rolling a segment also snapshots the producer state.
+   * @defaultValue 16 MiB, or a quarter of `retentionBytes` if that is lower
+   */
   readonly segmentBytes?: number | undefined;
-  /** Old segments go while what remains is at least this large. Default: the cluster's. */
+  /**
+   * Old segments are deleted as long as at least this many bytes remain (`retention.bytes`).
+   * @defaultValue the cluster's `retentionBytes`
+   */
   readonly retentionBytes?: number | undefined;
-  /** Old segments go when their newest record is older than this. Looked at when a segment begins. Default Infinity. */
+  /**
+   * Segments whose newest record is older than this are deleted (`retention.ms`). Checked when a segment rolls.
+   * @defaultValue `Infinity`
+   */
   readonly retentionMs?: number | undefined;
-  /** Whose clock the records carry. Default `CreateTime`: the producer's. */
+  /**
+   * Whether records carry the producer's timestamp or the broker's (`message.timestamp.type`).
+   * @defaultValue `'CreateTime'`
+   */
   readonly timestampType?: 'CreateTime' | 'LogAppendTime' | undefined;
-  /** Largest batch. Default: the cluster's. */
+  /**
+   * Maximum batch size (`max.message.bytes`).
+   * @defaultValue the cluster's `maxMessageBytes`
+   */
   readonly maxMessageBytes?: number | undefined;
-  /** Offset of the first record of each partition. Default 0. */
+  /**
+   * Offset of each partition's first record.
+   * @defaultValue `0`
+   */
   readonly firstOffset?: number | undefined;
 }
 
 export interface MemoryClusterOptions {
-  /** Number of brokers; their ids are 1, 2, 3 and so on. Default 1. */
+  /**
+   * Number of brokers. Their IDs start at 1.
+   * @defaultValue `1`
+   */
   readonly brokers?: number | undefined;
+  /**
+   * Topics to create at start-up, by name.
+   * @defaultValue none
+   */
   readonly topics?: Readonly<Record<string, TopicOptions>> | undefined;
-  /** Time, timers and chance. Default: the platform's. With a simulated one a run is a pure function of its seed (M7). */
+  /**
+   * The clock, timers and random source. With a simulated runtime, a run is fully determined by its seed.
+   * @defaultValue the platform runtime
+   */
   readonly runtime?: Runtime | undefined;
-  /** Makes chance repeatable where the runtime's isn't. Default: chance comes from the runtime. */
+  /**
+   * Seeds the cluster's random source, for use with a runtime that is not deterministic.
+   * @defaultValue none (the runtime's random source is used)
+   */
   readonly seed?: number | undefined;
   /**
-   * `kafka-4` (default): what Kafka 3.9 and 4.1 answer. `tutorial`, for lessons: the protocol as it is taught, and as brokers before
-   * Kafka 2.5 spoke it.
+   * The broker behaviour to emulate. `'kafka-4'` matches Kafka 3.9 and 4.1. `'tutorial'`, for teaching, is the textbook
+   * protocol of brokers before Kafka 2.5.
+   * @defaultValue `'kafka-4'`
    */
   readonly profile?: Profile | undefined;
   /**
-   * Whether produce requests name topics by the ids that the client knows, as with Kafka from 4.1 on: what is on its way to a topic that
-   * was deleted and made again is refused then (UNKNOWN_TOPIC_ID), and does not get into the new one. Default: not with profile `tutorial`.
+   * Whether Produce requests identify topics by ID, as in Kafka 4.1 and later. A request in flight to a topic that was
+   * deleted and recreated then fails with UNKNOWN_TOPIC_ID instead of writing to the new topic.
+   * @defaultValue `true`, or `false` with the `'tutorial'` profile
    */
   readonly topicIds?: boolean | undefined;
-  /** Idle time after which a partition forgets a producer (M5). Default a day. */
+  /**
+   * Idle time after which a partition expires a producer's state (`producer.id.expiration.ms`).
+   * @defaultValue `86400000` (1 day)
+   */
   readonly producerIdExpirationMs?: number | undefined;
-  /** How often brokers look for producers to forget. Default ten minutes. */
+  /**
+   * Interval between checks for expired producer IDs (`producer.id.expiration.check.interval.ms`).
+   * @defaultValue `600000` (10 minutes)
+   */
   readonly producerIdExpirationCheckMs?: number | undefined;
-  /** Producer ids that a broker gets from the controller at a time (M1). Default 1000. */
+  /**
+   * Number of producer IDs that the controller allocates to a broker at a time.
+   * @defaultValue `1000`
+   */
   readonly producerIdBlockSize?: number | undefined;
-  /** Default 0. */
+  /**
+   * The first producer ID to allocate.
+   * @defaultValue `0`
+   */
   readonly firstProducerId?: number | undefined;
   /**
-   * Where a new transactional id begins; each transaction or restart takes an epoch. Default 0. The last one is 32,766, and then the id gets
-   * another producer id with epoch 0.
+   * The initial epoch of a new transactional ID. Each transaction or restart uses one epoch; after 32,766 the
+   * transactional ID gets a new producer ID with epoch 0.
+   * @defaultValue `0`
    */
   readonly firstProducerEpoch?: number | undefined;
-  /** How long a broker waits for such a block, and answers COORDINATOR_LOAD_IN_PROGRESS meanwhile. Default 0. */
+  /**
+   * How long a broker waits for a producer ID block, returning COORDINATOR_LOAD_IN_PROGRESS meanwhile.
+   * @defaultValue `0`
+   */
   readonly producerIdBlockDelayMs?: DelayOption | undefined;
   /**
-   * The protocol of transactions that clients are told to speak (Kafka's feature `transaction.version`). Default 2, as of Kafka 4.0; with 1 they
-   * behave as with older brokers. `cluster.setTransactionVersion()` changes it while the cluster runs.
+   * The transaction protocol version advertised to clients (the `transaction.version` feature): 2 as in Kafka 4.0, or 1
+   * as in older brokers. `cluster.setTransactionVersion()` changes it at run time.
+   * @defaultValue `2`
    */
   readonly transactionVersion?: 1 | 2 | undefined;
-  /** Longest time that a producer may ask for before its transaction is aborted (`transaction.max.timeout.ms`). Default 15 minutes. */
+  /**
+   * The longest transaction timeout that a producer may request (`transaction.max.timeout.ms`).
+   * @defaultValue `900000` (15 minutes)
+   */
   readonly transactionMaxTimeoutMs?: number | undefined;
   /**
-   * How often coordinators look for transactions that last too long, and abort them
-   * (`transaction.abort.timed.out.transaction.cleanup.interval.ms`). Default ten seconds.
+   * Interval at which coordinators abort timed-out transactions
+   * (`transaction.abort.timed.out.transaction.cleanup.interval.ms`).
+   * @defaultValue `10000`
    */
   readonly transactionTimeoutCheckMs?: number | undefined;
-  /** Time without use after which a transactional id is forgotten (`transactional.id.expiration.ms`). Default seven days. */
+  /**
+   * Idle time after which a transactional ID expires (`transactional.id.expiration.ms`).
+   * @defaultValue `604800000` (7 days)
+   */
   readonly transactionalIdExpirationMs?: number | undefined;
-  /** Largest batch. Default 1 MiB and 12 bytes, as Kafka's. */
+  /**
+   * Maximum batch size (`message.max.bytes`).
+   * @defaultValue `1048588`, as in Kafka
+   */
   readonly maxMessageBytes?: number | undefined;
   /**
-   * What each partition keeps at least; older segments go, and with them the memory that they take. Default Infinity: everything is kept. Topics
-   * may differ.
+   * Bytes that each partition retains at least (`log.retention.bytes`). Older segments are deleted, which frees their
+   * memory. Topics can override it.
+   * @defaultValue `Infinity`
    */
   readonly retentionBytes?: number | undefined;
-  /** Whether a client that asks for a topic that is missing gets it, with the default options. Default false. */
+  /**
+   * Whether a Metadata request creates a missing topic, with default options (`auto.create.topics.enable`).
+   * @defaultValue `false`
+   */
   readonly autoCreateTopics?: boolean | undefined;
-  /** Time on the way, in each direction. Default 0: a request is answered in the event-loop turn after the one that sent it. */
+  /**
+   * One-way network latency. With 0, the response arrives in the event-loop turn after the request was sent.
+   * @defaultValue `0`
+   */
   readonly latencyMs?: DelayOption | undefined;
-  /** Time that a follower takes to copy what is new. Default 0: before the leader answers. */
+  /**
+   * Time a follower takes to replicate new records. With 0, replication completes before the leader responds.
+   * @defaultValue `0`
+   */
   readonly replicationDelayMs?: DelayOption | undefined;
-  /** Time until a broker hears of a new leader. Default 0: at once. */
+  /**
+   * Time until a broker learns of a leader change.
+   * @defaultValue `0`
+   */
   readonly metadataDelayMs?: DelayOption | undefined;
-  /** Time until the controller notices that a broker was killed. Default 0: at once. */
+  /**
+   * Time until the controller detects a killed broker and elects new leaders.
+   * @defaultValue `0`
+   */
   readonly electionDelayMs?: number | undefined;
-  /** Time until the controller gives up on a frozen broker. Default 9 s, as Kafka's. */
+  /**
+   * Time until the controller fences a paused broker (`broker.session.timeout.ms`).
+   * @defaultValue `9000`
+   */
   readonly sessionTimeoutMs?: number | undefined;
   /**
-   * Decoders for compressed batches. Default: each is loaded when the first batch of its kind comes. Give those of
-   * `loadAvailableCodecs()` where a run must be a pure function of its seed: loading takes real time.
+   * Codecs for compressed batches. For a deterministic run, pass the result of `loadAvailableCodecs()`: lazy loading
+   * takes real time.
+   * @defaultValue each codec is loaded on first use
    */
   readonly codecs?: readonly CompressionCodec[] | undefined;
 }
@@ -149,10 +238,10 @@ const dayMs = 24 * 60 * 60 * 1000;
 const segmentBytesMax = 16 * 1024 * 1024;
 const brokersMax = 100;
 export const partitionsMax = 100_000;
-/** Of a whole cluster: beyond that clients can make no topics. */
+/** Cluster-wide partition limit for topics created by clients. */
 export const partitionsForClientsMax = 10_000;
 const int32Max = 0x7fffffff;
-/** Kafka's own limit on the length of a topic's name, and the characters it may have. */
+/** Kafka's rules for topic names. */
 const topicNamePattern = /^(?!\.{1,2}$)[a-zA-Z0-9._-]{1,249}$/;
 
 export function isTopicName(name: unknown): name is string {
@@ -224,11 +313,11 @@ export function readTopicOptions(
   );
   if (topic.minInsyncReplicas > topic.replicationFactor) {
     throw new ConfigError(
-      `topic "${name}": minInsyncReplicas ${topic.minInsyncReplicas} can't be reached with replicationFactor ${topic.replicationFactor}. Raise replicationFactor, or lower minInsyncReplicas.`,
+      `topic "${name}": minInsyncReplicas ${topic.minInsyncReplicas} exceeds replicationFactor ${topic.replicationFactor}. Raise replicationFactor, or lower minInsyncReplicas.`,
       ['minInsyncReplicas', 'replicationFactor'],
     );
   }
-  // The newest segment always stays: a large one would make little of a small limit.
+  // The active segment is never deleted, so a large one would defeat a small retention limit.
   const byDefault = Math.min(segmentBytesMax, Math.max(1, Math.floor(topic.retentionBytes / 4)));
   return { ...topic, segmentBytes: segmentBytes ?? byDefault };
 }
@@ -242,9 +331,9 @@ const readCodecs: FieldReader<readonly CompressionCodec[]> = (given = [], field)
   arrayOf('codecs', codec)(given, field);
 
 const record: FieldReader<Record<string, unknown>> = (given = {}, field) =>
-  isPlainObject(given) ? given : fail(field, 'a plain object from topic names to options', given);
+  isPlainObject(given) ? given : fail(field, 'a plain object that maps topic names to options', given);
 
-/** The same clock and timers with chance of its own: splitmix32, which passes through every one of 2^32 states. */
+/** Wraps a runtime with a seeded random source: splitmix32, whose period is 2^32. */
 function withSeed(runtime: Runtime, seed: number): Runtime {
   let state = (seed ^ Math.floor(seed / 2 ** 32)) | 0;
   return {

@@ -1,24 +1,24 @@
-/** Which broker the memory cluster behaves like. */
+/** The broker behaviour that the cluster emulates. */
 export type Profile = 'tutorial' | 'kafka-4';
 
-/** What differs between the profiles. Everything else is the same code. */
+/** The only differences between the profiles. */
 export interface ProfileRules {
   /** An unknown producer id whose first batch does not start at sequence 0 (M2). */
   readonly unknownProducer: 'refuse' | 'accept';
-  /** Batches of each producer that a snapshot keeps (M4). */
+  /** Batches per producer that a snapshot keeps (M4). */
   readonly snapshotWindow: number;
-  /** Whether a restarted replica forgets all but the last batch of each producer (M4). */
+  /** Whether a restarted replica keeps only the last batch of each producer (M4). */
   readonly restartNarrows: boolean;
-  /** Since when an entry counts as idle (M5): since the broker stored its last batch, or since that batch's newest record. */
+  /** What idle time is measured from (M5): the last append, or the newest record's timestamp. */
   readonly idleSince: 'write' | 'record-timestamp';
-  /** Whether entries expire on the millisecond, or at the next check (M5). */
+  /** Whether entries expire exactly on time or at the next periodic check (M5). */
   readonly expiry: 'exact' | 'at-checks';
-  /** Whether an entry goes when retention removed its last batch (M5). */
+  /** Whether an entry is removed when retention deletes its last batch (M5). */
   readonly retentionForgets: boolean;
 }
 
 export const profiles: Readonly<Record<Profile, ProfileRules>> = {
-  /** The protocol as it is usually taught, and as brokers before Kafka 2.5 spoke it. */
+  /** The textbook protocol, as brokers before Kafka 2.5 implemented it. */
   tutorial: {
     unknownProducer: 'refuse',
     snapshotWindow: 5,
@@ -27,7 +27,7 @@ export const profiles: Readonly<Record<Profile, ProfileRules>> = {
     expiry: 'exact',
     retentionForgets: true,
   },
-  /** What Kafka 3.9 and 4.1 brokers answered when they were asked: see `vectors/`. */
+  /** Behaviour recorded from Kafka 3.9 and 4.1: see `vectors/`. */
   'kafka-4': {
     unknownProducer: 'accept',
     snapshotWindow: 1,

@@ -1,6 +1,6 @@
 import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
 
-/** A timer of the brokers' own: where timers keep a process alive this one does not. */
+/** Schedules a timer that does not keep the process alive. */
 export function scheduleQuietly(runtime: Runtime, delayMs: number, callback: () => void): TimerHandle {
   const timer = runtime.schedule(delayMs, callback);
   (timer as { readonly unref?: () => void } | null)?.unref?.();

@@ -11,27 +11,51 @@ import { batchHeaderBytes, headerAt } from '@sendonce/producer-core/record-batch
 import { ConfigError } from '@sendonce/producer-core/transport';
 import { type ClusterRequest, partitionsOf } from '../broker/requests.ts';
 import { type ApiName, apiNames } from '../config/api-names.ts';
-import type { Struck } from '../config/fault-plan.ts';
+import type { FaultTarget } from '../config/fault-plan.ts';
 
-/** Which requests. What is left out matches everything; a request that names several partitions or topics matches by any of them. */
+/**
+ * Selects requests. An omitted field matches everything, except `api`. A request with several topics or partitions
+ * matches if any of them does.
+ */
 export interface RequestMatch {
-  /** Default: `produce`. */
+  /**
+   * The request's API.
+   * @defaultValue `'produce'`
+   */
   readonly api?: ApiName | undefined;
-  /** Of requests that name topics or partitions. */
+  /**
+   * The topic, for APIs that name topics or partitions.
+   * @defaultValue any
+   */
   readonly topic?: string | undefined;
-  /** Of requests that name partitions. */
+  /**
+   * The partition, for APIs that name partitions.
+   * @defaultValue any
+   */
   readonly partition?: number | undefined;
-  /** Broker id. */
+  /**
+   * The ID of the broker that receives the request.
+   * @defaultValue any
+   */
   readonly broker?: number | undefined;
-  /** Base sequence of a batch in a produce request. */
+  /**
+   * The base sequence number of a batch in a Produce request.
+   * @defaultValue any
+   */
   readonly baseSequence?: number | undefined;
 }
 
-/** Which requests a fault strikes. */
+/** Selects the requests that trigger a fault. */
 export interface FaultMatch extends RequestMatch {
-  /** Strike from the nth matching request on, counted from now. Default 1: the next one. */
+  /**
+   * The first matching request to affect, counted from now; 1 is the next one.
+   * @defaultValue `1`
+   */
   readonly nth?: number | undefined;
-  /** How many requests to strike. Default 1; Infinity until cancelled. */
+  /**
+   * How many requests to affect; `Infinity` for all until the fault is cancelled.
+   * @defaultValue `1`
+   */
   readonly times?: number | undefined;
 }
 
@@ -46,7 +70,7 @@ const requestReaders: FieldReaders<ReadRequestMatch> = {
   baseSequence: optional(wholeNumber(0)),
 };
 
-/** @throws {ConfigError} for what is wrong, and for what no request could match. */
+/** @throws {ConfigError} if the match is invalid or can never match. */
 export function readRequestMatch(given: RequestMatch): ReadRequestMatch {
   return checked(readOptions<ReadRequestMatch>('match', given, requestReaders));
 }
@@ -78,7 +102,7 @@ const apisWithPartitions: readonly ApiName[] = [
   'addPartitionsToTxn',
 ];
 
-/** What a request is not about, it could never match by. */
+/** Rejects fields that the API's requests do not have. */
 function checked<M extends ReadRequestMatch>(match: M): M {
   const { api } = match;
   const known: readonly (keyof RequestMatch)[] = [
@@ -90,18 +114,25 @@ function checked<M extends ReadRequestMatch>(match: M): M {
     (field) => match[field] !== undefined && !known.includes(field),
   );
   if (wrong === undefined) return match;
-  throw new ConfigError(`match: a request of api "${api}" has no ${wrong}, so none could match`, [wrong, 'api']);
+  throw new ConfigError(
+    `match: "${api}" requests have no ${wrong}, so nothing would match. Remove ${wrong} or change api`,
+    [wrong, 'api'],
+  );
 }
 
-/** What of the request matches: empty for the request as a whole, null when it does not match. */
-export function matching(match: ReadRequestMatch, brokerId: number, request: ClusterRequest): readonly Struck[] | null {
+/** Returns the matching parts of the request: empty for the whole request, null for no match. */
+export function matching(
+  match: ReadRequestMatch,
+  brokerId: number,
+  request: ClusterRequest,
+): readonly FaultTarget[] | null {
   if (match.api !== request.api || (match.broker !== undefined && match.broker !== brokerId)) return null;
   if (request.api === 'produce') {
-    const struck = request.produce.partitions.filter(
+    const targets = request.produce.partitions.filter(
       (each) =>
         isNamed(match, each) && (match.baseSequence ?? baseSequenceOf(each.batch)) === baseSequenceOf(each.batch),
     );
-    return struck.length > 0 ? struck : null;
+    return targets.length > 0 ? targets : null;
   }
   if (match.topic === undefined && match.partition === undefined) return [];
   if (request.api === 'metadata') {

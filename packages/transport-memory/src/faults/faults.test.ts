@@ -5,7 +5,7 @@ import { simulateCluster } from '../testkit/simulated-cluster.testkit.ts';
 const lost = { name: 'TransportError', sent: 'maybe' };
 
 describe('a fault', () => {
-  it('loseRequest: nothing is stored, nobody answers', async () => {
+  it('loseRequest: nothing is stored, and there is no response', async () => {
     const { cluster, produce, eventsOf } = simulateCluster();
     cluster.faults.loseRequest();
     await expect(produce({ producerId: 1 })).rejects.toMatchObject(lost);
@@ -15,7 +15,7 @@ describe('a fault', () => {
     ]);
   });
 
-  it('loseReply: stored, nobody answers, and the repeat is recognised', async () => {
+  it('loseReply: stored without a response, and the retry is deduplicated', async () => {
     const { cluster, produce, eventsOf } = simulateCluster();
     cluster.faults.loseReply();
     await expect(produce({ producerId: 1, count: 3 })).rejects.toMatchObject(lost);
@@ -42,7 +42,7 @@ describe('a fault', () => {
     }
   });
 
-  it('holdReplies: until they are released, and lost when nobody waits any more', async () => {
+  it('holdReplies: held until released, and lost if the connection has closed', async () => {
     const { runtime, cluster, send } = simulateCluster();
     const held = cluster.faults.holdReplies({ times: 2 });
     const first = send({ producerId: 1, baseSequence: 0 });
@@ -63,7 +63,7 @@ describe('a fault', () => {
     expect(await runtime.runUntilSettled(send({ producerId: 1, baseSequence: 3 }))).toMatchObject({ errorCode: 0 });
   });
 
-  it('duplicate: the copy arrives, later if asked, and is recognised', async () => {
+  it('duplicate: the copy arrives, optionally later, and is deduplicated', async () => {
     for (const afterMs of [0, 3_000]) {
       const { runtime, cluster, produce, eventsOf } = simulateCluster();
       cluster.faults.duplicate({}, { afterMs });
@@ -157,7 +157,7 @@ describe('a fault', () => {
 });
 
 describe('a match', () => {
-  it('by topic strikes a metadata request that asks about it, and no other', async () => {
+  it('by topic affects only Metadata requests for that topic', async () => {
     const { cluster, runtime, transport, eventsOf } = simulateCluster({ topics: { payments: {}, refunds: {} } });
     const ask = (...topics: string[]) => runtime.runUntilSettled(transport.metadata(topics));
     const armed = cluster.faults.loseReply({ api: 'metadata', topic: 'refunds', times: Number.POSITIVE_INFINITY });
@@ -189,7 +189,7 @@ describe('a match', () => {
     );
   });
 
-  it('strikes once, or as often as asked, from the nth on', async () => {
+  it('triggers once, or `times` times, from the nth request on', async () => {
     const { cluster, produce } = simulateCluster();
     const armed = cluster.faults.answerWith(7, { nth: 2, times: 2 });
     const answers = [];
@@ -198,7 +198,7 @@ describe('a match', () => {
     expect(armed.strikes).toBe(2);
   });
 
-  it('strikes until it is cancelled', async () => {
+  it('triggers until it is cancelled', async () => {
     const { cluster, produce } = simulateCluster();
     const armed = cluster.faults.answerWith(7, { times: Number.POSITIVE_INFINITY });
     for (let n = 0; n < 5; n++) expect((await produce({ producerId: -1 })).errorCode).toBe(7);
@@ -242,7 +242,7 @@ describe('a match', () => {
 });
 
 describe('rates', () => {
-  it('errors strike, too, before the work and after it', async () => {
+  it('errors are injected too, before and after processing', async () => {
     const { cluster, produce } = simulateCluster();
     cluster.faults.rates({ errorBefore: 1, errorCode: 19 });
     expect(await produce({ producerId: 1 })).toMatchObject({ errorCode: 19 });
@@ -252,7 +252,7 @@ describe('rates', () => {
     expect(cluster.partition('payments', 0).logEndOffset).toBe(1);
   });
 
-  it('strike about as often as they say, and stop with clear', async () => {
+  it('trigger at about the given rate, and stop with clear', async () => {
     const { runtime, cluster, send } = simulateCluster();
     cluster.faults.rates({ loseRequest: 0.1, duplicate: 0.2, delayReply: 0.3, delayMs: 1 });
     const requests = 2_000;
@@ -270,14 +270,16 @@ describe('rates', () => {
 
   it('above 1, or unknown, are a ConfigError', () => {
     const { cluster } = simulateCluster();
-    expect(() => cluster.faults.rates({ errorCode: 0 })).toThrow(/errorCode must be a Kafka error code/);
+    expect(() => cluster.faults.rates({ errorCode: 0 })).toThrow(
+      /errorCode must be a non-zero 16-bit Kafka error code/,
+    );
     expect(() => cluster.faults.rates({ loseReply: 1.5 })).toThrow(/loseReply must be a number from 0 to 1/);
     expect(() => cluster.faults.rates({ loseReplies: 1 } as object)).toThrow(/no option "loseReplies"/);
   });
 });
 
 describe('events', () => {
-  it('a listener hears of everything, a broken one does not disturb the broker', async () => {
+  it('a listener gets every event, and one that throws does not disturb the broker', async () => {
     const { cluster, produce } = simulateCluster();
     const heard: string[] = [];
     const uncaught: unknown[] = [];

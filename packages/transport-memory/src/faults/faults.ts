@@ -11,7 +11,7 @@ import { ConfigError, protocolErrorCodes, type Runtime } from '@sendonce/produce
 import type { ClusterRequest } from '../broker/requests.ts';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import { type DelayOption, delay } from '../config/delay-option.ts';
-import { emptyPlan, type FaultPlan, type InjectedAnswer, type Struck } from '../config/fault-plan.ts';
+import { emptyPlan, type FaultPlan, type FaultTarget, type InjectedError } from '../config/fault-plan.ts';
 import {
   type FaultMatch,
   matching,
@@ -22,41 +22,82 @@ import {
   readRequestMatch,
 } from './fault-match.ts';
 
-/** A fault that waits for its requests. */
+/** An injected fault that is waiting for matching requests. */
 export interface ArmedFault {
-  /** Requests struck so far. */
+  /** How many times the fault has been triggered. */
   readonly strikes: number;
   cancel(): void;
 }
 
-/** Replies that wait on the way. */
+/** A fault that holds back responses. */
 export interface HeldReplies extends ArmedFault {
-  /** How many wait now. */
+  /** The number of responses currently held. */
   readonly count: number;
-  /** Lets them go on, in order. Where the client closed the connection meanwhile they are lost. */
+  /** Delivers the held responses in order. Those whose connection has closed are lost. */
   release(): void;
 }
 
-/** Probabilities, 0 to 1, for each request. */
+/** Per-request fault probabilities, from 0 to 1. */
 export interface FaultRates {
+  /**
+   * Probability that the request is dropped.
+   * @defaultValue `0`
+   */
   readonly loseRequest?: number | undefined;
+  /**
+   * Probability that the request is processed but its response is dropped.
+   * @defaultValue `0`
+   */
   readonly loseReply?: number | undefined;
+  /**
+   * Probability that the request is delayed by `delayMs`.
+   * @defaultValue `0`
+   */
   readonly delayRequest?: number | undefined;
+  /**
+   * Probability that the response is delayed by `delayMs`.
+   * @defaultValue `0`
+   */
   readonly delayReply?: number | undefined;
-  /** How long what is delayed is delayed. Default 0 to 1000. */
+  /**
+   * The delay applied by `delayRequest` and `delayReply`.
+   * @defaultValue `{ minMs: 0, maxMs: 1000 }`
+   */
   readonly delayMs?: DelayOption | undefined;
+  /**
+   * Probability that the request is delivered twice.
+   * @defaultValue `0`
+   */
   readonly duplicate?: number | undefined;
-  /** How long after the request its copy arrives. Default 0 to 1000. */
+  /**
+   * Time between a request and its duplicate.
+   * @defaultValue `{ minMs: 0, maxMs: 1000 }`
+   */
   readonly duplicateAfterMs?: DelayOption | undefined;
-  /** The connection is reset before the request arrives. */
+  /**
+   * Probability that the connection is reset before the request arrives.
+   * @defaultValue `0`
+   */
   readonly resetBefore?: number | undefined;
-  /** The connection is reset after the request was carried out, before its reply. */
+  /**
+   * Probability that the connection is reset after the request is processed, before its response.
+   * @defaultValue `0`
+   */
   readonly resetAfter?: number | undefined;
-  /** An error is answered before the broker looks at the request. */
+  /**
+   * Probability that an error is returned without processing the request.
+   * @defaultValue `0`
+   */
   readonly errorBefore?: number | undefined;
-  /** An error is answered after the request was carried out. */
+  /**
+   * Probability that an error is returned after processing the request.
+   * @defaultValue `0`
+   */
   readonly errorAfter?: number | undefined;
-  /** Which error. Default: REQUEST_TIMED_OUT (7). */
+  /**
+   * The error code for `errorBefore` and `errorAfter`.
+   * @defaultValue REQUEST_TIMED_OUT (`7`)
+   */
   readonly errorCode?: number | undefined;
 }
 
@@ -64,24 +105,24 @@ type ReadRates = { readonly [K in keyof FaultRates]-?: K extends `${string}Ms` ?
 
 interface Armed {
   readonly match: ReadFaultMatch;
-  readonly strike: (plan: FaultPlan, struck: readonly Struck[]) => void;
+  readonly strike: (plan: FaultPlan, targets: readonly FaultTarget[]) => void;
   seen: number;
   strikes: number;
 }
 
 export type When = 'before' | 'after';
 
-/** Work inside the cluster that can take longer; null: as it was. */
+/** Sets delays for work inside the cluster; null restores the configured delay. */
 interface SlowDown {
   readonly producerIdBlocks: (delay: DelayRange | null) => void;
   readonly transactionMarkers: (delay: DelayRange | null) => void;
 }
 
 /**
- * Things that go wrong on purpose, on the way to a broker or inside it. A fault strikes once unless `times` says otherwise;
- * several may strike one request. What it was is decided when the request leaves. Each strike is an event of the cluster.
+ * Fault injection for the network and the brokers. A fault is triggered once unless `times` is set, and several can
+ * affect one request. Faults are chosen when the request is sent, and each is recorded as a cluster event.
  *
- * Every method throws a `ConfigError` for a wrong argument.
+ * Every method throws a `ConfigError` for an invalid argument.
  */
 export class Faults {
   readonly #runtime: Runtime;
@@ -95,14 +136,14 @@ export class Faults {
     this.#slowDown = slowDown;
   }
 
-  /** The request never arrives, nobody answers, and the connection stays open: a proxy swallowed it. */
+  /** Drops the request, as a faulty proxy might. No response is sent and the connection stays open. */
   loseRequest(match: FaultMatch = {}): ArmedFault {
     return this.#arm(match, (plan) => {
       plan.loseRequest = true;
     });
   }
 
-  /** The request is carried out, and its reply swallowed. The connection stays open. */
+  /** Processes the request but drops its response (reply). The connection stays open. */
   loseReply(match: FaultMatch = {}): ArmedFault {
     return this.#arm(match, (plan) => {
       plan.loseReply = true;
@@ -110,11 +151,11 @@ export class Faults {
   }
 
   /**
-   * The request, or its reply, takes that much longer, and holds up what comes behind it on the same connection. A request on
-   * its way arrives even after its client has given up and closed.
+   * Delays the request or its response, and with it everything that follows on the same connection. A delayed request
+   * still arrives after the client has timed out and disconnected.
    *
-   * With `afterCloseMs` a proxy keeps the request, and what comes behind it, for as long as the client waits: all of it arrives that
-   * long after the connection has ended.
+   * `afterCloseMs` simulates a proxy that buffers the request and all later ones, and delivers them that long after the
+   * connection closes.
    */
   delay(
     match: FaultMatch,
@@ -140,7 +181,7 @@ export class Faults {
     });
   }
 
-  /** The request is carried out, and its reply waits until it is released. */
+  /** Processes the request but holds its response until it is released. */
   holdReplies(match: FaultMatch = {}): HeldReplies {
     const waiting: (() => void)[] = [];
     const holder = { hold: (go: () => void) => void waiting.push(go) };
@@ -164,8 +205,8 @@ export class Faults {
   }
 
   /**
-   * The request arrives a second time, `afterMs` (default 0) after the first, whatever became of its connection. Not when the first was
-   * refused: nobody repeats what was answered with an error, but a client that decides to.
+   * Delivers the request again `afterMs` (default 0) after the original, even if its connection has closed. A rejected
+   * request is not duplicated: only the client retries after an error response.
    */
   duplicate(match: FaultMatch = {}, { afterMs = 0 }: { readonly afterMs?: number | undefined } = {}): ArmedFault {
     const delayMs = duration()(afterMs, 'afterMs');
@@ -175,8 +216,8 @@ export class Faults {
   }
 
   /**
-   * The connection is reset: `before` (default) the request arrives, or `after` it was carried out, in place of its reply.
-   * Requests written before it are carried out, and not answered either.
+   * Resets the connection `before` (default) the request arrives, or `after` it is processed, in place of its response.
+   * Earlier requests on the connection are processed but get no response either.
    */
   resetConnection(match: FaultMatch = {}, when: When = 'before'): ArmedFault {
     readWhen(when);
@@ -185,7 +226,10 @@ export class Faults {
     });
   }
 
-  /** The broker is killed: `before` it looks at the request, or `after` (default) it was carried out and replicated, in place of its reply. */
+  /**
+   * Kills the broker `before` it processes the request, or `after` (default) processing and replication, in place of
+   * the response.
+   */
   kill(match: FaultMatch = {}, when: When = 'after'): ArmedFault {
     readWhen(when);
     return this.#arm(match, (plan) => {
@@ -194,8 +238,9 @@ export class Faults {
   }
 
   /**
-   * Answers with an error: `before` (default) the broker looks at the request, or `after` it was carried out, in place of its answer.
-   * Of a produce request only the partitions that match get it, of a metadata request the topic that was named; others as a whole.
+   * Responds with an error code, either `before` (default) or `after` processing the request. The error applies to the
+   * matching partitions of a Produce request, the matching topic of a Metadata request, and any other request as a
+   * whole.
    */
   answerWith(
     errorCode: number,
@@ -209,23 +254,25 @@ export class Faults {
     readErrorCode(errorCode, 'errorCode');
     if (typeof logStartOffset !== 'bigint')
       throw new ConfigError('logStartOffset must be a bigint', ['logStartOffset']);
-    return this.#arm(match, (plan, struck) => planAnswers(plan, struck, { errorCode, when, logStartOffset }));
+    return this.#arm(match, (plan, targets) => planErrors(plan, targets, { errorCode, when, logStartOffset }));
   }
 
-  /** Until `clear`: how long brokers wait for a block of producer ids, answering COORDINATOR_LOAD_IN_PROGRESS (14) meanwhile. */
+  /**
+   * Delays producer ID block allocation until `clear()`. A waiting broker returns COORDINATOR_LOAD_IN_PROGRESS (14).
+   */
   delayProducerIdBlocks(delayMs: DelayOption): void {
     this.#slowDown.producerIdBlocks(delay(0)(delayMs, 'delayMs'));
   }
 
   /**
-   * Until `clear`: how long it takes after the end of a transaction until its markers are written. Until then its records can't be read, and whoever
-   * goes on with its transactional id is answered CONCURRENT_TRANSACTIONS (51).
+   * Delays the writing of transaction markers until `clear()`. During the delay the transaction's records are invisible
+   * to `read_committed` consumers, and requests for its transactional ID get CONCURRENT_TRANSACTIONS (51).
    */
   delayTransactionMarkers(delayMs: DelayOption): void {
     this.#slowDown.transactionMarkers(delay(0)(delayMs, 'delayMs'));
   }
 
-  /** Lets chance strike each request, or those that match. Replaces the rates before. */
+  /** Injects faults at random into all requests, or those that match. Replaces any earlier rates. */
   rates(rates: FaultRates, match?: RequestMatch): void {
     const rate = number(0, { min: 0, max: 1 });
     const read = readOptions<ReadRates>('rates', rates, {
@@ -245,12 +292,12 @@ export class Faults {
     this.#chance = { rates: read, match: match === undefined ? null : readRequestMatch(match) };
   }
 
-  /** Lets every reply go on that `holdReplies` holds back now. */
+  /** Delivers all responses that `holdReplies` currently holds. */
   releaseReplies(): void {
     for (const release of this.#held) release();
   }
 
-  /** Takes back every fault and rate, and releases what is held. What struck already, takes its course. */
+  /** Removes all faults and rates and releases held responses. Faults already triggered still take effect. */
   clear(): void {
     this.#armed = [];
     this.#chance = null;
@@ -260,24 +307,24 @@ export class Faults {
     this.#held.clear();
   }
 
-  /** Decides what becomes of a request that leaves now. Null: nothing goes wrong. */
+  /** Chooses the faults for a request that is being sent. Returns `null` if there are none. */
   plan(brokerId: number, request: ClusterRequest): FaultPlan | null {
     if (this.#armed.length === 0 && this.#chance === null) return null;
     let plan: FaultPlan | null = null;
     for (const armed of [...this.#armed]) {
-      const struck = matching(armed.match, brokerId, request);
-      if (struck === null || ++armed.seen < armed.match.nth) continue;
+      const targets = matching(armed.match, brokerId, request);
+      if (targets === null || ++armed.seen < armed.match.nth) continue;
       plan ??= emptyPlan();
-      armed.strike(plan, struck);
+      armed.strike(plan, targets);
       if (++armed.strikes >= armed.match.times) this.#armed = this.#armed.filter((other) => other !== armed);
     }
     if (this.#chance === null) return plan;
     const { rates, match } = this.#chance;
-    const struck = matching(match ?? { api: request.api }, brokerId, request);
-    return struck === null ? plan : this.#planByChance(plan ?? emptyPlan(), struck, rates);
+    const targets = matching(match ?? { api: request.api }, brokerId, request);
+    return targets === null ? plan : this.#planByChance(plan ?? emptyPlan(), targets, rates);
   }
 
-  #planByChance(plan: FaultPlan, struck: readonly Struck[], rates: ReadRates): FaultPlan {
+  #planByChance(plan: FaultPlan, targets: readonly FaultTarget[], rates: ReadRates): FaultPlan {
     const strikes = (rate: number): boolean => rate > 0 && this.#runtime.random() < rate;
     if (strikes(rates.loseRequest)) plan.loseRequest = true;
     if (strikes(rates.loseReply)) plan.loseReply = true;
@@ -286,9 +333,9 @@ export class Faults {
     if (strikes(rates.duplicate)) plan.duplicateAfterMs = drawDelayMs(rates.duplicateAfterMs, this.#runtime);
     if (strikes(rates.resetBefore)) plan.reset = 'before';
     else if (strikes(rates.resetAfter)) plan.reset = 'after';
-    const answer = { errorCode: rates.errorCode, logStartOffset: -1n };
-    if (strikes(rates.errorBefore)) planAnswers(plan, struck, { ...answer, when: 'before' });
-    else if (strikes(rates.errorAfter)) planAnswers(plan, struck, { ...answer, when: 'after' });
+    const error = { errorCode: rates.errorCode, logStartOffset: -1n };
+    if (strikes(rates.errorBefore)) planErrors(plan, targets, { ...error, when: 'before' });
+    else if (strikes(rates.errorAfter)) planErrors(plan, targets, { ...error, when: 'after' });
     return plan;
   }
 
@@ -306,16 +353,14 @@ export class Faults {
   }
 }
 
-function planAnswers(plan: FaultPlan, struck: readonly Struck[], answer: Omit<InjectedAnswer, 'where'>): void {
-  if (struck.length === 0) plan.answers.push({ ...answer, where: null });
-  for (const where of struck) plan.answers.push({ ...answer, where });
+function planErrors(plan: FaultPlan, targets: readonly FaultTarget[], error: Omit<InjectedError, 'where'>): void {
+  if (targets.length === 0) plan.errors.push({ ...error, where: null });
+  for (const where of targets) plan.errors.push({ ...error, where });
 }
 
 const readErrorCode: FieldReader<number> = (given, field) => {
   if (Number.isInteger(given) && given !== 0 && Math.abs(given as number) < 2 ** 15) return given as number;
-  throw new ConfigError(`${field} must be a Kafka error code other than 0, of 16 bits, not ${describe(given)}`, [
-    field,
-  ]);
+  throw new ConfigError(`${field} must be a non-zero 16-bit Kafka error code, not ${describe(given)}`, [field]);
 };
 
 const readWhen = (given: unknown): When => oneOf(['before', 'after'], 'before')(given, 'when');

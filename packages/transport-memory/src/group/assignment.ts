@@ -1,4 +1,4 @@
-/** Partitions of topics, as text: a topic's id, a slash, and the partition's number. In no order. */
+/** An unordered set of partitions, each as `topicId/partition`. */
 export type Assignment = ReadonlySet<string>;
 
 export const noPartitions: Assignment = new Set();
@@ -29,7 +29,7 @@ export const isWithin = (part: Assignment, whole: Assignment): boolean => [...pa
 
 export const areSame = (one: Assignment, other: Assignment): boolean => one.size === other.size && isWithin(one, other);
 
-/** Those of the first that the second has, and those that it has not. */
+/** Splits `keys` into those that are in `by` and those that are not. */
 export function split(keys: Assignment, by: Assignment): [within: Set<string>, beyond: Set<string>] {
   const within = new Set<string>();
   const beyond = new Set<string>();

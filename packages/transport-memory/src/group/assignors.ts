@@ -1,16 +1,16 @@
 import { type Assignment, partitionKey, topicIdOf } from './assignment.ts';
 
-/** A member, as far as an assignor has to know it. */
+/** A member as seen by an assignor. */
 export interface AssignedMember {
   readonly memberId: string;
   readonly instanceId: string | null;
-  /** Ids of the topics that exist, in the order of their names. */
+  /** IDs of the subscribed topics that exist, sorted by name. */
   readonly topicIds: readonly string[];
-  /** What it was to have until now. */
+  /** The previous target assignment. */
   readonly before: Assignment;
 }
 
-/** Deals the partitions of topics to members. */
+/** Assigns partitions to members. */
 export type Assignor = (
   members: readonly AssignedMember[],
   partitionCount: (topicId: string) => number,
@@ -24,7 +24,7 @@ export const assignors: ReadonlyMap<string, Assignor> = new Map([
 
 export const defaultAssignor = 'uniform';
 
-/** Each topic in ranges, which begin with static members, in the order of their instances. */
+/** Assigns each topic in ranges, to static members first, ordered by instance ID. */
 function range(
   members: readonly AssignedMember[],
   partitionCount: (topicId: string) => number,
@@ -47,7 +47,7 @@ function range(
   return shares;
 }
 
-/** As many partitions for each as for the others, one more at most, and as few as possible move. */
+/** Balances partition counts to within one, moving as few partitions as possible. */
 function uniform(
   members: readonly AssignedMember[],
   partitionCount: (topicId: string) => number,
@@ -57,7 +57,7 @@ function uniform(
   return isAlike ? uniformForAlike(members, partitionCount) : uniformForOthers(members, partitionCount);
 }
 
-/** All have the same subscription: what each member may have at most is known beforehand. */
+/** Homogeneous subscriptions: each member's quota is known in advance. */
 function uniformForAlike(
   members: readonly AssignedMember[],
   partitionCount: (topicId: string) => number,
@@ -75,7 +75,7 @@ function uniformForAlike(
     const mayHaveExtra = extras > 0;
     const share = new Set(kept.splice(0, least + (mayHaveExtra ? 1 : 0)));
     free.push(...kept);
-    // One that has not the extra partition yet gets it only when all behind it get one, too.
+    // A member without the extra partition gets one only if all later members do too.
     const hasExtra = mayHaveExtra && (share.size > least || inOrder.length - index <= extras);
     if (hasExtra) extras--;
     const lacks = least + (hasExtra ? 1 : 0) - share.size;
@@ -87,8 +87,8 @@ function uniformForAlike(
 }
 
 /**
- * Not all have the same subscription. Members keep what they had; what is free goes to those of its subscribers that have the fewest, and then those that
- * have the most give some away, topic by topic, until no topic could be dealt more evenly.
+ * Heterogeneous subscriptions. Members keep their partitions, unassigned ones go to the least loaded subscriber, and
+ * then each topic is rebalanced from the most loaded members until none can be improved.
  */
 function uniformForOthers(
   members: readonly AssignedMember[],
@@ -125,7 +125,7 @@ function uniformForOthers(
   return shares;
 }
 
-/** Where subscriptions overlap, one topic's balance may disturb another's: Kafka gives up after so many rounds, too. */
+/** With overlapping subscriptions, balancing one topic can unbalance another. Kafka limits the rounds too. */
 const roundsMax = 16;
 
 /** Moves partitions of one topic from the largest shares to the smallest. Returns whether any moved. */
@@ -141,7 +141,7 @@ function level(keys: readonly string[], subscribed: readonly Set<string>[]): boo
     const taker = smallest(takers);
     const key = spare.get(giver)!.pop();
     if (key === undefined) {
-      // It has nothing of this topic that it could give. The last one takes its place, as in Kafka.
+      // It has no partition of this topic to give up. The last member takes its place, as in Kafka.
       givers[at] = givers.at(-1)!;
       givers.pop();
       continue;
@@ -157,7 +157,7 @@ function level(keys: readonly string[], subscribed: readonly Set<string>[]): boo
 const bySize = (shares: readonly Set<string>[]): Set<string>[] =>
   shares.toSorted((one, other) => one.size - other.size);
 
-/** The first of those that are. */
+/** On a tie, the first. */
 const smallest = (shares: readonly Set<string>[]): Set<string> =>
   shares.reduce((least, each) => (each.size < least.size ? each : least));
 

@@ -1,11 +1,11 @@
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import { beforeEach, expect, it } from 'vitest';
 import { ClassicGroup } from './classic-group.ts';
-import type { JoinAnswer, SyncAnswer } from './classic-messages.ts';
+import type { JoinResponse, SyncResponse } from './classic-messages.ts';
 
 let runtime: SimulatedRuntime;
 let group: ClassicGroup;
-let joined: JoinAnswer[];
+let joined: JoinResponse[];
 
 beforeEach(() => {
   runtime = createSimulatedRuntime({ seed: 1 });
@@ -45,7 +45,7 @@ it('a member that lives but does not join again is left behind when the rebalanc
   expect(joined[1]).toMatchObject({ generation: 2, leader: 'c-2' });
 });
 
-it('a rebalance waits for whoever was given an id, as long as a session lasts', async () => {
+it('a rebalance waits for a pending member ID for one session timeout', async () => {
   join('', { needsId: true });
   expect(joined[0]).toMatchObject({ errorCode: 79, memberId: 'c-1' });
   join();
@@ -58,7 +58,7 @@ it('who waits for a leader that died has to join again', async () => {
   join();
   join();
   join('c-1');
-  const synced: SyncAnswer[] = [];
+  const synced: SyncResponse[] = [];
   const sync = { ...member('c-2'), generation: 2, protocolType: null, protocol: null, assignments: [] };
   group.sync(sync, (answer) => synced.push(answer));
   await runtime.advance(10_000);
@@ -67,7 +67,7 @@ it('who waits for a leader that died has to join again', async () => {
   expect(joined.at(-1)).toMatchObject({ generation: 3, leader: 'c-2' });
 });
 
-it('a member that joined and never asks for its partitions is left behind, though it gives signs of life', async () => {
+it('a member that joins but never sends SyncGroup is removed, despite its heartbeats', async () => {
   join('', { rebalanceTimeoutMs: 9_000 });
   join('', { rebalanceTimeoutMs: 9_000 });
   join('c-1', { rebalanceTimeoutMs: 9_000 });

@@ -10,12 +10,12 @@ import {
 } from './classic-members.ts';
 import {
   areEqual,
-  type JoinAnswer,
   type JoinRequest,
+  type JoinResponse,
   type MemberIdentity,
   noBytes,
-  type SyncAnswer,
   type SyncRequest,
+  type SyncResponse,
   unjoined,
   unsynced,
 } from './classic-messages.ts';
@@ -31,47 +31,46 @@ const {
 } = protocolErrorCodes;
 
 /**
- * `Empty`: no members. `PreparingRebalance`: waiting for all of them to join again. `CompletingRebalance`: waiting for the leader to deal the
- * partitions. `Stable`: everybody knows theirs.
+ * `Empty`: no members. `PreparingRebalance`: waiting for members to rejoin. `CompletingRebalance`: waiting for the
+ * leader's assignment. `Stable`: the assignment is complete.
  */
 export type GroupState = 'Empty' | 'PreparingRebalance' | 'CompletingRebalance' | 'Stable';
 
 export interface ClassicGroupSurroundings {
   readonly runtime: Runtime;
-  /** An id that no member of the group ever had, which begins with this name. */
+  /** Returns a new unique member ID with this prefix. */
   readonly nextMemberId: (name: string) => string;
-  /** Picks one of the members when the leader has gone. Anybody will do: in Kafka it is up to a hash table. */
+  /** Picks a new group leader. Any member will do: Kafka uses hash table order. */
   readonly nextLeader: (memberIds: readonly string[]) => string;
-  /** Writes the group into its log. `done` gets an error code. */
+  /** Persists the group to `__consumer_offsets`. `done` receives an error code. */
   readonly store: (group: StoredClassicGroup, done: (errorCode: number) => void) => void;
 }
 
 /**
- * A group of the classic protocol, as its coordinator keeps it. Members deal the partitions among themselves; the group only sees to it that all of
- * them agree on who is in it.
+ * The coordinator's state for a classic-protocol group. The leader computes the assignment; the coordinator only
+ * manages membership.
  *
- * Nobody can see that a member's time is over without asking, so that is looked at when somebody asks. Only while a member waits for
- * others is there a timer.
+ * Sessions expire lazily, on the next request. A timer runs only while a member waits for others.
  */
 export class ClassicGroup {
   readonly kind = 'classic';
   readonly #surroundings: ClassicGroupSurroundings;
   readonly #members = new ClassicMembers();
-  /** Who has not asked for its partitions yet, and until when it has to. */
+  /** Members that have not sent SyncGroup yet, with their deadlines. */
   readonly #mustSync = new Map<string, number>();
-  /** Ids that were given and not used yet, and when they expire. The group waits for them, too. */
+  /** Pending member IDs, with their expiry times. A rebalance waits for them too. */
   readonly #promisedIds = new Map<string, number>();
   #state: GroupState = 'Empty';
   #generation = 0;
   #protocolType: string | null = null;
   #protocol: string | null = null;
   #leader = '';
-  /** When a rebalance goes on without those who did not join again. */
+  /** When the rebalance proceeds without members that have not rejoined. */
   #rebalanceEndsMs = Number.POSITIVE_INFINITY;
   #timer: TimerHandle | null = null;
   #sinceMs: number;
 
-  /** `stored`: as an earlier coordinator left it. */
+  /** `stored` is the state persisted by an earlier coordinator. */
   constructor(surroundings: ClassicGroupSurroundings, stored: StoredClassicGroup | null = null) {
     this.#surroundings = surroundings;
     this.#sinceMs = stored?.sinceMs ?? surroundings.runtime.wallClockMs();
@@ -96,7 +95,7 @@ export class ClassicGroup {
     return this.#generation;
   }
 
-  /** Null before anybody has joined. */
+  /** Null until a member has joined. */
   get protocolType(): string | null {
     return this.#protocolType;
   }
@@ -105,7 +104,7 @@ export class ClassicGroup {
     return this.#protocol;
   }
 
-  /** Its id; empty without members. */
+  /** The leader's member ID; empty without members. */
   get leader(): string {
     return this.#leader;
   }
@@ -118,13 +117,13 @@ export class ClassicGroup {
     return this.#members.all;
   }
 
-  /** When it became empty, or its partitions were dealt. */
+  /** When the group became empty or was last assigned. */
   get sinceMs(): number {
     return this.#sinceMs;
   }
 
-  /** Answers when all members have joined, or at once where nothing changes for them. */
-  join(request: JoinRequest, done: (answer: JoinAnswer) => void): void {
+  /** Responds once all members have joined, or immediately if no rebalance is needed. */
+  join(request: JoinRequest, done: (response: JoinResponse) => void): void {
     this.removeExpired();
     const { memberId, instanceId } = request;
     const instance = this.#members.findInstance(instanceId);
@@ -138,7 +137,7 @@ export class ClassicGroup {
     }
   }
 
-  #joinNew(request: JoinRequest, done: (answer: JoinAnswer) => void): void {
+  #joinNew(request: JoinRequest, done: (response: JoinResponse) => void): void {
     const { memberId, needsId, instanceId, sessionTimeoutMs, protocolType } = request;
     const id = memberId || this.#nextId(request);
     if (memberId === '' && needsId && instanceId === null) {
@@ -162,7 +161,7 @@ export class ClassicGroup {
     this.rebalance();
   }
 
-  #joinAgain(member: LiveMember, request: JoinRequest, done: (answer: JoinAnswer) => void): void {
+  #joinAgain(member: LiveMember, request: JoinRequest, done: (response: JoinResponse) => void): void {
     const { protocols } = request;
     const isSettled =
       this.#state === 'CompletingRebalance' || (this.#state === 'Stable' && member.memberId !== this.#leader);
@@ -177,8 +176,8 @@ export class ClassicGroup {
     this.rebalance();
   }
 
-  /** A static member has restarted, and goes on with what it had: the others need not know. */
-  #replace(old: LiveMember, request: JoinRequest, done: (answer: JoinAnswer) => void): void {
+  /** A restarted static member keeps its assignment without a rebalance. */
+  #replace(old: LiveMember, request: JoinRequest, done: (response: JoinResponse) => void): void {
     const { joining, syncing } = old;
     Object.assign(old, { joining: null, syncing: null });
     joining?.(unjoined(FENCED_INSTANCE_ID, old.memberId));
@@ -205,13 +204,13 @@ export class ClassicGroup {
       member.joining = null;
       if (errorCode !== NONE) done(unjoined(errorCode, ''));
       else if (request.canSkipAssignment) done({ ...this.#joined(member), skipAssignment: wasLeader });
-      // One that can't be told to leave the partitions alone must not learn that it leads.
+      // A client that cannot skip the assignment must not learn that it is the leader.
       else done({ ...this.#joined(member), leader: wasLeader ? old.memberId : this.#leader, members: [] });
     });
   }
 
-  /** Answers when the leader has dealt the partitions. */
-  sync(request: SyncRequest, done: (answer: SyncAnswer) => void): void {
+  /** Responds once the leader has sent the assignment. */
+  sync(request: SyncRequest, done: (response: SyncResponse) => void): void {
     this.removeExpired();
     const { memberId, generation, assignments } = request;
     const member = this.#check(request, generation);
@@ -231,26 +230,27 @@ export class ClassicGroup {
     }
     member.syncing = done;
     if (memberId === this.#leader) {
-      const dealt = new Map(assignments.map((each) => [each.memberId, each.assignment]));
-      this.#surroundings.store(this.stored(dealt), (errorCode) => this.#settle(generation, dealt, errorCode));
+      const byMember = new Map(assignments.map((each) => [each.memberId, each.assignment]));
+      this.#surroundings.store(this.stored(byMember), (errorCode) => this.#settle(generation, byMember, errorCode));
     }
     this.#arm();
   }
 
-  #settle(generation: number, dealt: ReadonlyMap<string, Uint8Array>, errorCode: number): void {
+  #settle(generation: number, assignments: ReadonlyMap<string, Uint8Array>, errorCode: number): void {
     if (this.#state !== 'CompletingRebalance' || this.#generation !== generation) return;
     if (errorCode !== NONE) {
-      for (const each of this.#members.all) this.#answerSync(each, unsynced(errorCode));
+      for (const each of this.#members.all) this.#respondToSync(each, unsynced(errorCode));
       this.rebalance();
       return;
     }
-    for (const each of this.#members.all) Object.assign(each, { assignment: dealt.get(each.memberId) ?? noBytes });
+    for (const each of this.#members.all)
+      Object.assign(each, { assignment: assignments.get(each.memberId) ?? noBytes });
     this.#enter('Stable');
-    for (const each of this.#members.all) this.#answerSync(each, this.#synced(each));
+    for (const each of this.#members.all) this.#respondToSync(each, this.#synced(each));
     this.#arm();
   }
 
-  /** A sign of life. Its answer tells a member that it has to join again. */
+  /** The returned error code tells the member when to rejoin. */
   heartbeat(identity: MemberIdentity, generation: number): number {
     this.removeExpired();
     const member = this.#check(identity, generation);
@@ -259,7 +259,7 @@ export class ClassicGroup {
     return this.#state === 'PreparingRebalance' ? REBALANCE_IN_PROGRESS : NONE;
   }
 
-  /** With the instance alone a static member can be removed by others. */
+  /** A static member can be removed by instance ID alone. */
   leave(identity: MemberIdentity): number {
     this.removeExpired();
     if (this.#promisedIds.delete(identity.memberId)) {
@@ -275,7 +275,7 @@ export class ClassicGroup {
     return NONE;
   }
 
-  /** Whether a commit counts. Without members anybody may commit who claims to be none, and in a transaction always. */
+  /** Validates an offset commit. A non-member may commit to an empty group, and always within a transaction. */
   checkCommit(identity: MemberIdentity, generation: number, isTransactional = false): number {
     this.removeExpired();
     const isNobody = generation < 0 && identity.memberId === '' && identity.instanceId === null;
@@ -286,36 +286,36 @@ export class ClassicGroup {
     return this.#state === 'CompletingRebalance' && !isTransactional ? REBALANCE_IN_PROGRESS : NONE;
   }
 
-  /** Another coordinates the group now, or it has become one of another kind: who waits is told so. */
+  /** The coordinator moved or the group changed protocol: fails all waiting requests. */
   end(errorCode: number): void {
     this.#stopTimer();
     for (const member of this.#members.all) {
       const { joining } = member;
       member.joining = null;
       joining?.(unjoined(errorCode, member.memberId));
-      this.#answerSync(member, unsynced(errorCode));
+      this.#respondToSync(member, unsynced(errorCode));
     }
   }
 
-  /** As it goes into the log, with what is dealt now. */
-  stored(dealt: ReadonlyMap<string, Uint8Array> | null = null): StoredClassicGroup {
+  /** The state to persist, with the new assignments. */
+  stored(assignments: ReadonlyMap<string, Uint8Array> | null = null): StoredClassicGroup {
     return {
       kind: 'classic',
       protocolType: this.#protocolType ?? '',
       protocol: this.#protocol,
       generation: this.#generation,
       leader: this.#leader,
-      members: this.#members.stored(dealt),
+      members: this.#members.stored(assignments),
       sinceMs: this.#surroundings.runtime.wallClockMs(),
     };
   }
 
   // ---- rebalancing
 
-  /** All members have to join again. */
+  /** Requires all members to rejoin. */
   rebalance(): void {
     if (this.#state !== 'PreparingRebalance') {
-      for (const member of this.#members.all) this.#answerSync(member, unsynced(REBALANCE_IN_PROGRESS));
+      for (const member of this.#members.all) this.#respondToSync(member, unsynced(REBALANCE_IN_PROGRESS));
       this.#enter('PreparingRebalance');
       this.#mustSync.clear();
       this.#rebalanceEndsMs = this.#nowMs + this.#members.rebalanceTimeoutMs;
@@ -356,7 +356,7 @@ export class ClassicGroup {
     for (const member of gone) {
       this.#members.remove(member);
       this.#mustSync.delete(member.memberId);
-      this.#answerSync(member, unsynced(UNKNOWN_MEMBER_ID));
+      this.#respondToSync(member, unsynced(UNKNOWN_MEMBER_ID));
     }
     if (!this.#members.has(this.#leader))
       this.#leader = this.#members.size > 0 ? this.#surroundings.nextLeader(this.memberIds) : '';
@@ -378,7 +378,7 @@ export class ClassicGroup {
     member.expiresMs = this.#nowMs + member.sessionTimeoutMs;
   }
 
-  /** Members whose time is over go; a rebalance that lasts too long goes on without those who did not join, but for static ones. */
+  /** Removes expired members. After the rebalance timeout, also removes dynamic members that have not rejoined. */
   removeExpired(): void {
     const nowMs = this.#nowMs;
     for (const [id, expiresMs] of this.#promisedIds) if (expiresMs <= nowMs) this.#promisedIds.delete(id);
@@ -399,7 +399,7 @@ export class ClassicGroup {
     this.#arm();
   }
 
-  /** Wakes up for those who wait, when the next of the others may have died. */
+  /** While requests are waiting, sets a timer for the next member's expiry. */
   #arm(): void {
     this.#stopTimer();
     const members = this.#members.all;
@@ -416,7 +416,7 @@ export class ClassicGroup {
     this.#timer = null;
   }
 
-  // ---- answers
+  // ---- responses
 
   #nextId({ clientId, instanceId }: JoinRequest): string {
     return this.#surroundings.nextMemberId(instanceId ?? clientId);
@@ -437,7 +437,7 @@ export class ClassicGroup {
     return typeof member === 'number' || generation === this.#generation ? member : ILLEGAL_GENERATION;
   }
 
-  #joined({ memberId }: LiveMember): JoinAnswer {
+  #joined({ memberId }: LiveMember): JoinResponse {
     const members = memberId === this.#leader ? this.#members.all : [];
     return {
       errorCode: NONE,
@@ -455,21 +455,21 @@ export class ClassicGroup {
     };
   }
 
-  #synced({ assignment }: LiveMember): SyncAnswer {
+  #synced({ assignment }: LiveMember): SyncResponse {
     return { errorCode: NONE, protocolType: this.#protocolType, protocol: this.#protocol, assignment };
   }
 
-  #answerSync(member: LiveMember, answer: SyncAnswer): void {
+  #respondToSync(member: LiveMember, response: SyncResponse): void {
     const { syncing } = member;
     member.syncing = null;
     if (syncing === null) return;
     this.#touch(member);
-    syncing(answer);
+    syncing(response);
   }
 }
 
 const timeoutsOf = ({ sessionTimeoutMs, rebalanceTimeoutMs }: JoinRequest) => ({
   sessionTimeoutMs,
-  // Members of old versions have one time for both.
+  // Old versions have no separate rebalance timeout.
   rebalanceTimeoutMs: rebalanceTimeoutMs < 0 ? sessionTimeoutMs : rebalanceTimeoutMs,
 });

@@ -2,13 +2,13 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   electProtocol,
   type GroupProtocol,
-  type JoinAnswer,
+  type JoinResponse,
   type MemberIdentity,
   noBytes,
-  type SyncAnswer,
+  type SyncResponse,
 } from './classic-messages.ts';
 
-/** A member, as the group's log has it. */
+/** A member's persisted state. */
 export interface ClassicMember extends MemberIdentity {
   readonly clientId: string;
   readonly sessionTimeoutMs: number;
@@ -17,30 +17,30 @@ export interface ClassicMember extends MemberIdentity {
   readonly assignment: Uint8Array;
 }
 
-/** What outlives the coordinator: the group as it was when its partitions were dealt last, or when it became empty. */
+/** A group's persisted state: as of its last assignment, or when it became empty. */
 export interface StoredClassicGroup {
   readonly kind: 'classic';
-  /** Empty: offsets were committed, and nobody ever joined. */
+  /** Empty if offsets were committed but no member ever joined. */
   readonly protocolType: string;
   readonly protocol: string | null;
   readonly generation: number;
   readonly leader: string;
   readonly members: readonly ClassicMember[];
-  /** When it became what it is. */
+  /** The time of the last state change. */
   readonly sinceMs: number;
 }
 
-/** A member with what its log does not have. */
+/** A member with its in-memory state. */
 export interface LiveMember extends ClassicMember {
-  /** Without a sign of life until then it is taken for dead. One that waits for an answer is alive. */
+  /** Session deadline. A member that is waiting for a response does not expire. */
   expiresMs: number;
-  joining: ((answer: JoinAnswer) => void) | null;
-  syncing: ((answer: SyncAnswer) => void) | null;
+  joining: ((response: JoinResponse) => void) | null;
+  syncing: ((response: SyncResponse) => void) | null;
 }
 
 export const isWaiting = ({ joining, syncing }: LiveMember): boolean => joining !== null || syncing !== null;
 
-/** The members of a classic group, in the order in which they came. */
+/** The members of a classic group, in join order. */
 export class ClassicMembers {
   readonly #byId = new Map<string, LiveMember>();
 
@@ -60,7 +60,7 @@ export class ClassicMembers {
     return this.all.filter(({ joining }) => joining !== null);
   }
 
-  /** The longest time that one of them wants to have for joining again. */
+  /** The largest rebalance timeout among the members. */
   get rebalanceTimeoutMs(): number {
     return Math.max(...this.all.map((member) => member.rebalanceTimeoutMs));
   }
@@ -88,7 +88,7 @@ export class ClassicMembers {
     return (instanceId === null ? this.#byId.get(memberId) : instance) ?? protocolErrorCodes.UNKNOWN_MEMBER_ID;
   }
 
-  /** Whether all of them know one of the protocols. */
+  /** Whether one of the protocols is supported by all members. */
   canAll(protocols: readonly GroupProtocol[]): boolean {
     return protocols.some(({ name }) =>
       this.all.every((member) => member.protocols.some((known) => known.name === name)),
@@ -99,11 +99,11 @@ export class ClassicMembers {
     return electProtocol(this.all.map(({ protocols }) => protocols.map(({ name }) => name)));
   }
 
-  /** As they go into the log, with what is dealt now; null: as it was. */
-  stored(dealt: ReadonlyMap<string, Uint8Array> | null): ClassicMember[] {
+  /** The members to persist, with new assignments, or with their current ones if null. */
+  stored(assignments: ReadonlyMap<string, Uint8Array> | null): ClassicMember[] {
     return this.all.map(({ joining, syncing, expiresMs, ...member }) => ({
       ...member,
-      assignment: dealt === null ? member.assignment : (dealt.get(member.memberId) ?? noBytes),
+      assignment: assignments === null ? member.assignment : (assignments.get(member.memberId) ?? noBytes),
     }));
   }
 }

@@ -1,10 +1,10 @@
-/** A way to deal the partitions that a member knows, with what the leader must know of the member for it. */
+/** An assignment protocol that a member supports, with the member's metadata for it. */
 export interface GroupProtocol {
   readonly name: string;
   readonly metadata: Uint8Array;
 }
 
-/** Who speaks: an id that the coordinator gave, and for a static member the name of its instance (KIP-345). */
+/** A coordinator-assigned member ID and, for a static member, its instance ID (KIP-345). */
 export interface MemberIdentity {
   /** Empty: a new member, or one that has restarted. */
   readonly memberId: string;
@@ -13,9 +13,9 @@ export interface MemberIdentity {
 
 export interface JoinRequest extends MemberIdentity {
   readonly clientId: string;
-  /** Whether a new member first gets its id and then joins with it, so that one whose answer was lost leaves nobody behind (KIP-394). */
+  /** Whether a new member must first obtain its ID, so that a lost response leaves no orphaned member (KIP-394). */
   readonly needsId: boolean;
-  /** Whether a leader that restarted can be told that nothing has to be dealt (KIP-814). */
+  /** Whether a restarted leader supports skipping the assignment (KIP-814). */
   readonly canSkipAssignment: boolean;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
@@ -24,16 +24,16 @@ export interface JoinRequest extends MemberIdentity {
   readonly protocols: readonly GroupProtocol[];
 }
 
-export interface JoinAnswer {
+export interface JoinResponse {
   readonly errorCode: number;
   readonly memberId: string;
   readonly generation: number;
   readonly protocolType: string | null;
   readonly protocol: string | null;
   readonly leader: string;
-  /** Whether the leader is to leave the partitions as they are dealt. */
+  /** Whether the leader must keep the current assignment. */
   readonly skipAssignment: boolean;
-  /** Told to the leader only, who deals the partitions. */
+  /** Sent only to the leader, which computes the assignment. */
   readonly members: readonly (MemberIdentity & { readonly metadata: Uint8Array })[];
 }
 
@@ -41,11 +41,11 @@ export interface SyncRequest extends MemberIdentity {
   readonly generation: number;
   readonly protocolType: string | null;
   readonly protocol: string | null;
-  /** The leader's decision; of others nothing. */
+  /** Empty except from the leader. */
   readonly assignments: readonly { readonly memberId: string; readonly assignment: Uint8Array }[];
 }
 
-export interface SyncAnswer {
+export interface SyncResponse {
   readonly errorCode: number;
   readonly protocolType: string | null;
   readonly protocol: string | null;
@@ -54,7 +54,7 @@ export interface SyncAnswer {
 
 export const noBytes = new Uint8Array();
 
-export const unjoined = (errorCode: number, memberId: string): JoinAnswer => ({
+export const unjoined = (errorCode: number, memberId: string): JoinResponse => ({
   errorCode,
   memberId,
   generation: -1,
@@ -65,7 +65,7 @@ export const unjoined = (errorCode: number, memberId: string): JoinAnswer => ({
   members: [],
 });
 
-export const unsynced = (errorCode: number): SyncAnswer => ({
+export const unsynced = (errorCode: number): SyncResponse => ({
   errorCode,
   protocolType: null,
   protocol: null,
@@ -83,8 +83,8 @@ export function areEqual(some: readonly GroupProtocol[], others: readonly GroupP
 }
 
 /**
- * Each member votes for the first of its protocols that all of them know; the most votes win. With as many votes for another it is the order
- * of Kafka's hash table; by name gives the same for `range` and `roundrobin`.
+ * Each member votes for its first protocol that all members support. Kafka breaks ties by hash table order; ordering by
+ * name gives the same result for `range` and `roundrobin`.
  */
 export function electProtocol(preferences: readonly (readonly string[])[]): string {
   const votes = new Map<string, number>();

@@ -1,20 +1,20 @@
 import type { PartitionName } from '../config/partition-name.ts';
 
-/** How far a group is in a partition: the offset of the next record to process, and what the client wrote beside it. */
+/** A committed offset (the next record to process) and its metadata. */
 export interface CommittedOffset {
   readonly offset: number;
-  /** -1: the client did not say. */
+  /** -1 if the client did not specify it. */
   readonly leaderEpoch: number;
   readonly metadata: string;
   readonly committedMs: number;
-  /** Null: when the group's offsets expire. */
+  /** Null: expires with the group's offsets. */
   readonly expiresMs: number | null;
-  /** The topic that it was committed for: another one may have the name now. */
+  /** The topic's ID at commit time, in case it is recreated. */
   readonly topicId: string;
 }
 
 interface Kept extends CommittedOffset {
-  /** Where the commit is in the log: a transaction that ends later may bring an older one. */
+  /** The commit record's offset: a transaction that ends later may contain an older commit. */
   readonly logOffset: number;
 }
 
@@ -27,13 +27,13 @@ const nameOf = (key: string): PartitionName => {
   return { topic: key.slice(0, at), partition: Number(key.slice(at + 1)) };
 };
 
-/** What the groups of one partition of `__consumer_offsets` committed, as its log says. */
+/** The committed offsets in one partition of `__consumer_offsets`. */
 export class CommittedOffsets {
   readonly #byGroup = new Map<string, ByPartition>();
-  /** Of transactions that are open, by producer id: they count when it commits. */
+  /** Pending transactional offsets by producer ID, applied on commit. */
   readonly #open = new Map<bigint, Map<string, ByPartition>>();
 
-  /** Null: it was taken back. `producerId` is that of an open transaction. */
+  /** Null deletes the offset. `producerId` identifies an open transaction. */
   commit(
     groupId: string,
     name: PartitionName,
@@ -70,12 +70,12 @@ export class CommittedOffsets {
     return [...this.#open.values()].some((byGroup) => byGroup.get(groupId)?.has(keyOf(name)));
   }
 
-  /** Whether a group has any, those of open transactions included. */
+  /** Whether a group has any offsets, including pending ones. */
   has(groupId: string): boolean {
     return this.#byGroup.has(groupId) || [...this.#open.values()].some((byGroup) => byGroup.has(groupId));
   }
 
-  /** Whether all that is in the log is decided. */
+  /** Whether no transaction is open. */
   get isSettled(): boolean {
     return this.#open.size === 0;
   }

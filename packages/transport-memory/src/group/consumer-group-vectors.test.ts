@@ -9,7 +9,7 @@ const { scripts } = JSON.parse(readFileSync(file, 'utf8')) as {
   scripts: { seed: number; theme: string; steps: Recorded[] }[];
 };
 
-it.each(scripts)('script $seed, $theme, gets the answers of Kafka 4.1', async ({ steps }) => {
+it.each(scripts)('script $seed, $theme, gets the responses of Kafka 4.1', async ({ steps }) => {
   const { runtime, ask, settle } = askInVirtualTime({ t: { partitions: 5 }, u: { partitions: 2 } });
   const player = new GroupScriptPlayer('group', ask, settle);
   for (const [index, [operation, args, answer]] of steps.entries()) {

@@ -2,12 +2,12 @@ import { type Assignment, areSame, noPartitions } from './assignment.ts';
 import { areEqual, type GroupProtocol } from './classic-messages.ts';
 
 /**
- * How far a member is with its assignment. `unrevoked`: it has to give partitions back before it goes on. `unreleased`: it waits for partitions
- * that another member has not given back.
+ * A member's reconciliation state. `unrevoked`: it must revoke partitions first. `unreleased`: it is waiting for
+ * partitions that another member has not revoked yet.
  */
 export type MemberState = 'stable' | 'unrevoked' | 'unreleased';
 
-/** A member of a consumer group, as its coordinator keeps it. Never changed: each change makes another. */
+/** The coordinator's state for a consumer group member. Immutable. */
 export interface ConsumerMember {
   readonly memberId: string;
   readonly instanceId: string | null;
@@ -18,39 +18,39 @@ export interface ConsumerMember {
   readonly regex: string;
   readonly rebalanceTimeoutMs: number;
   readonly assignor: string | null;
-  /** Of a member that speaks the classic protocol. */
+  /** Set for a member that uses the classic protocol. */
   readonly classic: { readonly sessionTimeoutMs: number; readonly protocols: readonly GroupProtocol[] } | null;
-  /** Zero before it has joined; -2 for a static member that is away. */
+  /** 0 before joining; -2 for a static member that has left temporarily. */
   readonly epoch: number;
   readonly previousEpoch: number;
   readonly state: MemberState;
   readonly assigned: Assignment;
-  /** What it has to give back. */
+  /** Partitions pending revocation. */
   readonly revoking: Assignment;
 }
 
-/** The topics that a pattern stood for when it was looked at. */
+/** The topics that a regex matched when it was last resolved. */
 export interface ResolvedRegex {
   readonly topics: readonly string[];
-  /** Counts the topics that were made until then. */
+  /** The number of topics created up to then. */
   readonly version: number;
   readonly resolvedMs: number;
 }
 
-/** A consumer group of KIP-848, in which the coordinator deals the partitions. Never changed: each request that changes something makes another. */
+/** A KIP-848 consumer group, in which the coordinator assigns the partitions. Immutable. */
 export interface ConsumerGroup {
   readonly kind: 'consumer';
   readonly groupId: string;
-  /** Counts the changes after which the partitions have to be dealt anew. */
+  /** Incremented by each change that requires a new assignment. */
   readonly epoch: number;
-  /** The epoch for which they were dealt last. */
+  /** The group epoch of the current target assignment. */
   readonly assignmentEpoch: number;
-  /** Stands for the topics that the group subscribed to, as they were: whether they exist, and how many partitions they have. */
+  /** A hash of the subscribed topics' existence and partition counts. */
   readonly metadataHash: number;
-  /** Whether that was looked at since one of the topics changed, and since this coordinator took over. */
+  /** Whether the hash was refreshed since the last topic change or coordinator failover. */
   readonly isMetadataFresh: boolean;
   readonly members: ReadonlyMap<string, ConsumerMember>;
-  /** What each member is to have. */
+  /** Target assignments by member. */
   readonly targets: ReadonlyMap<string, Assignment>;
   readonly regexes: ReadonlyMap<string, ResolvedRegex>;
 }
@@ -105,7 +105,7 @@ export function withMember(group: ConsumerGroup, member: ConsumerMember): Consum
   return { ...group, members: new Map(group.members).set(member.memberId, member) };
 }
 
-/** The old one where nothing has changed, so that nothing is written. */
+/** Returns `old` if nothing changed, so that no record is written. */
 export function unlessSame(old: ConsumerMember, next: ConsumerMember): ConsumerMember {
   const { topics, classic, assigned, revoking, ...rest } = next;
   const isSame =
@@ -118,11 +118,11 @@ export function unlessSame(old: ConsumerMember, next: ConsumerMember): ConsumerM
   return isSame ? old : next;
 }
 
-/** The topics that a member gets partitions of, sorted, whether they exist or not. */
+/** A member's subscribed topics, sorted, including those that do not exist. */
 export function subscriptionOf({ regexes }: ConsumerGroup, { topics, regex }: ConsumerMember): string[] {
   return [...new Set([...topics, ...(regexes.get(regex)?.topics ?? [])])].sort();
 }
 
-/** Partitions that a member has, or is still giving back. */
+/** Partitions that the members own or are still revoking. */
 export const heldBy = (members: Iterable<ConsumerMember>): Assignment =>
   new Set([...members].flatMap(({ assigned, revoking }) => [...assigned, ...revoking]));

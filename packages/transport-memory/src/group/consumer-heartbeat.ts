@@ -1,18 +1,18 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { type Assignment, areSame, isWithin, noPartitions } from './assignment.ts';
 import { type ConsumerGroup, type ConsumerMember, findInstance, newMember, withMember } from './consumer-group.ts';
-import { dealAndReconcile, heldIn, type TopicDirectory, takePlace } from './dealing.ts';
 import { changeRegex, parseRegex } from './regexes.ts';
+import { assignAndReconcile, heldIn, type TopicDirectory, takePlace } from './target-assignment.ts';
 
-/** What a member says; null for what is as it was. */
+/** A ConsumerGroupHeartbeat request; null fields are unchanged. */
 export interface HeartbeatRequest {
   readonly memberId: string;
-  /** 0: it joins. -1: it leaves. -2: a static member leaves, and will be back. */
+  /** 0 to join, -1 to leave, -2 for a static member that leaves temporarily. */
   readonly memberEpoch: number;
   readonly instanceId: string | null;
   readonly rackId: string | null;
   readonly clientId: string;
-  /** -1: as it was. */
+  /** -1: unchanged. */
   readonly rebalanceTimeoutMs: number;
   readonly topics: readonly string[] | null;
   readonly regex: string | null;
@@ -20,17 +20,17 @@ export interface HeartbeatRequest {
   readonly owned: Assignment | null;
 }
 
-export interface HeartbeatAnswer {
+export interface HeartbeatResponse {
   readonly errorCode: number;
   readonly errorMessage: string | null;
   readonly memberId: string | null;
   readonly memberEpoch: number;
-  /** Null: as it was. */
+  /** Null: unchanged. */
   readonly assignment: Assignment | null;
 }
 
-/** What becomes of the group, and what the member hears; or an error, which changes nothing. */
-export type Decision<A> = { readonly group: ConsumerGroup; readonly answer: A } | number;
+/** The new group state and the response, or an error that changes nothing. */
+export type Decision<A> = { readonly group: ConsumerGroup; readonly response: A } | number;
 
 const {
   FENCED_INSTANCE_ID,
@@ -44,13 +44,13 @@ const {
 export const leaves = -1;
 export const goesAway = -2;
 
-/** A sign of life of a member that stays or joins. */
+/** Handles the heartbeat of a joining or existing member. */
 export function heartbeat(
   group: ConsumerGroup,
   request: HeartbeatRequest,
   topics: TopicDirectory,
   nowMs: number,
-): Decision<HeartbeatAnswer> & ({ readonly mustResolve: boolean } | number) {
+): Decision<HeartbeatResponse> & ({ readonly mustResolve: boolean } | number) {
   const found = findMember(group, request);
   if (typeof found === 'number') return found;
   const before = found.member;
@@ -69,7 +69,7 @@ export function heartbeat(
   if (hasNewRegex && parseRegex(after.regex) === null) return INVALID_REGULAR_EXPRESSION;
   const { regexes, isChange, mustResolve } = changeRegex(found.group, before, after, topics, nowMs);
   const hasChanged = group.epoch === 0 || isChange || before.topics.join() !== after.topics.join();
-  const next = dealAndReconcile(
+  const next = assignAndReconcile(
     { ...found.group, regexes },
     after,
     { isChange: hasChanged, held: heldIn(group), owned: request.owned },
@@ -78,10 +78,10 @@ export function heartbeat(
   const { memberId, epoch, assigned } = next.members.get(after.memberId)!;
   const isFull =
     request.rebalanceTimeoutMs !== -1 && request.owned !== null && (request.topics !== null || request.regex !== null);
-  const isTold = request.memberEpoch === 0 || isFull || !areSame(assigned, before.assigned);
-  const assignment = isTold ? assigned : null;
-  const answer = { errorCode: NONE, errorMessage: null, memberId, memberEpoch: epoch, assignment };
-  return { group: next, answer, mustResolve };
+  const sendsAssignment = request.memberEpoch === 0 || isFull || !areSame(assigned, before.assigned);
+  const assignment = sendsAssignment ? assigned : null;
+  const response = { errorCode: NONE, errorMessage: null, memberId, memberEpoch: epoch, assignment };
+  return { group: next, response, mustResolve };
 }
 
 function findMember(
@@ -105,13 +105,13 @@ function findMember(
   return isAtEpoch(member, memberEpoch, owned) ? { group, member } : FENCED_MEMBER_EPOCH;
 }
 
-/** One whose last answer was lost comes with the epoch before, and has no more than it was told since. */
+/** After a lost response a member sends its previous epoch, which is valid if it owns only assigned partitions. */
 function isAtEpoch(member: ConsumerMember, epoch: number, owned: Assignment | null): boolean {
   if (epoch === member.epoch) return true;
   return epoch < member.epoch && epoch === member.previousEpoch && owned !== null && isWithin(owned, member.assigned);
 }
 
-/** Who leaves: the member, or an error. */
+/** Returns the leaving member, or an error code. */
 export function findLeaving(
   group: ConsumerGroup,
   { memberId, instanceId }: Pick<HeartbeatRequest, 'memberId' | 'instanceId'>,
@@ -122,7 +122,7 @@ export function findLeaving(
   return instance.memberId === memberId ? instance : FENCED_INSTANCE_ID;
 }
 
-/** A static member keeps its partitions while it is away, as long as its session lasts. */
+/** A static member that leaves temporarily keeps its partitions until its session expires. */
 export function setAway(group: ConsumerGroup, member: ConsumerMember): ConsumerGroup {
   return withMember(group, { ...member, epoch: goesAway, revoking: noPartitions });
 }

@@ -3,18 +3,18 @@ import { type Assignment, byTopic, noPartitions, toAssignment } from './assignme
 import type { ClassicMember, StoredClassicGroup } from './classic-members.ts';
 import { electProtocol, type GroupProtocol } from './classic-messages.ts';
 import { type ConsumerGroup, type ConsumerMember, newConsumerGroup, newMember } from './consumer-group.ts';
-import { hashOfTopics, type TopicDirectory } from './dealing.ts';
+import { hashOfTopics, type TopicDirectory } from './target-assignment.ts';
 
 export const consumerProtocolType = 'consumer';
 
-/** What a member of the classic protocol says of itself to the one that deals the partitions. */
+/** A classic member's subscription. */
 export interface Subscription {
   readonly topics: readonly string[];
   readonly owned: Assignment;
   readonly rackId: string | null;
 }
 
-/** Null when it is not what consumers write. */
+/** Null if the metadata is not in the consumer protocol's format. */
 export function readSubscription(protocol: GroupProtocol, topics: TopicDirectory): Subscription | null {
   try {
     return decodeSubscription(protocol, topics);
@@ -24,13 +24,15 @@ export function readSubscription(protocol: GroupProtocol, topics: TopicDirectory
   }
 }
 
-/** @throws {MalformedMessageError} when it is not what consumers write. */
+/** @throws {MalformedMessageError} if the metadata is not in the consumer protocol's format. */
 function decodeSubscription({ metadata }: GroupProtocol, topics: TopicDirectory): Subscription {
   const { topics: names, ownedPartitions, rackId } = consumerSubscription.decode(metadata);
   return { topics: [...new Set(names)].sort(), owned: toIds(ownedPartitions, topics), rackId: rackId || null };
 }
 
-/** Whether a member of a classic group subscribes to a topic. One that says what no consumer writes may: its offsets are kept. */
+/**
+ * Whether a classic member may subscribe to a topic. Unreadable metadata counts as yes, so that its offsets are kept.
+ */
 export function maySubscribe(member: ClassicMember, topic: string, topics: TopicDirectory): boolean {
   return readSubscription(member.protocols[0]!, topics)?.topics.includes(topic) ?? true;
 }
@@ -48,7 +50,7 @@ function toIds(
 
 const versionOf = ({ metadata }: GroupProtocol): number => Buffer.from(metadata).readInt16BE(0);
 
-/** An assignment as a member of the classic protocol reads it. */
+/** Encodes an assignment for a classic member. */
 export function encodeAssignment(assignment: Assignment, protocol: GroupProtocol, topics: TopicDirectory): Buffer {
   const { min, max } = consumerAssignment.versions;
   return consumerAssignment.encode(Math.max(min, Math.min(max, versionOf(protocol))), {
@@ -59,7 +61,9 @@ export function encodeAssignment(assignment: Assignment, protocol: GroupProtocol
   });
 }
 
-/** The first member of KIP-848 has come: from now on the coordinator deals the partitions. Null where it could not: members deal something else. */
+/**
+ * Upgrades a classic group when its first KIP-848 member joins. Null if the group does not use the consumer protocol.
+ */
 export function toConsumerGroup(
   groupId: string,
   classic: StoredClassicGroup,
@@ -108,7 +112,7 @@ function toConsumerMember(
   };
 }
 
-/** The last member of KIP-848 has gone: those that remain deal the partitions themselves again. */
+/** Downgrades a group to the classic protocol when its last KIP-848 member leaves. */
 export function toClassicGroup(group: ConsumerGroup, topics: TopicDirectory, nowMs: number): StoredClassicGroup {
   const members = [...group.members.values()];
   const protocol = electProtocol(members.map(({ classic }) => classic!.protocols.map(({ name }) => name)));

@@ -3,15 +3,14 @@ import { GroupPartition } from './group-partition.ts';
 import type { ListedGroup } from './group-requests.ts';
 import { GroupShard, type GroupShardSurroundings } from './group-shard.ts';
 
-/** The broker that a coordinator is a part of. */
+/** The broker that hosts a coordinator. */
 export interface GroupCoordinatorProcess {
   readonly brokerId: number;
   readonly isRunning: boolean;
 }
 
 /**
- * Coordinates the groups of those partitions of `__consumer_offsets` that its broker leads. What it decides is in that log, so that the next leader goes
- * on where it was.
+ * Coordinates the groups whose `__consumer_offsets` partition this broker leads. State is persisted there for failover.
  */
 export class GroupCoordinator {
   readonly #process: GroupCoordinatorProcess;
@@ -23,7 +22,7 @@ export class GroupCoordinator {
     this.#surroundings = surroundings;
   }
 
-  /** Takes over the partition's groups whenever its broker becomes the leader. */
+  /** Loads the partition's groups whenever this broker becomes its leader. */
   follow(partition: Partition): void {
     const look = (): void => {
       if (this.#process.isRunning) this.shardOf(partition);
@@ -32,7 +31,7 @@ export class GroupCoordinator {
     look();
   }
 
-  /** The process died: what it knew is in the log. */
+  /** The broker died: only the state in the log survives. */
   die(): void {
     this.#shards.clear();
   }

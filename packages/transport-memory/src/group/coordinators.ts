@@ -12,14 +12,14 @@ import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
 import { GroupCoordinator, type GroupCoordinatorProcess } from './coordinator.ts';
-import type { TopicDirectory } from './dealing.ts';
 import { GroupPartition } from './group-partition.ts';
 import type { GroupShard, GroupShardSurroundings } from './group-shard.ts';
+import type { TopicDirectory } from './target-assignment.ts';
 
-/** A member of a group in this process. */
+/** An in-process group member. */
 export interface Resident {
   readonly memberId: string;
-  /** The group may be another than before, or another broker coordinates it. */
+  /** Called when the group or its coordinator may have changed. */
   look(): void;
 }
 
@@ -27,7 +27,7 @@ export interface Resident {
 const sessionTimeoutMs = 45_000;
 const offsetsRetentionMs = 7 * 24 * 60 * 60 * 1000;
 
-/** The group coordinators of a cluster, one on each broker, and the members in this process that they have. */
+/** A cluster's group coordinators, one per broker, and their in-process members. */
 export class GroupCoordinators {
   readonly #controller: Controller;
   readonly #settings: ClusterSettings;
@@ -37,7 +37,7 @@ export class GroupCoordinators {
   readonly #named = new Map<string, number>();
   readonly #changed = new Set<string>();
   readonly #timers = new Map<string, TimerHandle>();
-  #isTelling = false;
+  #isNotifying = false;
 
   constructor(controller: Controller, settings: ClusterSettings, record: RecordEvent) {
     this.#controller = controller;
@@ -61,7 +61,7 @@ export class GroupCoordinators {
       offsetsRetentionMs: offsetsRetentionMs,
       nextMemberId: (groupId, name) => this.nextMemberId(groupId, name),
       isResident: (groupId, memberId) => this.#residents.get(groupId)?.has(memberId) === true,
-      groupChanged: (groupId) => this.#tell(groupId),
+      groupChanged: (groupId) => this.#notify(groupId),
     };
   }
 
@@ -72,7 +72,7 @@ export class GroupCoordinators {
     return coordinator;
   }
 
-  /** Where a group is kept. The topic is made when the first one is asked for. */
+  /** The group's partition of `__consumer_offsets`, which is created on first use. */
   partitionOf(groupId: string): Partition {
     if (this.#controller.partitionsOf(offsetsTopic).length === 0) {
       this.#controller.createTopic(offsetsTopic, {
@@ -87,7 +87,7 @@ export class GroupCoordinators {
     return this.#controller.partition(offsetsTopic, offsetsPartitionOf(groupId))!;
   }
 
-  /** Broker id; -1 while nobody leads the group's partition. */
+  /** The coordinator's broker ID; -1 if the group's partition has no leader. */
   brokerOf(groupId: string): number {
     return this.partitionOf(groupId).leadership.leader;
   }
@@ -101,14 +101,14 @@ export class GroupCoordinators {
 
   topicChanged(topic: string): void {
     for (const { coordinator } of this.#coordinators.values()) coordinator.topicChanged(topic);
-    for (const groupId of this.#residents.keys()) this.#tell(groupId);
+    for (const groupId of this.#residents.keys()) this.#notify(groupId);
   }
 
   topicNameOf(topicId: string): string | undefined {
     return this.#controller.topicNameOf(topicId);
   }
 
-  /** What the log says when nobody coordinates the group now. */
+  /** Falls back to the log if the group has no coordinator. */
   committed(groupId: string, name: PartitionName): number | null {
     if (this.#controller.partitionsOf(offsetsTopic).length === 0) return null;
     const shard = this.shardOf(groupId);
@@ -118,7 +118,7 @@ export class GroupCoordinators {
     return offsets.find(groupId, name)?.offset ?? null;
   }
 
-  /** Counted for the whole cluster, where Kafka draws a UUID: a new coordinator can't know which ids the last one gave away. */
+  /** A cluster-wide counter replaces Kafka's UUID: a new coordinator cannot know which IDs the previous one issued. */
   nextMemberId(groupId: string, name = groupId): string {
     const count = (this.#named.get(groupId) ?? 0) + 1;
     this.#named.set(groupId, count);
@@ -130,7 +130,7 @@ export class GroupCoordinators {
   enter(groupId: string, resident: Resident): void {
     const residents = this.#residents.get(groupId) ?? new Map();
     this.#residents.set(groupId, residents.set(resident.memberId, resident));
-    this.#tell(groupId);
+    this.#notify(groupId);
   }
 
   leave(groupId: string, { memberId }: Resident): void {
@@ -139,20 +139,20 @@ export class GroupCoordinators {
     if (residents?.size === 0) this.#residents.delete(groupId);
   }
 
-  /** One after the other, until nobody changes the group any more. */
-  #tell(groupId: string): void {
+  /** Notifies members one by one until the group stops changing. */
+  #notify(groupId: string): void {
     this.#changed.add(groupId);
-    if (this.#isTelling) return;
-    this.#isTelling = true;
+    if (this.#isNotifying) return;
+    this.#isNotifying = true;
     for (const changed of this.#changed) {
       this.#changed.delete(changed);
       for (const resident of [...(this.#residents.get(changed)?.values() ?? [])]) resident.look();
-      this.#watchForTheDead(changed);
+      this.#scheduleExpiry(changed);
     }
-    this.#isTelling = false;
+    this.#isNotifying = false;
   }
 
-  /** Whoever waits for a coordinator hears when there is another. */
+  /** Notifies waiting members when the coordinator changes. */
   #followLeader(partition: Partition): void {
     let toldOf = this.#leaderOf(partition);
     partition.watch(() => {
@@ -160,17 +160,17 @@ export class GroupCoordinators {
       if (leader === toldOf) return;
       toldOf = leader;
       for (const groupId of this.#residents.keys())
-        if (offsetsPartitionOf(groupId) === partition.index) this.#tell(groupId);
+        if (offsetsPartitionOf(groupId) === partition.index) this.#notify(groupId);
     });
   }
 
-  /** Another number for each term of a leader; -1 while none is running. */
+  /** A value unique to each leader epoch; -1 if no leader is running. */
   #leaderOf({ leader, leadership }: Partition): number {
     return leader === undefined ? -1 : leadership.leaderEpoch;
   }
 
-  /** Members in this process ask for nothing: somebody has to see for them that another member died. */
-  #watchForTheDead(groupId: string): void {
+  /** In-process members send no heartbeats, so a timer must expire the other members for them. */
+  #scheduleExpiry(groupId: string): void {
     const { runtime } = this.#settings;
     const timer = this.#timers.get(groupId);
     if (timer !== undefined) runtime.cancel(timer);
@@ -181,7 +181,7 @@ export class GroupCoordinators {
     if (endsMs === Number.POSITIVE_INFINITY) return;
     const look = (): void => {
       this.#timers.delete(groupId);
-      this.#tell(groupId);
+      this.#notify(groupId);
     };
     this.#timers.set(groupId, scheduleQuietly(runtime, Math.max(0, endsMs - runtime.monotonicMs()), look));
   }

@@ -30,10 +30,10 @@ import {
   newMember,
 } from './consumer-group.ts';
 
-/** A group, as its log has it. */
+/** A group's persisted state. */
 export type StoredGroup = ConsumerGroup | StoredClassicGroup;
 
-/** The version of a record's key, which says what the record is about. */
+/** The key's version identifies the record type. */
 const about = {
   offset: 1,
   classicGroup: 2,
@@ -45,9 +45,9 @@ const about = {
   regex: 16,
 } as const;
 
-/** In Kafka's order: the place of each is its number in the log. */
+/** In Kafka's order: the index is the persisted value. */
 const memberStates: readonly MemberState[] = ['stable', 'unrevoked', 'unreleased'];
-/** Where clients connect from, as the log and tools show it. */
+/** The client host shown in the log and by tools. */
 export const clientHost = '/127.0.0.1';
 const classicVersion = 4;
 const offsetVersion = 4;
@@ -70,7 +70,7 @@ export function offsetRecord(
   };
 }
 
-/** What has to be written when a group becomes another; null: there is none. */
+/** The records that persist a change to a group; null means that the group does not exist. */
 export function groupRecords(
   groupId: string,
   before: StoredGroup | null,
@@ -165,7 +165,7 @@ function consumerRecords(before: ConsumerGroup, after: ConsumerGroup, isGone: bo
   return records;
 }
 
-/** What a member says of itself, and not how far it is. */
+/** Compares member metadata, ignoring reconciliation state. */
 function isOtherSelf(one: ConsumerMember, other: ConsumerMember): boolean {
   const { epoch, previousEpoch, state, assigned, revoking, ...self } = other;
   return Object.entries(self).some(([name, value]) => one[name as keyof ConsumerMember] !== value);
@@ -199,9 +199,7 @@ export interface OffsetRecord {
   readonly committed: CommittedOffset | null;
 }
 
-/**
- * Reads a record of `__consumer_offsets`: puts what it says of a group into `groups`, and returns what it says of an offset.
- */
+/** Replays a `__consumer_offsets` record: applies group records to `groups` and returns offset records. */
 export function readGroupRecord(
   key: Buffer,
   value: Buffer | null,
@@ -298,7 +296,7 @@ function readConsumer(kind: number, key: Buffer, value: Buffer | null, groups: M
     if (value !== null) change(groupId, () => consumerGroupTargetAssignmentMetadataValue.decode(value));
   } else if (kind === about.consumerGroup) {
     const { groupId } = consumerGroupMetadataKey.decode(key);
-    // It is the last of a group's records: without it there is no group.
+    // This is a group's last tombstone, which deletes the group.
     if (value === null) groups.delete(groupId);
     else {
       const { epoch, metadataHash } = consumerGroupMetadataValue.decode(value);

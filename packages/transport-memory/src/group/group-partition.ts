@@ -12,13 +12,13 @@ const { COORDINATOR_NOT_AVAILABLE, NONE, NOT_COORDINATOR, NOT_LEADER_OR_FOLLOWER
 
 /** Kafka's `offsets.commit.timeout.ms`. */
 const writeTimeoutMs = 5_000;
-/** The log is written anew, with what counts, when it is larger. */
+/** The log is compacted above this size. */
 const compactAtBytesMin = 1024 * 1024;
 
 /** A partition of `__consumer_offsets`, as its leader reads and writes it. */
 export class GroupPartition {
   readonly offsets = new CommittedOffsets();
-  /** The groups as the log has them. */
+  /** The groups as persisted in the log. */
   readonly groups = new Map<string, StoredGroup>();
   readonly #partition: Partition;
   readonly #member: PartitionMember;
@@ -36,12 +36,12 @@ export class GroupPartition {
     this.readOn();
   }
 
-  /** Whether the broker leads the partition as it did when it read the log. */
+  /** Whether the broker is still the leader in the epoch in which it loaded the log. */
   get isCurrent(): boolean {
     return this.#member.believesItLeads && this.#member.view.leaderEpoch === this.#leaderEpoch;
   }
 
-  /** Takes in what is new in the log: commits, and the ends of transactions that others write. */
+  /** Replays new records: commits, and markers written by transaction coordinators. */
   readOn(): void {
     const { log } = this.#member.replica;
     for (const { header, bytes, baseOffset, nextOffset } of log.batchesFrom(this.#readUpTo)) {
@@ -58,7 +58,7 @@ export class GroupPartition {
     }
   }
 
-  /** What is written counts at once; `done` gets an error code when every in-sync replica has it. */
+  /** Records take effect immediately; `done` receives an error code once all in-sync replicas have them. */
   append(records: readonly CoordinatorRecord[], done: (errorCode: number) => void): boolean {
     if (records.length === 0) {
       done(this.isCurrent ? NONE : NOT_COORDINATOR);
@@ -84,14 +84,14 @@ export class GroupPartition {
     return true;
   }
 
-  /** Records as a batch of a transaction, with the numbers that the partition expects. */
+  /** Encodes a transactional batch with the sequence number that the partition expects. */
   encodeInTransaction(records: readonly CoordinatorRecord[], { producerId, epoch }: ProducerIdentity): Buffer {
     const entry = this.#member.replica.findProducer(producerId);
     const baseSequence = entry?.epoch === epoch ? entry.lastSequence + 1 : 0;
     return encodeCoordinatorBatch(records, this.#runtime.wallClockMs(), { producerId, epoch, baseSequence });
   }
 
-  /** Keeps the log from growing for ever. What an open transaction wrote has to stay. */
+  /** Compacts the log, keeping the records of open transactions. */
   #compact(): void {
     const { log } = this.#member.replica;
     if (log.sizeBytes < this.#compactAtBytes || !this.offsets.isSettled) return;

@@ -1,8 +1,8 @@
 import type { ProducerIdentity, ProduceTransaction } from '@sendonce/producer-core/transport';
 import type { PartitionName } from '../config/partition-name.ts';
-import type { JoinAnswer, JoinRequest, MemberIdentity, SyncAnswer, SyncRequest } from './classic-messages.ts';
+import type { JoinRequest, JoinResponse, MemberIdentity, SyncRequest, SyncResponse } from './classic-messages.ts';
 import type { ConsumerGroup } from './consumer-group.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from './consumer-heartbeat.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from './consumer-heartbeat.ts';
 
 export interface OffsetToCommit extends PartitionName {
   readonly offset: number;
@@ -11,14 +11,14 @@ export interface OffsetToCommit extends PartitionName {
 }
 
 export interface CommitRequest extends MemberIdentity {
-  /** The member's epoch, or its generation; -1 for whoever is no member. */
+  /** The member epoch or generation; -1 for a non-member. */
   readonly generation: number;
   readonly offsets: readonly OffsetToCommit[];
-  /** Whether the request is of a version that members of KIP-848 may not use. */
+  /** Whether the request's version is too old for KIP-848 members. */
   readonly isOld: boolean;
-  /** -1: as long as the broker keeps offsets. */
+  /** -1: the broker's default retention. */
   readonly retentionMs: number;
-  /** They count when the transaction commits. */
+  /** If set, the offsets take effect when this transaction commits. */
   readonly transaction?: ProduceTransaction & { readonly identity: ProducerIdentity };
 }
 
@@ -32,12 +32,12 @@ export type GroupRequest = { readonly groupId: string } & (
   | { readonly kind: 'commit'; readonly commit: CommitRequest }
   | {
       readonly kind: 'committed';
-      /** Who asks; null for whoever is no member. */
+      /** Null for a non-member. */
       readonly memberId: string | null;
       readonly memberEpoch: number;
-      /** Null: all that the group committed. */
+      /** Null: all partitions with committed offsets. */
       readonly partitions: readonly PartitionName[] | null;
-      /** Whether an offset that an open transaction may replace is an error. */
+      /** Whether a pending transactional offset is an error (`require_stable`). */
       readonly isStable: boolean;
     }
   | { readonly kind: 'describeConsumer' | 'describeClassic' | 'delete' }
@@ -60,19 +60,19 @@ export interface DescribedClassicGroup {
 }
 
 export type GroupReply =
-  /** An error of the request as a whole. */
+  /** A top-level error. */
   | { readonly kind: 'error'; readonly errorCode: number }
-  | { readonly kind: 'consumerHeartbeat'; readonly answer: HeartbeatAnswer }
-  | { readonly kind: 'join'; readonly joined: JoinAnswer }
-  | { readonly kind: 'sync'; readonly synced: SyncAnswer }
-  /** One for each member that leaves, or each partition of a commit; one alone for a heartbeat. */
+  | { readonly kind: 'consumerHeartbeat'; readonly response: HeartbeatResponse }
+  | { readonly kind: 'join'; readonly joined: JoinResponse }
+  | { readonly kind: 'sync'; readonly synced: SyncResponse }
+  /** One per leaving member or committed partition; a single one for a heartbeat. */
   | { readonly kind: 'errors'; readonly errorCodes: readonly number[] }
   /** -1: nothing was committed. */
   | { readonly kind: 'committed'; readonly offsets: readonly FetchedOffset[] }
   | { readonly kind: 'describedConsumer'; readonly group: ConsumerGroup }
   | { readonly kind: 'describedClassic'; readonly group: DescribedClassicGroup };
 
-/** A group in the list of all. */
+/** An entry of a ListGroups response. */
 export interface ListedGroup {
   readonly groupId: string;
   readonly type: 'classic' | 'consumer';

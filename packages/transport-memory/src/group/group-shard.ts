@@ -4,12 +4,11 @@ import type { RecordEvent } from '../config/events.ts';
 import type { PartitionName } from '../config/partition-name.ts';
 import { ClassicGroup } from './classic-group.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
-import { type JoinAnswer, type JoinRequest, unjoined, unsynced } from './classic-messages.ts';
+import { type JoinRequest, type JoinResponse, unjoined, unsynced } from './classic-messages.ts';
 import type { CommittedOffset } from './committed-offsets.ts';
 import { type ConsumerGroup, newConsumerGroup, stateOf, subscriptionOf } from './consumer-group.ts';
-import type { HeartbeatAnswer, HeartbeatRequest } from './consumer-heartbeat.ts';
+import type { HeartbeatRequest, HeartbeatResponse } from './consumer-heartbeat.ts';
 import { consumerProtocolType, maySubscribe, toConsumerGroup } from './conversion.ts';
-import type { TopicDirectory } from './dealing.ts';
 import { groupRecords, offsetRecord, type StoredGroup } from './group-log.ts';
 import type { GroupPartition } from './group-partition.ts';
 import type {
@@ -20,8 +19,9 @@ import type {
   ListedGroup,
   OffsetToCommit,
 } from './group-requests.ts';
-import { explain, findFlaw, noConsumerGroup, type Refusal } from './heartbeat-refusals.ts';
+import { explain, type HeartbeatError, noConsumerGroup, validateHeartbeat } from './heartbeat-errors.ts';
 import { LiveConsumerGroup } from './live-consumer-group.ts';
+import type { TopicDirectory } from './target-assignment.ts';
 
 export interface GroupShardSurroundings {
   readonly runtime: Runtime;
@@ -31,7 +31,7 @@ export interface GroupShardSurroundings {
   readonly offsetsRetentionMs: number;
   readonly nextMemberId: (groupId: string, name: string) => string;
   readonly isResident: (groupId: string, memberId: string) => boolean;
-  /** The group is another than before: its members in this process look what they have now. */
+  /** Notifies the group's in-process members of a change. */
   readonly groupChanged: (groupId: string) => void;
 }
 
@@ -52,7 +52,7 @@ const {
 } = protocolErrorCodes;
 
 const metadataCharactersMax = 4096;
-/** Requests about members: anybody else may ask about the group without a name, as old clients do. */
+/** Requests that require a group ID. Others accept an empty one, which old clients send. */
 const needsName: readonly GroupRequest['kind'][] = ['join', 'sync', 'heartbeat', 'leave', 'deleteOffsets'];
 
 /** The groups of one partition of `__consumer_offsets`, while a broker leads it. */
@@ -70,7 +70,7 @@ export class GroupShard {
     }
   }
 
-  /** Another broker leads now: who waits here has to ask there. */
+  /** Leadership moved: fails waiting requests so that clients find the new coordinator. */
   end(): void {
     for (const group of this.#groups.values()) if (group.kind === 'classic') group.end(NOT_COORDINATOR);
   }
@@ -84,7 +84,7 @@ export class GroupShard {
     }
   }
 
-  /** Whoever committed without being a member has a group all the same. */
+  /** Offsets committed by a non-member also create a group. */
   find(groupId: string): LiveGroup | undefined {
     this.#groups.get(groupId)?.removeExpired();
     const hasOffsets = this.log.offsets.has(groupId);
@@ -110,7 +110,8 @@ export class GroupShard {
       return;
     }
     const group = this.find(groupId);
-    if (kind === 'consumerHeartbeat') this.#heartbeat(groupId, request.heartbeat, (answer) => done({ kind, answer }));
+    if (kind === 'consumerHeartbeat')
+      this.#heartbeat(groupId, request.heartbeat, (response) => done({ kind, response }));
     else if (kind === 'join') this.#join(groupId, request.join, (joined) => done({ kind, joined }));
     else if (kind === 'sync') {
       if (group === undefined) done({ kind, synced: unsynced(UNKNOWN_MEMBER_ID) });
@@ -140,10 +141,10 @@ export class GroupShard {
 
   // ---- groups
 
-  #join(groupId: string, request: JoinRequest, done: (answer: JoinAnswer) => void): void {
+  #join(groupId: string, request: JoinRequest, done: (response: JoinResponse) => void): void {
     const group = this.find(groupId);
     if (group?.kind === 'consumer' && isEmpty(group)) {
-      // Without members it is of no protocol: the first one decides.
+      // An empty group has no protocol: its first member decides.
       this.#replace(groupId, null, () => {});
       this.#groups.delete(groupId);
     }
@@ -152,27 +153,32 @@ export class GroupShard {
     else (live ?? this.#addClassic(groupId)).join(request, done);
   }
 
-  #heartbeat(groupId: string, request: HeartbeatRequest, done: (answer: HeartbeatAnswer) => void): void {
-    const refuse = (refusal: Refusal): void => done({ ...refusal, memberId: null, memberEpoch: 0, assignment: null });
-    const ask = (asked: LiveConsumerGroup): void =>
-      asked.heartbeat(request, (answer) => {
-        const { errorCode } = answer;
-        done(errorCode === NONE ? answer : { ...answer, errorMessage: explain(errorCode, request, asked.state) });
+  #heartbeat(groupId: string, request: HeartbeatRequest, done: (response: HeartbeatResponse) => void): void {
+    const refuse = (refusal: HeartbeatError): void =>
+      done({ ...refusal, memberId: null, memberEpoch: 0, assignment: null });
+    const sendTo = (consumerGroup: LiveConsumerGroup): void =>
+      consumerGroup.heartbeat(request, (response) => {
+        const { errorCode } = response;
+        done(
+          errorCode === NONE
+            ? response
+            : { ...response, errorMessage: explain(errorCode, request, consumerGroup.state) },
+        );
       });
-    const flaw = findFlaw(groupId, request);
+    const flaw = validateHeartbeat(groupId, request);
     if (flaw !== null) {
       refuse(flaw);
       return;
     }
     const group = this.find(groupId);
     const isJoining = request.memberEpoch === 0;
-    if (group?.kind === 'consumer') ask(group);
+    if (group?.kind === 'consumer') sendTo(group);
     else if (!isJoining) refuse(noConsumerGroup(groupId, group !== undefined, request));
     else if (group === undefined || isEmpty(group)) {
       const made = this.#makeConsumer(newConsumerGroup(groupId));
       if (group !== undefined) this.#replace(groupId, null, () => {});
       this.#groups.set(groupId, made);
-      ask(made);
+      sendTo(made);
       if (made.state.epoch === 0) this.#groups.delete(groupId);
     } else {
       const upgraded = toConsumerGroup(groupId, group.stored(), this.#surroundings.topics);
@@ -184,7 +190,7 @@ export class GroupShard {
       const made = this.#makeConsumer(upgraded);
       this.#replace(groupId, upgraded, () => {});
       this.#groups.set(groupId, made);
-      ask(made);
+      sendTo(made);
     }
   }
 
@@ -230,7 +236,10 @@ export class GroupShard {
     return live;
   }
 
-  /** Writes what becomes of a group; null: it is gone. `apply` is called when that counts, which it does at once. */
+  /**
+   * Persists a group's new state, or its deletion if null. `apply` is called as soon as it takes effect, before
+   * replication.
+   */
   #replace(
     groupId: string,
     after: StoredGroup | null,
@@ -254,7 +263,7 @@ export class GroupShard {
 
   // ---- offsets
 
-  /** Whether a commit counts, and for which partitions: an error code for each. */
+  /** Validates a commit and returns an error code per partition. */
   checkCommit(groupId: string, { generation, isOld, transaction, offsets, ...identity }: CommitRequest): number[] {
     const group = this.find(groupId);
     const isTransactional = transaction !== undefined;
@@ -293,12 +302,12 @@ export class GroupShard {
     this.log.append(records, (written) => done(errorCodes.map((errorCode) => errorCode || written)));
   }
 
-  /** What was committed for a topic that is gone does not count for another of that name. */
+  /** Offsets of a deleted topic do not apply to a recreated one. */
   committed(groupId: string, name: PartitionName): CommittedOffset | undefined {
     const found = this.log.offsets.find(groupId, name);
     const topicId = this.#surroundings.topics.idOf(name.topic);
     if (found === undefined || topicId === undefined) return undefined;
-    // The record of a commit with a retention time has no place for the id.
+    // The record of a commit with a retention time has no topic ID field.
     if (found.topicId !== topicId && found.topicId !== zeroUuid) return undefined;
     return this.#hasExpired(groupId, name.topic, found) ? undefined : found;
   }
@@ -314,7 +323,7 @@ export class GroupShard {
     return nowMs - sinceMs >= this.#surroundings.offsetsRetentionMs;
   }
 
-  /** A group that deals something else than topics has all of its offsets for as long as it has members. */
+  /** A group that does not use the consumer protocol keeps all its offsets while it has members. */
   #isSubscribed(group: LiveGroup, topic: string): boolean {
     if (group.kind === 'consumer')
       return [...group.state.members.values()].some((member) => subscriptionOf(group.state, member).includes(topic));

@@ -185,7 +185,7 @@ const byMember = (one: { readonly member: string }, other: { readonly member: st
 /** Answers to several connections come in no order. */
 const inOrder = (answer: unknown): unknown => (Array.isArray(answer) ? answer.toSorted(byMember) : answer);
 
-it.each(scripts)('script $seed gets the answers of Kafka 4.1', async ({ steps }) => {
+it.each(scripts)('script $seed gets the responses of Kafka 4.1', async ({ steps }) => {
   const { runtime, ask, settle } = askInVirtualTime({ [topic]: { partitions: 2 } });
   const player = new Player(ask, settle);
   for (const [index, step] of steps.entries()) {

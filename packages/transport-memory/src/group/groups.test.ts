@@ -105,7 +105,7 @@ describe('M9: when its coordinator dies', () => {
     expect((await read()).partitions).toMatchObject([{ committedOffset: 7n, errorCode: 0 }]);
   });
 
-  it('who waits for others is told to ask the next one', async () => {
+  it('a waiting member is redirected to the next coordinator', async () => {
     await play('join', [{ member: 'a', topics: ['t'] }]);
     await play('sync', ['a']);
     const waiting = play('join', [{ member: 'b', topics: ['t'] }]);
@@ -137,7 +137,7 @@ describe('time', () => {
     expect(await play('heartbeat', ['M', { epoch: 2 }])).toEqual({ error: 25 });
   });
 
-  it('a consumer in this process hears by itself that another member has died', async () => {
+  it('an in-process consumer notices by itself that another member has died', async () => {
     await play('heartbeat', ['M', join]);
     const consumer = cluster.consumer({ groupId: 'g', topics: ['t'] });
     await play('heartbeat', ['M', { epoch: 1, owned: { t: [0, 1, 2, 3] } }]);
@@ -157,7 +157,7 @@ describe('time', () => {
   });
 });
 
-it('a group without members is of no protocol: whoever comes next decides', async () => {
+it('an empty group has no protocol: the next member decides', async () => {
   await play('heartbeat', ['M', join]);
   await play('heartbeat', ['M', { epoch: -1 }]);
   expect(await play('state', [])).toMatchObject({ listed: ['consumer', 'Empty', 'consumer'] });
@@ -172,7 +172,7 @@ it('a group without members is of no protocol: whoever comes next decides', asyn
   expect(await play('quit', ['a'])).toEqual({ error: 25 });
 });
 
-it('events tell of topics that clients write to, and not of the logs of coordinators', async () => {
+it('events cover client topics, not internal ones', async () => {
   await play('commit', ['', -1, 0, 7]);
   cluster.broker(logOfGroup().leader).kill();
   expect(cluster.eventCounts['batch-stored']).toBeUndefined();

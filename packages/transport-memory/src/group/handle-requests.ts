@@ -15,7 +15,7 @@ const {
 
 const writeTimeoutMs = 5_000;
 
-/** Works on requests to a broker's coordinator, one for each group. Answers when all are answered. */
+/** Runs one coordinator request per group and responds when all have completed. */
 export function handleGroupRequests(
   requests: readonly GroupRequest[],
   coordinator: GroupCoordinator,
@@ -27,20 +27,23 @@ export function handleGroupRequests(
   let left = requests.length;
   if (left === 0) done(replies);
   for (const [index, request] of requests.entries()) {
-    const answer = (reply: GroupReply): void => {
+    const response = (reply: GroupReply): void => {
       replies[index] = reply;
       if (--left === 0) done(replies);
     };
     const partition = partitionOf(request.groupId);
     const shard = coordinator.shardOf(partition);
-    if (shard === null) answer({ kind: 'error', errorCode: NOT_COORDINATOR });
+    if (shard === null) response({ kind: 'error', errorCode: NOT_COORDINATOR });
     else if (request.kind === 'commit' && request.commit.transaction !== undefined)
-      commitInTransaction(shard, partition, request.groupId, request.commit, admission, answer);
-    else shard.handle(request, answer);
+      commitInTransaction(shard, partition, request.groupId, request.commit, admission, response);
+    else shard.handle(request, response);
   }
 }
 
-/** Offsets of a transaction are records of it, as others are: its coordinator has to know of them, and they count when it commits. */
+/**
+ * Transactional offsets are records in the transaction: its coordinator must know the partition, and they apply on
+ * commit.
+ */
 function commitInTransaction(
   shard: GroupShard,
   partition: Partition,
@@ -63,7 +66,7 @@ function commitInTransaction(
   });
 }
 
-/** What a coordinator says when its own log could not be written. */
+/** Maps a failed write to the coordinator's log to the error returned to the client. */
 function coordinatorError(errorCode: number): number {
   if (errorCode === NOT_LEADER_OR_FOLLOWER) return NOT_COORDINATOR;
   return errorCode === REQUEST_TIMED_OUT || errorCode === NOT_ENOUGH_REPLICAS_AFTER_APPEND

@@ -3,11 +3,11 @@ import type { Runtime } from '@sendonce/producer-core/transport';
 import { noPartitions } from './assignment.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
 import {
-  type JoinAnswer,
   type JoinRequest,
+  type JoinResponse,
   type MemberIdentity,
-  type SyncAnswer,
   type SyncRequest,
+  type SyncResponse,
   unjoined,
   unsynced,
 } from './classic-messages.ts';
@@ -15,15 +15,15 @@ import { type ConsumerGroup, type ConsumerMember, findInstance, newMember } from
 import {
   findLeaving,
   goesAway,
-  type HeartbeatAnswer,
   type HeartbeatRequest,
+  type HeartbeatResponse,
   heartbeat,
   leaves,
   setAway,
 } from './consumer-heartbeat.ts';
 import { consumerProtocolType, encodeAssignment, readSubscription, toClassicGroup } from './conversion.ts';
-import { dealAndReconcile, heldIn, removeMembers, type TopicDirectory, takePlace } from './dealing.ts';
 import { resolveRegexes } from './regexes.ts';
+import { assignAndReconcile, heldIn, removeMembers, type TopicDirectory, takePlace } from './target-assignment.ts';
 
 const {
   FENCED_INSTANCE_ID,
@@ -42,18 +42,18 @@ export interface ConsumerGroupSurroundings {
   readonly runtime: Runtime;
   readonly topics: TopicDirectory;
   readonly sessionTimeoutMs: number;
-  /** An id that no member of the group ever had, which begins with this name. */
+  /** Returns a new unique member ID with this prefix. */
   readonly nextMemberId: (name: string) => string;
-  /** Whether a member lives in this process, and need not say that it is there. */
+  /** Whether a member is in-process and so needs no heartbeats. */
   readonly isResident: (memberId: string) => boolean;
-  /** Writes what becomes of the group into its log. `done` gets an error code. */
+  /** Persists the group's new state. `done` receives an error code. */
   readonly write: (after: ConsumerGroup, done: (errorCode: number) => void) => void;
-  /** The same when it becomes a classic group, whose members may all have to join again. */
+  /** Persists a downgrade to a classic group, whose members may have to rejoin. */
   readonly downgrade: (after: StoredClassicGroup, mustRejoin: boolean, done: (errorCode: number) => void) => void;
 }
 
-/** Whoever knows the request says what is wrong with it. */
-const refusal = (errorCode: number): HeartbeatAnswer => ({
+/** The caller, which has the request, adds the error message. */
+const refusal = (errorCode: number): HeartbeatResponse => ({
   errorCode,
   errorMessage: null,
   memberId: null,
@@ -62,15 +62,15 @@ const refusal = (errorCode: number): HeartbeatAnswer => ({
 });
 
 /**
- * A consumer group of KIP-848 with what its log does not have: who gave a sign of life when. Members of the classic protocol can be in it, too, while
- * a group moves from one protocol to the other: they are told to join again when there is something new for them, and get what the coordinator dealt.
+ * A KIP-848 consumer group with its in-memory session state. During a protocol migration it can include classic
+ * members, which are asked to rejoin when their assignment changes and receive the coordinator's assignment.
  */
 export class LiveConsumerGroup {
   readonly kind = 'consumer';
   readonly #surroundings: ConsumerGroupSurroundings;
-  /** Without a sign of life until then a member is taken for dead. */
+  /** Session deadlines by member. */
   readonly #sessionEndsMs = new Map<string, number>();
-  /** Until then a member has to give partitions back, or to do what a rebalance asks of it. */
+  /** Deadlines for revoking partitions or completing a rebalance step. */
   readonly #limitsMs = new Map<string, number>();
   #group: ConsumerGroup;
 
@@ -84,14 +84,14 @@ export class LiveConsumerGroup {
     return this.#group;
   }
 
-  /** One of its topics was made, deleted, or grew: partitions are dealt anew when the next member says something. */
+  /** A subscribed topic was created, deleted or gained partitions: reassign on the next heartbeat. */
   topicChanged(): void {
     this.#group = { ...this.#group, isMetadataFresh: false };
   }
 
   // ---- members of KIP-848
 
-  heartbeat(request: HeartbeatRequest, done: (answer: HeartbeatAnswer) => void): void {
+  heartbeat(request: HeartbeatRequest, done: (response: HeartbeatResponse) => void): void {
     this.removeExpired();
     const { memberEpoch, memberId } = request;
     if (memberEpoch === leaves || memberEpoch === goesAway) {
@@ -100,10 +100,10 @@ export class LiveConsumerGroup {
         done(refusal(member));
         return;
       }
-      const told = (errorCode: number): void =>
+      const respond = (errorCode: number): void =>
         done(errorCode === NONE ? { ...refusal(errorCode), memberId, memberEpoch } : refusal(errorCode));
-      if (memberEpoch === goesAway) this.#surroundings.write(setAway(this.#group, member), told);
-      else this.#remove([member.memberId], told);
+      if (memberEpoch === goesAway) this.#surroundings.write(setAway(this.#group, member), respond);
+      else this.#remove([member.memberId], respond);
       return;
     }
     const { runtime, topics } = this.#surroundings;
@@ -113,7 +113,7 @@ export class LiveConsumerGroup {
       return;
     }
     this.#surroundings.write(decided.group, (errorCode) =>
-      done(errorCode === NONE ? decided.answer : refusal(errorCode)),
+      done(errorCode === NONE ? decided.response : refusal(errorCode)),
     );
     this.#alive(memberId);
     if (decided.mustResolve)
@@ -122,7 +122,7 @@ export class LiveConsumerGroup {
 
   // ---- members of the classic protocol
 
-  join(request: JoinRequest, done: (answer: JoinAnswer) => void): void {
+  join(request: JoinRequest, done: (response: JoinResponse) => void): void {
     this.removeExpired();
     const { protocols, protocolType, needsId, instanceId } = request;
     const memberId = request.memberId || this.#surroundings.nextMemberId(instanceId ?? request.clientId);
@@ -156,14 +156,14 @@ export class LiveConsumerGroup {
       classic: { sessionTimeoutMs, protocols },
     };
     const hasChanged = found.member.topics.join() !== member.topics.join();
-    const next = dealAndReconcile(
+    const next = assignAndReconcile(
       found.group,
       member,
       { isChange: hasChanged, held: heldIn(this.#group), owned: subscription.owned },
       topics,
     );
     const { epoch } = next.members.get(memberId)!;
-    const answer = (errorCode: number): void => {
+    const response = (errorCode: number): void => {
       if (errorCode !== NONE) done(unjoined(errorCode, memberId));
       else
         done({
@@ -175,10 +175,10 @@ export class LiveConsumerGroup {
     };
     if ([...next.members.values()].every(({ classic }) => classic !== null)) {
       const classic = toClassicGroup({ ...next, epoch: this.#group.epoch }, topics, runtime.wallClockMs());
-      this.#surroundings.downgrade(classic, hasChanged, answer);
+      this.#surroundings.downgrade(classic, hasChanged, response);
       return;
     }
-    this.#surroundings.write(next, answer);
+    this.#surroundings.write(next, response);
     this.#alive(memberId);
     this.#limitsMs.set(memberId, this.#nowMs + member.rebalanceTimeoutMs);
   }
@@ -199,7 +199,7 @@ export class LiveConsumerGroup {
     return names.some((name) => classic.every(({ protocols }) => protocols.some((known) => known.name === name)));
   }
 
-  sync(request: SyncRequest, done: (answer: SyncAnswer) => void): void {
+  sync(request: SyncRequest, done: (response: SyncResponse) => void): void {
     this.removeExpired();
     const member = this.#findClassic(request, request.generation);
     if (typeof member === 'number') {
@@ -220,7 +220,7 @@ export class LiveConsumerGroup {
     done({ errorCode: NONE, protocolType, protocol: name, assignment });
   }
 
-  /** Tells a member to join again when there is something new for it. */
+  /** Asks the member to rejoin if its assignment has changed. */
   classicHeartbeat(identity: MemberIdentity, generation: number): number {
     this.removeExpired();
     const member = this.#findClassic(identity, generation);
@@ -256,15 +256,15 @@ export class LiveConsumerGroup {
         : findLeaving(this.#group, identity);
     });
     const gone = found.flatMap((each) => (typeof each === 'number' ? [] : [each.memberId]));
-    const answer = (errorCode: number): void =>
+    const response = (errorCode: number): void =>
       done(found.map((each) => (typeof each === 'number' ? each : errorCode)));
-    if (gone.length === 0) answer(NONE);
-    else this.#remove(gone, answer);
+    if (gone.length === 0) response(NONE);
+    else this.#remove(gone, response);
   }
 
   // ---- offsets
 
-  /** Whether a commit counts: an error code. */
+  /** Validates an offset commit and returns an error code. */
   checkCommit(
     { memberId, instanceId }: MemberIdentity,
     epoch: number,
@@ -280,7 +280,7 @@ export class LiveConsumerGroup {
     return checkEpoch(member, epoch);
   }
 
-  /** `memberId` is null for whoever is none. */
+  /** `memberId` is null for a non-member. */
   checkFetch(memberId: string | null, epoch: number): number {
     this.removeExpired();
     if (memberId === null && epoch < 0) return NONE;
@@ -308,7 +308,7 @@ export class LiveConsumerGroup {
     else if (!this.#limitsMs.has(memberId)) this.#limitsMs.set(memberId, this.#nowMs + member.rebalanceTimeoutMs);
   }
 
-  /** When the next member may be taken for dead; Infinity without one that could die unseen. */
+  /** The next member expiry; Infinity if no member can expire. */
   get nextDeadlineMs(): number {
     return Math.min(...[...this.#group.members.keys()].map((memberId) => this.#endMsOf(memberId)));
   }
@@ -338,7 +338,7 @@ export class LiveConsumerGroup {
     this.#surroundings.downgrade(classic, true, done);
   }
 
-  /** What was written counts from now on. */
+  /** Applies a persisted state. */
   become(group: ConsumerGroup): void {
     this.#group = group;
     for (const deadlines of [this.#sessionEndsMs, this.#limitsMs])

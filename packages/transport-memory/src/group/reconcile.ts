@@ -1,7 +1,7 @@
 import { type Assignment, noPartitions, split } from './assignment.ts';
 import { type ConsumerMember, isReconciled } from './consumer-group.ts';
 
-/** What a member is to have, for which epoch, and what anybody in the group has now. */
+/** A member's target assignment and its epoch, and the partitions currently owned in the group. */
 export interface Target {
   readonly epoch: number;
   readonly assignment: Assignment;
@@ -9,8 +9,8 @@ export interface Target {
 }
 
 /**
- * Takes a member a step towards its target: first it gives back what it is not to have, then it gets what others have given back. `owned` is what it
- * says that it has; null when it says nothing.
+ * Moves a member one step towards its target: it first revokes partitions, then receives those that others have
+ * released. `owned` is what it reported, or null if it reported nothing.
  */
 export function reconcile(member: ConsumerMember, target: Target, owned: Assignment | null): ConsumerMember {
   const stillHas = (keys: Assignment): boolean => owned === null || [...keys].some((key) => owned.has(key));

@@ -1,12 +1,12 @@
 import type { ConsumerGroup, ConsumerMember } from './consumer-group.ts';
-import type { TopicDirectory } from './dealing.ts';
-import { hashOfTopics } from './dealing.ts';
+import type { TopicDirectory } from './target-assignment.ts';
+import { hashOfTopics } from './target-assignment.ts';
 
-/** Kafka looks at patterns at most so often, and at least so often while somebody has one. */
+/** Kafka's minimum and maximum intervals between regex resolutions. */
 const lookAgainMinMs = 10_000;
 const lookAgainMs = 600_000;
 
-/** Null when it is not one. */
+/** Null if the regex is invalid. */
 export function parseRegex(regex: string): RegExp | null {
   try {
     return new RegExp(`^(?:${regex})$`);
@@ -18,7 +18,7 @@ export function parseRegex(regex: string): RegExp | null {
 const subscribersOf = (group: ConsumerGroup, regex: string): number =>
   [...group.members.values()].filter((member) => member.regex === regex).length;
 
-/** What a change from one pattern to another means for the group. */
+/** Applies a change of a member's subscription regex. */
 export function changeRegex(
   group: ConsumerGroup,
   before: ConsumerMember,
@@ -27,9 +27,9 @@ export function changeRegex(
   nowMs: number,
 ): {
   readonly regexes: ConsumerGroup['regexes'];
-  /** Whether the new pattern's topics are known, and others than before. */
+  /** Whether the new regex is already resolved, to different topics. */
   readonly isChange: boolean;
-  /** Whether the group's patterns have to be held against the topics' names, after the answer. */
+  /** Whether the group's regexes must be resolved after the response. */
   readonly mustResolve: boolean;
 } {
   const hasChanged = before.regex !== after.regex;
@@ -48,7 +48,7 @@ export function changeRegex(
   return { regexes, isChange, mustResolve: patterns.size > 0 && isDue && nowMs > lookedMs + lookAgainMinMs };
 }
 
-/** Holds the patterns of all members against the topics that there are. */
+/** Resolves all members' regexes against the existing topics. */
 export function resolveRegexes(group: ConsumerGroup, topics: TopicDirectory, nowMs: number): ConsumerGroup {
   const patterns = new Set([...group.members.values()].map(({ regex }) => regex));
   patterns.delete('');

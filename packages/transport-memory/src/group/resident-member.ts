@@ -9,7 +9,8 @@ import type { GroupShard } from './group-shard.ts';
 const rebalanceTimeoutMs = 60_000;
 
 /**
- * A member of KIP-848 that lives in the brokers' process: it hears of every change at once, and does at once what a client does heartbeat by heartbeat.
+ * An in-process KIP-848 member. It is notified of every change and reconciles immediately instead of over several
+ * heartbeats.
  */
 export class ResidentMember implements Resident {
   readonly memberId: string;
@@ -17,11 +18,11 @@ export class ResidentMember implements Resident {
   readonly #topics: readonly string[];
   readonly #coordinators: GroupCoordinators;
   readonly #assign: (partitions: readonly PartitionName[]) => void;
-  /** Who waits until somebody coordinates the group. */
+  /** Callers waiting for a coordinator. */
   #waiting: (() => void)[] = [];
   #hasLeft = false;
 
-  /** `assign` is told of the member's partitions whenever it looks. */
+  /** `assign` receives the member's partitions after every reconciliation. */
   constructor(
     groupId: string,
     topics: readonly string[],
@@ -60,7 +61,7 @@ export class ResidentMember implements Resident {
     for (const goOn of this.#waiting.splice(0)) goOn();
   }
 
-  /** Resolves when the coordinator's log has them, as soon as there is one: nobody waits for its followers. */
+  /** Waits for a coordinator and resolves once its log has the offsets, without waiting for replication. */
   async commit(takeOffsets: () => readonly OffsetToCommit[]): Promise<void> {
     let shard = this.#coordinators.shardOf(this.groupId);
     while (shard === null) {

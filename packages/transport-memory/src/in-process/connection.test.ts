@@ -17,7 +17,7 @@ describe('T2: what left and what did not', () => {
     await expect(produce({ producerId: 1, broker: 9 })).rejects.toMatchObject({ ...refused, code: 'UNKNOWN_BROKER' });
   });
 
-  it('a frozen broker lets nobody in: not sent, after the request’s timeout', async () => {
+  it('a paused broker accepts no connection: not sent, after the request timeout', async () => {
     const { runtime, cluster, produce } = simulateCluster();
     cluster.broker(1).pause();
     await expect(produce({ producerId: 1, timeoutMs: 700 })).rejects.toMatchObject({
@@ -39,7 +39,7 @@ describe('T2: what left and what did not', () => {
     expect(runtime.monotonicMs()).toBe(300);
   });
 
-  it('a request that was written and not answered: maybe', async () => {
+  it('a request that was written and got no response: maybe', async () => {
     const { cluster, produce } = simulateCluster();
     cluster.faults.loseRequest();
     await expect(produce({ producerId: 1 })).rejects.toMatchObject({ ...lost, code: 'REQUEST_TIMEOUT' });
@@ -84,7 +84,7 @@ describe('T3: order', () => {
     expect(runtime.monotonicMs()).toBe(100);
   });
 
-  it('an answer never comes in the turn of the call', async () => {
+  it('a response never arrives in the turn of the call', async () => {
     const { runtime, transport } = simulateCluster();
     await runtime.runUntilSettled(transport.connect());
     let isAnswered = false;
@@ -98,7 +98,7 @@ describe('T3: order', () => {
     expect(runtime.monotonicMs()).toBe(0);
   });
 
-  it('the next request of a connection is worked on only when the one before is answered', async () => {
+  it('a connection’s next request is processed only after the previous response', async () => {
     const { runtime, cluster, send } = simulateCluster({
       brokers: 2,
       topics: { payments: { partitions: 2, replicationFactor: 2 } },
@@ -115,7 +115,7 @@ describe('T3: order', () => {
   });
 });
 
-describe('T4: a request that timed out costs its connection', () => {
+describe('T4: a request timeout closes its connection', () => {
   it('and so do all others that wait on it', async () => {
     const { runtime, cluster, send, eventsOf } = simulateCluster();
     cluster.faults.loseReply({ times: 3 });
@@ -267,7 +267,7 @@ describe('finding a broker', () => {
     await expect(runtime.runUntilSettled(transport.connect())).rejects.toMatchObject({ ...refused, code: 'NO_BROKER' });
   });
 
-  it('one that does not answer is not asked first the next time', async () => {
+  it('one that does not respond is not tried first the next time', async () => {
     const { runtime, cluster } = simulateCluster({ brokers: 2 });
     const transport = cluster.transport({ requestTimeoutMs: 400 });
     await runtime.runUntilSettled(transport.connect());
@@ -300,7 +300,7 @@ describe('finding a broker', () => {
 });
 
 describe('acks none', () => {
-  it('is answered when the request left, with no offset', async () => {
+  it('completes when the request is sent, with no offset', async () => {
     const { cluster, produce } = simulateCluster();
     expect(await produce({ producerId: 1, acks: 'none' })).toEqual({
       topic: 'payments',
@@ -313,7 +313,7 @@ describe('acks none', () => {
     expect(cluster.partition('payments', 0).logEndOffset).toBe(1);
   });
 
-  it('a refusal costs the connection, as there is nobody to tell', async () => {
+  it('a rejection closes the connection, as there is no response', async () => {
     const { runtime, cluster, produce } = simulateCluster();
     await produce({ producerId: 1, acks: 'none' });
     await produce({ producerId: 1, baseSequence: 9, acks: 'none' });

@@ -186,7 +186,7 @@ describe('a group', () => {
   const four = { topics: { payments: { partitions: 4 } } } as const;
   const partitionsOf = (consumer: MemoryConsumer) => consumer.assignment.map(({ partition }) => partition);
 
-  it('shares the partitions out, anew whenever a member joins or leaves', () => {
+  it('reassigns the partitions whenever a member joins or leaves', () => {
     const { cluster, eventsOf } = simulateCluster(four);
     const one = cluster.consumer(group);
     expect(partitionsOf(one)).toEqual([0, 1, 2, 3]);

@@ -19,16 +19,21 @@ import { ResidentMember } from '../group/resident-member.ts';
 import type { LogBatch } from '../log/log-batch.ts';
 import type { Partition } from '../replication/partition.ts';
 
-/** A consumed record, with its place. Key and value are views of the stored bytes: not to be changed. */
+/** A consumed record with its topic and partition. Key and value are views of the stored bytes: do not modify them. */
 export interface ConsumedRecord extends DecodedRecord {
   readonly topic: string;
   readonly partition: number;
 }
 
 export interface ConsumerOptions {
+  /** The consumer group to join (`group.id`). */
   readonly groupId: string;
+  /** The topics to subscribe to; at least one. */
   readonly topics: readonly string[];
-  /** Where to begin in a partition of which the group committed nothing. Default `earliest`. */
+  /**
+   * Where to start in a partition without a committed offset (`auto.offset.reset`).
+   * @defaultValue `'earliest'`
+   */
   readonly from?: 'earliest' | 'latest' | undefined;
 }
 
@@ -43,12 +48,15 @@ export function readConsumerOptions(options: ConsumerOptions): Resolved<Consumer
   });
 }
 
-/** `CONSUMER_CLOSED`: it was closed, or it crashed. `CONSUMER_REBALANCED`: records would be committed that another member has now. */
+/**
+ * A {@link MemoryConsumer} error. `CONSUMER_CLOSED`: the consumer was closed or crashed. `CONSUMER_REBALANCED`: a
+ * commit included partitions that a rebalance assigned to another member.
+ */
 export class ConsumerError extends SendonceError {
   override readonly name = 'ConsumerError';
 }
 
-/** What a consumer needs of its cluster. */
+/** The consumer's dependencies on the cluster. */
 export interface ConsumerSurroundings {
   readonly groups: GroupCoordinators;
   readonly partition: (name: PartitionName) => Partition | undefined;
@@ -56,12 +64,12 @@ export interface ConsumerSurroundings {
   readonly record: RecordEvent;
 }
 
-/** A partition that this member has, and how far it read. */
+/** An assigned partition and its position. */
 interface Assigned {
   readonly name: PartitionName;
   /** Offset of the next record to fetch. */
   position: number;
-  /** Offset after the last record that was handed out; null when none was since the last commit. */
+  /** Offset after the last delivered record; null if nothing was delivered since the last commit. */
   uncommitted: number | null;
   readonly stopWatching: () => void;
 }
@@ -73,9 +81,9 @@ interface Fetched {
 }
 
 /**
- * A member of a consumer group. Iterate it for records, below the last stable offset only, in order within each partition;
- * `commit()` says that everything handed out so far is done. What was not committed is delivered again, to whoever has the
- * partition then. One iteration at a time; leaving the loop does not leave the group.
+ * A consumer group member. Iterating it yields records below the last stable offset (`read_committed`), in order within
+ * each partition. `commit()` commits all records delivered so far; uncommitted records are redelivered to the
+ * partition's next owner. Only one iteration may run at a time, and ending it does not leave the group.
  */
 export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDisposable {
   readonly memberId: string;
@@ -84,7 +92,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
   readonly #surroundings: ConsumerSurroundings;
   #assigned: Assigned[] = [];
   #fetched: Fetched | null = null;
-  /** Partitions taken away while records of them were handed out and not committed. */
+  /** Partitions revoked with delivered but uncommitted records. */
   #lost: PartitionName[] = [];
   #isClosed = false;
   #wake: () => void = () => {};
@@ -98,15 +106,15 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     this.#member.join();
   }
 
-  /** The partitions that this member has now. */
+  /** The partitions currently assigned to this member. */
   get assignment(): readonly PartitionName[] {
     return this.#assigned.map(({ name }) => name);
   }
 
   /**
-   * Commits everything handed out so far.
-   * @throws {ConsumerError} `CONSUMER_REBALANCED` when some of it belongs to partitions that another member has now: that one
-   * gets the records again. What could be committed was. `CONSUMER_CLOSED` when this member is closed.
+   * Commits all records delivered so far.
+   * @throws {ConsumerError} `CONSUMER_REBALANCED` if some belong to revoked partitions: their new owner receives them
+   * again, and the rest are committed. `CONSUMER_CLOSED` if the consumer is closed.
    */
   async commit(): Promise<void> {
     if (this.#isClosed) throw new ConsumerError('The consumer is closed.', { code: 'CONSUMER_CLOSED' });
@@ -116,7 +124,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     if (lost.length === 0) return;
     const names = lost.map(({ topic, partition }) => `${topic}-${partition}`).join(', ');
     throw new ConsumerError(
-      `Records of ${names} were not committed: the group was rebalanced, and its new owner gets them again.`,
+      `Offsets for ${names} were not committed: the group rebalanced, and the new owner will receive the records again.`,
       { code: 'CONSUMER_REBALANCED', retriable: false },
     );
   }
@@ -133,7 +141,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     return offsets;
   }
 
-  /** Leaves the group without committing. A loop that waits for records ends. May be called twice. */
+  /** Leaves the group without committing, and ends any iteration. Idempotent. */
   async close(): Promise<void> {
     this.#leave();
   }
@@ -142,7 +150,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     await this.close();
   }
 
-  /** The process dies: nothing more is handed out or committed, and the group gives its partitions to others. */
+  /** Simulates a crash: nothing more is delivered or committed, and the group reassigns the partitions. */
   crash(): void {
     this.#leave();
   }
@@ -154,7 +162,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     };
   }
 
-  /** What it has and keeps is read on from where it is. */
+  /** Retained partitions keep their position. */
   #assign(partitions: readonly PartitionName[]): void {
     const { groups } = this.#surroundings;
     const kept = this.#assigned.filter(({ name }) => partitions.some((each) => isSame(each, name)));
@@ -197,12 +205,12 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     return { ...fetched.from.name, ...record };
   }
 
-  /** Fetches one batch of one partition, the partitions taking turns. False when there is none. */
+  /** Fetches one batch, round-robin across partitions. Returns false if there is none. */
   #fetch(): boolean {
     for (const assigned of this.#assigned) {
       const batch = this.#batchFor(assigned);
       if (batch === null) continue;
-      // A broker has looked into every batch before it stored it: the codec is loaded.
+      // The broker validated this batch, so its codec is loaded.
       const records = decodeRecords(batch.bytes, batch.header, { codecs: this.#surroundings.codecs.loaded });
       const { position } = assigned;
       assigned.position = batch.nextOffset;
@@ -227,7 +235,7 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     return null;
   }
 
-  /** The log does not have what would come next: retention removed it, or an unclean election did. */
+  /** The position is out of range, after retention or an unclean leader election. */
   #reset(assigned: Assigned, toOffset: number): void {
     const { record } = this.#surroundings;
     const fromOffset = assigned.position;

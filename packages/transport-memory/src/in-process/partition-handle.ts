@@ -6,21 +6,21 @@ import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { PartitionMember } from '../replication/partition-member.ts';
 
-/** What a replica remembers of one producer id: the tutorial's notebook entry. A copy. */
+/** A copy of a replica's producer state for one producer ID (a "notebook" entry in the tutorial). */
 export interface ProducerStateEntry {
   readonly producerId: bigint;
   readonly epoch: number;
-  /** The last batches, oldest first; five at most. */
+  /** The most recent batches, oldest first; at most five. */
   readonly batches: readonly NotebookBatch[];
-  /** When the last batch was stored, by the leader's clock; milliseconds since 1970. */
+  /** When the last batch was appended, by the leader's clock, in milliseconds since the Unix epoch. */
   readonly lastWriteMs: number;
-  /** Where its open transaction begins; absent without one. */
+  /** The first offset of the producer's open transaction, if it has one. */
   readonly transactionOffset?: number;
 }
 
 /**
- * A partition, to look into and to do things to. Where a method takes a broker id it means that broker's replica; without one,
- * the leader's, or while there is none the longest.
+ * Inspects and manipulates a partition. A `brokerId` argument selects that broker's replica; the default is the
+ * leader's or, if there is no leader, the one with the longest log.
  */
 export class PartitionHandle {
   readonly #topic: string;
@@ -36,7 +36,7 @@ export class PartitionHandle {
     this.#partition();
   }
 
-  /** Broker id; -1 while nobody leads. */
+  /** The leader's broker ID, or -1 if there is no leader. */
   get leader(): number {
     return this.#partition().leadership.leader;
   }
@@ -45,22 +45,22 @@ export class PartitionHandle {
     return this.#partition().leadership.leaderEpoch;
   }
 
-  /** Broker ids of the in-sync replicas. */
+  /** Broker IDs of the in-sync replicas. */
   get isr(): readonly number[] {
     return this.#partition().leadership.isr;
   }
 
-  /** Broker ids of all replicas, the preferred leader first. */
+  /** Broker IDs of all replicas, the preferred leader first. */
   get replicas(): readonly number[] {
     return this.#partition().assigned;
   }
 
-  /** Everything below is replicated to each in-sync replica, and can be consumed. */
+  /** Records below this offset are on all in-sync replicas and can be consumed. */
   get highWatermark(): number {
     return this.#member().replica.highWatermark;
   }
 
-  /** Everything below is decided, too: no transaction that is open has records there. What consumers with `read_committed` see ends here. */
+  /** No open transaction has records below this offset. `read_committed` consumers read up to it. */
   get lastStableOffset(): number {
     return this.#member().replica.lastStableOffset;
   }
@@ -73,13 +73,13 @@ export class PartitionHandle {
     return this.#member().replica.log.logEndOffset;
   }
 
-  /** Batch headers. `newest`: only so many of the last ones, for logs that grow long. */
+  /** Returns the batch headers. `newest` limits the result to that many of the latest batches. */
   log(brokerId?: number, { newest }: { readonly newest?: number | undefined } = {}): DumpRow[] {
     const { log } = this.#member(brokerId).replica;
     return newest === undefined ? dumpLog(log) : dumpNewest(log, newest);
   }
 
-  /** The stored bytes of each batch. Not to be changed: every replica has the same ones. */
+  /** Returns the stored bytes of each batch. Do not modify them: all replicas share them. */
   batches(brokerId?: number): Buffer[] {
     return Array.from(this.#member(brokerId).replica.log.batches(), ({ bytes }) => bytes);
   }
@@ -88,62 +88,66 @@ export class PartitionHandle {
     return copyEntries(this.#member(brokerId).replica.copyState());
   }
 
-  /** The producer state that the log alone gives (M4): what `producerState` must equal, where nothing was narrowed or deleted. */
+  /**
+   * Rebuilds the producer state from the log alone. It equals `producerState()` unless entries were truncated or
+   * deleted.
+   */
   rebuiltProducerState(brokerId?: number): ProducerStateEntry[] {
     return copyEntries(this.#member(brokerId).replica.rebuildFromLog());
   }
 
-  /** Offsets at which the replica keeps a snapshot of its producer state. */
+  /** Returns the offsets of the replica's producer state snapshots. */
   snapshots(brokerId?: number): number[] {
     return this.#member(brokerId).replica.snapshotOffsets;
   }
 
   /**
-   * Hands leadership to an in-sync replica, as a reassignment or a rebalance does. Default: the next one that is up.
-   * @throws {ConfigError} when that one is not in sync, or down.
+   * Moves leadership to an in-sync replica, by default the next available one, as a reassignment or leader rebalance
+   * does.
+   * @throws {ConfigError} if the replica is out of sync or down.
    */
   moveLeader(brokerId?: number): void {
     this.#controller.moveLeader(this.#partition(), optional(readBrokerId)(brokerId, 'brokerId'));
   }
 
   /**
-   * Makes a replica leader that was not in sync: by default the longest that is up. Acknowledged records may be lost; the event
-   * `unclean-election` says how many.
-   * @throws {ConfigError} while a leader is there, or when no other replica is up.
+   * Runs an unclean leader election: an out-of-sync replica becomes leader, by default the available one with the
+   * longest log. Acknowledged records may be lost; the `unclean-election` event reports how many.
+   * @throws {ConfigError} if the partition has a leader, or no other replica is available.
    */
   uncleanElection(brokerId?: number): void {
     this.#controller.uncleanElection(this.#partition(), optional(readBrokerId)(brokerId, 'brokerId'));
   }
 
   /**
-   * Moves the log start, at most to the high watermark, as DeleteRecords does. Without a leader nothing happens.
-   * @throws {ConfigError} when `offset` is no whole number from 0.
+   * Advances the log start offset, at most to the high watermark, like DeleteRecords. Does nothing without a leader.
+   * @throws {ConfigError} if `offset` is not a non-negative integer.
    */
   deleteRecordsBefore(offset: number): void {
     this.#partition().deleteRecordsBefore(wholeNumber(undefined)(offset, 'offset'));
   }
 
-  /** Looks now for segments that retention lets go; otherwise that is done when a segment begins. */
+  /** Applies retention now. Otherwise it is applied when a segment rolls. */
   enforceRetention(): void {
     this.#partition().enforceRetention();
   }
 
-  /** Looks now, on every replica, for producers that were idle too long (M5). Returns those that the leader forgot. */
+  /** Expires idle producer IDs on every replica now. Returns those that the leader expired. */
   expireProducers(): bigint[] {
     return this.#onEach((member) => member.replica.expireProducers());
   }
 
-  /** Every replica forgets every producer; the log stays. */
+  /** Clears the producer state on every replica. The log is unchanged. */
   forgetProducers(): void {
     this.#onEach((member) => member.replica.forgetProducers());
   }
 
-  /** The snapshots are gone; the next start replays the whole log. */
+  /** Deletes the producer state snapshots, so that the next restart replays the whole log. */
   loseSnapshots(brokerId?: number): void {
     for (const member of this.#members(brokerId)) member.replica.loseSnapshots();
   }
 
-  /** One bit of each snapshot flips; the next start must notice. */
+  /** Flips one bit in each snapshot, so that the next restart detects corruption. */
   damageSnapshots(brokerId?: number): void {
     for (const member of this.#members(brokerId)) member.replica.damageSnapshots(this.#random);
   }
@@ -164,16 +168,16 @@ export class PartitionHandle {
     const member = partition.member(readBrokerId(brokerId, 'brokerId'));
     if (member !== undefined) return member;
     throw new ConfigError(
-      `broker ${brokerId} has no replica of ${this.#topic}-${this.#index}, only ${partition.assigned.join(', ')}`,
+      `broker ${brokerId} has no replica of ${this.#topic}-${this.#index}; its replicas are on ${partition.assigned.join(', ')}`,
       ['brokerId'],
     );
   }
 
-  /** Looked up each time: a topic that was deleted and made again has other partitions. */
+  /** Looked up each time, since the topic may have been recreated. */
   #partition(): Partition {
     const partition = this.#controller.partition(this.#topic, this.#index);
     if (partition !== undefined) return partition;
-    throw new ConfigError(`there is no partition ${this.#index} of topic "${this.#topic}"`, ['topic', 'partition']);
+    throw new ConfigError(`partition ${this.#index} of topic "${this.#topic}" does not exist`, ['topic', 'partition']);
   }
 }
 

@@ -5,7 +5,7 @@ import { createMemoryCluster } from '../cluster.ts';
 
 const options = { timeoutMs: 5_000, connection: 'main' };
 
-test('every kind of request that is answered on the wire can be sent in the process, and brings the same answer', async () => {
+test('every API served on the wire works in process, with the same response', async () => {
   const cluster = createMemoryCluster({ brokers: 1, topics: { orders: { partitions: 1 } } });
   const transport = cluster.transport();
   onTestFinished(() => transport.close());

@@ -19,14 +19,20 @@ import type { Broker } from '../broker/broker.ts';
 import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';
 import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';
 import type { ApiName } from '../config/api-names.ts';
+import { decodeRequest } from '../wire/decode-request.ts';
 import type { WireContext } from '../wire/served/served-api.ts';
 import { servedApis } from '../wire/served-apis.ts';
-import { understand } from '../wire/understand.ts';
 
 export interface MemoryTransportOptions {
-  /** Time until a broker that does not answer a connection is given up. Default 10 s. */
+  /**
+   * Timeout for connecting to a broker.
+   * @defaultValue `10000`
+   */
   readonly connectTimeoutMs?: number | undefined;
-  /** Time until an unanswered `metadata` or `initProducerId` request costs its connection. Default 30 s. */
+  /**
+   * Timeout for Metadata and InitProducerId requests. A timeout closes the connection.
+   * @defaultValue `30000`
+   */
   readonly requestTimeoutMs?: number | undefined;
 }
 
@@ -38,10 +44,10 @@ type Connect = Pick<ClientConnectionOptions, 'latency' | 'events' | 'planFaults'
 
 /** Each frame begins with its size. */
 const frameSizeBytes = 4;
-/** The connection for the contract's own requests. */
+/** The connection for Produce, Metadata and InitProducerId requests. */
 const mainConnection = '';
 
-/** Errors of a whole request after which the same request may succeed. */
+/** Top-level errors that are retriable. */
 const retriableErrors: readonly number[] = [
   protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS,
   protocolErrorCodes.COORDINATOR_NOT_AVAILABLE,
@@ -50,14 +56,14 @@ const retriableErrors: readonly number[] = [
   protocolErrorCodes.NETWORK_EXCEPTION,
 ];
 
-/** {@link ProtocolTransport} over the memory cluster, with connections as a transport over sockets has them. */
+/** A {@link ProtocolTransport} for the in-memory cluster, with the same connection semantics as a socket transport. */
 export class MemoryTransport implements ProtocolTransport {
   readonly #connect: Connect;
   readonly #connectTimeoutMs: number;
   readonly #requestTimeoutMs: number;
   /** By broker and name. */
   readonly #connections = new Map<string, ClientConnection>();
-  /** The broker that is asked first by requests that any broker can answer. */
+  /** The broker tried first for requests that any broker can serve. */
   #contact: number;
   #isClosed = false;
 
@@ -99,12 +105,12 @@ export class MemoryTransport implements ProtocolTransport {
     topics: readonly string[],
     { allowAutoTopicCreation = true }: MetadataOptions = {},
   ): Promise<ClusterMetadata> {
-    const reply = await this.#askAny({ api: 'metadata', topics, mayCreate: allowAutoTopicCreation });
+    const reply = await this.#sendToAnyBroker({ api: 'metadata', topics, mayCreate: allowAutoTopicCreation });
     return reply.api === 'metadata' ? reply.metadata : failed('metadata', reply);
   }
 
   async initProducerId(): Promise<ProducerIdentity> {
-    const reply = await this.#askAny({ api: 'initProducerId' });
+    const reply = await this.#sendToAnyBroker({ api: 'initProducerId' });
     return reply.api === 'initProducerId' ? reply.identity : failed('initProducerId', reply);
   }
 
@@ -128,22 +134,20 @@ export class MemoryTransport implements ProtocolTransport {
   ): Promise<ProtocolAnswer<R>> {
     const version = agreedVersion(api, versions);
     const frame = Buffer.concat(api.encodeRequest(version, { correlationId: 0, clientId: 'memory' }, body));
-    const { request, encode } = understand(frame.subarray(frameSizeBytes), this.#connect.context);
+    const { request, encode } = decodeRequest(frame.subarray(frameSizeBytes), this.#connect.context);
     const to = brokerId ?? (await this.#anyConnection()).brokerId;
     const way = this.#connection(to, connection);
     try {
       const reply = await new Promise<ClusterReply>((resolve, reject) => way.send(request, timeoutMs, resolve, reject));
-      const answer = Buffer.concat(encode(reply) ?? api.encodeResponse(version, 0, {} as Given<ValueOf<R>>));
-      return { version, body: api.decodeResponse(version, answer.subarray(frameSizeBytes)).body };
+      const response = Buffer.concat(encode(reply) ?? api.encodeResponse(version, 0, {} as Given<ValueOf<R>>));
+      return { version, body: api.decodeResponse(version, response.subarray(frameSizeBytes)).body };
     } catch (error) {
       if (brokerId === null) this.#turnFrom(to);
       throw error;
     }
   }
 
-  /**
-   * Finds a broker that lets us in, beginning with the one that did last. That is not a retry: nothing was asked yet.
-   */
+  /** Connects to any broker, starting with the last that worked. This is not a retry: no request has been sent. */
   async #anyConnection(): Promise<ClientConnection> {
     const brokerIds = [...this.#connect.brokers.keys()];
     const first = brokerIds.indexOf(this.#contact);
@@ -167,7 +171,7 @@ export class MemoryTransport implements ProtocolTransport {
     });
   }
 
-  async #askAny(request: ClusterRequest): Promise<ClusterReply> {
+  async #sendToAnyBroker(request: ClusterRequest): Promise<ClusterReply> {
     const connection = await this.#anyConnection();
     try {
       return await new Promise((resolve, reject) => connection.send(request, this.#requestTimeoutMs, resolve, reject));
@@ -177,7 +181,7 @@ export class MemoryTransport implements ProtocolTransport {
     }
   }
 
-  /** The next request that any broker can answer goes to another one. */
+  /** Sends the next any-broker request to a different broker. */
   #turnFrom(brokerId: number): void {
     const brokerIds = [...this.#connect.brokers.keys()];
     this.#contact = brokerIds[(brokerIds.indexOf(brokerId) + 1) % brokerIds.length]!;
@@ -192,7 +196,7 @@ export class MemoryTransport implements ProtocolTransport {
     const { brokers, ...options } = this.#connect;
     const broker = brokers.get(brokerId);
     if (broker === undefined) {
-      throw new TransportError(`There is no broker ${brokerId}.`, { sent: 'no', code: 'UNKNOWN_BROKER' });
+      throw new TransportError(`Broker ${brokerId} does not exist.`, { sent: 'no', code: 'UNKNOWN_BROKER' });
     }
     const connection = new ClientConnection(broker, {
       ...options,
@@ -207,26 +211,30 @@ export class MemoryTransport implements ProtocolTransport {
   }
 }
 
-/** @throws {ProtocolError} when there is none. */
+/** @throws {ProtocolError} if there is no common version. */
 function agreedVersion(api: Api, wanted: VersionRange = api.versions): number {
   const announced = servedApis.get(api.key)?.announced;
   const version = announced === undefined ? null : api.commonVersion(wanted, announced);
   if (version !== null) return version;
   throw new ProtocolError(
-    `The broker answers no version of ${api.name} that is asked for here.`,
+    `The broker supports none of the requested versions of ${api.name}.`,
     protocolErrorCodes.UNSUPPORTED_VERSION,
   );
 }
 
 function aborted(signal: AbortSignal): TransportError {
-  return new TransportError('connect was aborted by its signal', { sent: 'no', code: 'ABORTED', cause: signal.reason });
+  return new TransportError('The connection attempt was aborted.', {
+    sent: 'no',
+    code: 'ABORTED',
+    cause: signal.reason,
+  });
 }
 
 function protocolError(api: ApiName, reply: ClusterReply): ProtocolError {
   const errorCode = reply.api === 'error' ? reply.errorCode : protocolErrorCodes.UNKNOWN_SERVER_ERROR;
   const retriable = retriableErrors.includes(errorCode);
-  const advice = retriable ? 'Try again.' : 'Trying again will not help.';
-  return new ProtocolError(`${api}: the broker answered ${protocolErrorName(errorCode)}. ${advice}`, errorCode, {
+  const advice = retriable ? 'The request can be retried.' : 'The error is not retriable.';
+  return new ProtocolError(`${api}: the broker returned ${protocolErrorName(errorCode)}. ${advice}`, errorCode, {
     retriable,
   });
 }

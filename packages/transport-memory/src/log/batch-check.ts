@@ -17,11 +17,11 @@ export interface BatchFault {
   readonly reason: string;
 }
 
-/** Turns the records section of a compressed batch into plain records. Throws on bytes that are none of its codec's. */
+/** Decompresses a batch's records. Throws on corrupt data. */
 export type Decompress = (codecId: number, bytes: Buffer) => Buffer;
 
 export interface BatchCheckOptions {
-  /** Largest batch that is stored, header included. */
+  /** Maximum batch size, including the header. */
   readonly maxMessageBytes: number;
   readonly decompress: Decompress;
 }
@@ -29,14 +29,14 @@ export interface BatchCheckOptions {
 const { CORRUPT_MESSAGE, INVALID_RECORD, MESSAGE_TOO_LARGE, TRANSACTIONAL_ID_AUTHORIZATION_FAILED } =
   protocolErrorCodes;
 
-/** The smallest record batch length of any format: Kafka takes anything below for corruption. */
+/** The minimum batch length of any format; Kafka treats anything smaller as corrupt. */
 const batchLengthMin = 14;
 const codecIdMax = 4;
 
 /**
- * Rule M3: whether the bytes of a produce request are one sound batch. The checks come in the order in which a Kafka broker
- * makes them, so that bytes which are wrong in two ways get the same answer. Returns the header of a sound batch.
- * `isInTransaction`: whether the request names a transaction.
+ * Rule M3: checks that the bytes are exactly one valid batch and returns its header. The checks run in Kafka's order,
+ * so that a batch with several defects gets the same error. `isInTransaction`: whether the request has a transactional
+ * ID.
  */
 export function checkBatch(
   bytes: Buffer,
@@ -49,7 +49,7 @@ export function checkBatch(
   if (header.isTransactional && !isInTransaction) {
     return {
       errorCode: TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-      reason: 'the batch is transactional, and the request names no transactional id',
+      reason: 'the batch is transactional, but the request has no transactional ID',
     };
   }
   return findHeaderFault(bytes, header, options) ?? findRecordsFault(bytes, header, options) ?? header;
@@ -60,14 +60,15 @@ export function isFault(checked: RecordBatchHeader | BatchFault): checked is Bat
 }
 
 function findFramingFault(bytes: Buffer): BatchFault | null {
-  if (bytes.length < batchLengthOverheadBytes) return invalid('the request holds no whole batch');
+  if (bytes.length < batchLengthOverheadBytes) return invalid('the request contains no complete batch');
   const batchLength = bytes.readInt32BE(headerAt.batchLength);
-  if (batchLength < batchLengthMin) return corrupt(`a batch can't be ${batchLength} bytes long`);
-  if (bytes.length <= headerAt.magic) return invalid('the request holds no whole batch');
+  if (batchLength < batchLengthMin) return corrupt(`invalid batch length ${batchLength}`);
+  if (bytes.length <= headerAt.magic) return invalid('the request contains no complete batch');
   const magic = bytes.readInt8(headerAt.magic);
-  if (magic < 0 || magic > recordBatchMagic) return corrupt(`there is no magic ${magic}`);
-  if (bytes.length < batchLengthOverheadBytes + batchLength) return invalid('the request holds no whole batch');
-  if (magic !== recordBatchMagic) return invalid(`magic ${magic} is not accepted any more, only ${recordBatchMagic}`);
+  if (magic < 0 || magic > recordBatchMagic) return corrupt(`unknown magic ${magic}`);
+  if (bytes.length < batchLengthOverheadBytes + batchLength) return invalid('the request contains no complete batch');
+  if (magic !== recordBatchMagic)
+    return invalid(`magic ${magic} is no longer supported; use magic ${recordBatchMagic}`);
   if (batchLengthOverheadBytes + batchLength < batchHeaderBytes) return corrupt('the batch is shorter than its header');
   return null;
 }
@@ -80,15 +81,18 @@ function findHeaderFault(
   const sizeBytes = batchLengthOverheadBytes + header.batchLength;
   if (header.baseOffset !== 0n) return invalid(`the base offset must be 0, not ${header.baseOffset}`);
   if (sizeBytes > maxMessageBytes) {
-    return { errorCode: MESSAGE_TOO_LARGE, reason: `${sizeBytes} bytes are more than the limit of ${maxMessageBytes}` };
+    return {
+      errorCode: MESSAGE_TOO_LARGE,
+      reason: `the batch size of ${sizeBytes} bytes exceeds the limit of ${maxMessageBytes}`,
+    };
   }
   if (crc32c(bytes.subarray(headerAt.attributes, sizeBytes)) !== header.crc)
     return corrupt('the CRC32C does not match');
   if (bytes.length > sizeBytes) return invalid(`${bytes.length - sizeBytes} bytes follow the batch`);
-  if (header.codecId > codecIdMax) return unreadable(`there is no compression codec ${header.codecId}`);
-  if (header.recordCount <= 0) return invalid(`a batch can't hold ${header.recordCount} records`);
+  if (header.codecId > codecIdMax) return unreadable(`unknown compression codec ${header.codecId}`);
+  if (header.recordCount <= 0) return invalid(`invalid record count ${header.recordCount}`);
   if (header.lastOffsetDelta + 1 !== header.recordCount) {
-    return invalid(`the last offset delta is ${header.lastOffsetDelta}, the record count ${header.recordCount}`);
+    return invalid(`last offset delta ${header.lastOffsetDelta} does not match record count ${header.recordCount}`);
   }
   if (header.isControl) return invalid('clients may not write control records');
   if (hasProducerId(header) && header.baseSequence < 0) return invalid(`sequence ${header.baseSequence} is negative`);
@@ -122,7 +126,7 @@ function invalid(reason: string): BatchFault {
   return { errorCode: INVALID_RECORD, reason };
 }
 
-/** What Kafka answers when a codec throws, or there is none: an error of its own, not the client's. */
+/** Kafka reports a failing or missing codec as a server error, not a client error. */
 function unreadable(reason: string): BatchFault {
   return { errorCode: protocolErrorCodes.UNKNOWN_SERVER_ERROR, reason };
 }

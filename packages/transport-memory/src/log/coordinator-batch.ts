@@ -8,7 +8,7 @@ import {
   writeBatchCrc,
 } from '@sendonce/producer-core/record-batch';
 
-/** A record of a coordinator's own log: without a value, what the key stands for is forgotten. */
+/** A record in a coordinator's log. A null value is a tombstone. */
 export interface CoordinatorRecord {
   readonly key: Buffer;
   readonly value: Buffer | null;
@@ -16,7 +16,7 @@ export interface CoordinatorRecord {
 
 const transactionalBit = 0b1_0000;
 
-/** Records as one batch, as Kafka's coordinators write them; with `numbers` in the transaction of that producer. */
+/** Encodes one batch as Kafka's coordinators do; with `numbers`, as part of that producer's transaction. */
 export function encodeCoordinatorBatch(
   records: readonly CoordinatorRecord[],
   nowMs: number,

@@ -8,7 +8,7 @@ export interface DumpRow {
   readonly baseOffset: number;
   readonly lastOffset: number;
   readonly count: number;
-  /** -1 without a producer id; so are the next three. */
+  /** -1 without a producer ID, as are the next three fields. */
   readonly baseSequence: number;
   readonly lastSequence: number;
   readonly producerId: bigint;
@@ -16,13 +16,13 @@ export interface DumpRow {
   readonly partitionLeaderEpoch: number;
   readonly isTransactional: boolean;
   readonly isControl: boolean;
-  /** Of a marker only: how the transaction ended. */
+  /** For transaction markers: the transaction's result. */
   readonly endTxnMarker?: 'COMMIT' | 'ABORT';
-  /** Of a marker only. */
+  /** For transaction markers: the coordinator's epoch. */
   readonly coordinatorEpoch?: number;
-  /** Bytes in the log before this batch, those that retention removed not counted. */
+  /** Byte position in the log, excluding segments deleted by retention. */
   readonly position: number;
-  /** Newest timestamp, in milliseconds since 1970; the broker's own where the topic says so. */
+  /** The maximum timestamp, in milliseconds since the Unix epoch; the broker's time with `LogAppendTime`. */
   readonly createTime: number;
   readonly size: number;
   readonly magic: number;

@@ -1,20 +1,20 @@
 import { type RecordBatchHeader, readBatchHeader, sequenceAfter } from '@sendonce/producer-core/record-batch';
 import type { SpareBuffers } from './spare-buffers.ts';
 
-/** A batch as it lies in a log: its bytes, never changed again, and the header fields that the broker works with. */
+/** A stored batch: its immutable bytes and parsed header. */
 export class LogBatch {
   readonly header: RecordBatchHeader;
   readonly baseOffset: number;
   readonly lastOffset: number;
   readonly lastSequence: number;
-  /** When the leader appended it, by its wall clock. Kept beside the bytes, as Kafka does in its time index. */
+  /** The leader's wall-clock append time. Kept outside the bytes, as in Kafka's time index. */
   readonly appendedMs: number;
   readonly #bytes: Buffer;
-  /** Where its buffer goes when no log has it any more. `null`: it is left to the engine. */
+  /** The pool that gets the buffer back once no log holds the batch; `null` leaves it to the garbage collector. */
   #spares: SpareBuffers | null;
   #logs = 0;
 
-  /** `bytes` must have passed `findBatchFault`, and their place in the log must be written. `spares`: who made them. */
+  /** `bytes` must be validated and have their base offset set. `spares` is the pool that they came from. */
   constructor(bytes: Buffer, appendedMs: number, spares: SpareBuffers | null = null) {
     const header = readBatchHeader(bytes);
     this.#bytes = bytes;
@@ -26,7 +26,7 @@ export class LogBatch {
     this.appendedMs = appendedMs;
   }
 
-  /** A reader may keep them for ever, so their buffer is never used again. */
+  /** A reader may keep the bytes, so the buffer is never recycled after this. */
   get bytes(): Buffer {
     this.#spares = null;
     return this.#bytes;
@@ -40,12 +40,12 @@ export class LogBatch {
     return this.#bytes.length;
   }
 
-  /** Replicas share a batch: one more log has it. */
+  /** Adds a reference: replicas share batches. */
   retain(): void {
     this.#logs++;
   }
 
-  /** A log has deleted it. One that loses it in another way need not say so: the engine frees the buffer then. */
+  /** Drops a reference. If a log never calls this, the buffer is garbage collected instead of recycled. */
   release(): void {
     if (--this.#logs === 0) this.#spares?.release(this.#bytes);
   }
@@ -56,7 +56,7 @@ export function lastSequenceOf({ baseSequence, lastOffsetDelta }: RecordBatchHea
   return baseSequence < 0 ? -1 : sequenceAfter(baseSequence, lastOffsetDelta);
 }
 
-/** Whether a batch comes from an idempotent producer. Brokers take every negative id for none. */
+/** Whether a batch comes from an idempotent producer. Brokers treat any negative ID as none. */
 export function hasProducerId({ producerId }: RecordBatchHeader): boolean {
   return producerId >= 0n;
 }

@@ -12,7 +12,7 @@ export interface TransactionMarker {
   readonly producerId: bigint;
   readonly epoch: number;
   readonly isCommit: boolean;
-  /** The leader epoch of the coordinator's own log: an older coordinator's marker is refused. */
+  /** The leader epoch of the coordinator's log, which fences markers from older coordinators. */
   readonly coordinatorEpoch: number;
 }
 
@@ -47,7 +47,7 @@ export function encodeMarker(
   return batch;
 }
 
-/** Reads a control batch of a log: only markers get into one. */
+/** Decodes a control batch; the log contains no control records but markers. */
 export function decodeMarker(batch: Buffer, header: RecordBatchHeader): TransactionMarker {
   const [record] = decodeRecords(batch, header);
   return {

@@ -72,7 +72,7 @@ describe('a log', () => {
   it('takes no batch for another offset than the next', () => {
     const log = new PartitionLog({ segmentBytes: 1_000, firstOffset: 0 });
     const batch = append(log, 2);
-    expect(() => log.append(batch)).toThrow(/can't follow a log that ends at 2/);
+    expect(() => log.append(batch)).toThrow(/Cannot append .* the log end offset is 2/);
   });
 
   it('moves its start back when a cut takes the batch that it began in', () => {

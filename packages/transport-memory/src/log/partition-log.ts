@@ -12,16 +12,16 @@ interface LeaderEpochStart {
 }
 
 export interface RetentionLimits {
-  /** Whole old segments go while the rest is at least this large. Infinity: never. */
+  /** Old segments are deleted as long as this many bytes remain. Infinity: never. */
   readonly retentionBytes: number;
-  /** Segments go whose newest record is older than this. Infinity: never. */
+  /** Segments whose newest record is older than this are deleted. Infinity: never. */
   readonly retentionMs: number;
 }
 
 /**
- * One replica's log of one partition: batches in segments, and where each leader epoch began.
+ * One replica's log: batches in segments, and the start offset of each leader epoch.
  *
- * Unbounded unless the topic has retention, as Kafka's logs are: forgetting records is the topic's decision.
+ * As in Kafka, it is unbounded unless the topic has retention.
  */
 export class PartitionLog {
   readonly #segmentBytes: number;
@@ -71,7 +71,9 @@ export class PartitionLog {
 
   append(batch: LogBatch): void {
     if (batch.baseOffset !== this.#logEndOffset) {
-      throw new Error(`A batch for offset ${batch.baseOffset} can't follow a log that ends at ${this.#logEndOffset}`);
+      throw new Error(
+        `Cannot append a batch at offset ${batch.baseOffset}: the log end offset is ${this.#logEndOffset}`,
+      );
     }
     if (this.rollsFor(batch.sizeBytes)) {
       this.#segments.push({ baseOffset: batch.baseOffset, batches: [], sizeBytes: 0 });
@@ -109,8 +111,8 @@ export class PartitionLog {
   }
 
   /**
-   * Where this log stops agreeing with one whose last epoch is `leaderEpoch`: the largest epoch here that is not newer, and
-   * the offset after its last record (Kafka's OffsetsForLeaderEpoch).
+   * Returns the largest epoch that is at most `leaderEpoch`, and its end offset: where the logs diverge
+   * (OffsetsForLeaderEpoch).
    */
   endOfEpoch(leaderEpoch: number): { readonly leaderEpoch: number; readonly endOffset: number } {
     let found = -1;
@@ -145,7 +147,7 @@ export class PartitionLog {
     return removed;
   }
 
-  /** Drops everything and starts again, empty, at `offset`: a follower whose leader no longer has what would come next. */
+  /** Empties the log and restarts it at `offset`, for a follower that is behind the leader's log start. */
   restartAt(offset: number): void {
     this.#restartAt(offset);
     this.#logStartOffset = offset;
@@ -164,7 +166,7 @@ export class PartitionLog {
     this.#epochs = epochsFrom(this.#epochs, this.#logStartOffset);
   }
 
-  /** The log start that retention asks for; at most `upTo`, and never inside the active segment. */
+  /** The log start offset after retention; at most `upTo`, and never inside the active segment. */
   retainedFrom({ retentionBytes, retentionMs }: RetentionLimits, nowMs: number, upTo: number): number {
     let sizeBytes = this.#sizeBytes;
     let from = this.#logStartOffset;
@@ -209,7 +211,7 @@ function firstEndingAtOrAfter(batches: readonly LogBatch[], offset: number): num
   return low;
 }
 
-/** Keeps the epoch that `offset` lies in, now beginning there, and later ones. */
+/** Keeps the epoch that contains `offset`, starting there, and all later ones. */
 function epochsFrom(epochs: readonly LeaderEpochStart[], offset: number): LeaderEpochStart[] {
   const kept = epochs.filter((_, index) => (epochs[index + 1]?.startOffset ?? Number.POSITIVE_INFINITY) > offset);
   return kept.map(({ leaderEpoch, startOffset }) => ({ leaderEpoch, startOffset: Math.max(startOffset, offset) }));

@@ -34,7 +34,7 @@ describe('M2: what is remembered', () => {
     expect(ranges(state)).toEqual(['4-5@4', '6-7@6', '8-9@8', '10-11@10', '12-13@12']);
   });
 
-  it('begins anew with a higher epoch', () => {
+  it('restarts its sequence numbers with a higher epoch', () => {
     const state = stateOf('tutorial');
     state.note(logBatch(0, 0, { baseSequence: 0, count: 3 }));
     state.note(logBatch(3, 0, { epoch: 1, baseSequence: 0, count: 1 }));

@@ -2,10 +2,10 @@ import type { ProfileRules } from '../config/profile.ts';
 import { hasProducerId, type LogBatch } from './log-batch.ts';
 import { decodeMarker, type TransactionMarker } from './marker.ts';
 
-/** Batches of each producer that a partition remembers: what a producer may have in flight (rule C5). */
+/** Batches retained per producer, which equals the producer's in-flight limit (rule C5). */
 export const rememberedBatches = 5;
 
-/** One remembered batch of a producer. */
+/** Metadata of a recent batch in the producer state (the tutorial's "notebook"; Kafka's `BatchMetadata`). */
 export interface NotebookBatch {
   readonly baseSequence: number;
   readonly lastSequence: number;
@@ -24,7 +24,7 @@ export interface EndedTransaction {
   readonly markerOffset: number;
 }
 
-/** What a partition remembers of one producer id: its epoch and its last batches, oldest first, and whether a transaction is open. */
+/** A partition's state for one producer ID: its epoch, its recent batches (oldest first) and any open transaction. */
 export class ProducerEntry {
   #epoch: number;
   #batches: NotebookBatch[] = [];
@@ -32,7 +32,7 @@ export class ProducerEntry {
   #lastTimestampMs = 0;
   #lastOffset = -1;
   #coordinatorEpoch = -1;
-  /** Where its open transaction begins; null without one. */
+  /** First offset of the open transaction; null if there is none. */
   transactionOffset: number | null = null;
 
   constructor(epoch: number, lastWriteMs: number) {
@@ -58,7 +58,7 @@ export class ProducerEntry {
     return this.#lastTimestampMs;
   }
 
-  /** Of the newest marker: an older coordinator may not end a transaction any more. -1 without one. */
+  /** From the latest marker, to fence older coordinators; -1 if there is none. */
   get coordinatorEpoch(): number {
     return this.#coordinatorEpoch;
   }
@@ -68,12 +68,12 @@ export class ProducerEntry {
     return this.#lastOffset;
   }
 
-  /** -1 where the epoch has no batch yet: a marker has begun it. */
+  /** -1 if a marker started the epoch and no batch has followed. */
   get lastSequence(): number {
     return this.#batches[this.#batches.length - 1]?.lastSequence ?? -1;
   }
 
-  /** The remembered batch with exactly this range; a part of one, or more than one, is no repeat. */
+  /** Finds the batch with exactly this sequence range; a partial overlap is not a duplicate. */
   find(baseSequence: number, lastSequence: number): NotebookBatch | undefined {
     for (let index = this.#batches.length - 1; index >= 0; index--) {
       const batch = this.#batches[index]!;
@@ -88,7 +88,7 @@ export class ProducerEntry {
     if (this.#batches.length > rememberedBatches) this.#batches.shift();
   }
 
-  /** Its transaction has ended, if it had one. With another epoch than before its sequences start anew. */
+  /** Applies a transaction marker. A new epoch restarts the sequence numbers. */
   mark(epoch: number, coordinatorEpoch: number, offset: number, timestampMs: number, writtenMs: number): void {
     this.#touch(epoch, offset, timestampMs, writtenMs);
     this.#coordinatorEpoch = coordinatorEpoch;
@@ -110,7 +110,7 @@ export class ProducerEntry {
     if (this.#batches.length > count) this.#batches = this.#batches.slice(-count);
   }
 
-  /** Forgets batches that end before `offset`; false when nothing of the producer is left there. */
+  /** Drops batches that end before `offset`; returns false if nothing of the producer remains. */
   forgetBefore(offset: number): boolean {
     if (this.#batches.length > 0 && this.#batches[0]!.lastOffset < offset) {
       this.#batches = this.#batches.filter((batch) => batch.lastOffset >= offset);
@@ -131,17 +131,17 @@ export class ProducerEntry {
 
 export interface ProducerStateOptions {
   readonly rules: ProfileRules;
-  /** Idle time after which an entry goes (M5). */
+  /** Idle time after which an entry expires (M5). */
   readonly producerIdExpirationMs: number;
 }
 
-/** A partition's memory of its producers: the tutorial's notebook. One for each replica. */
+/** One replica's producer state (Kafka's `ProducerStateManager`). */
 export class ProducerState {
   readonly #options: ProducerStateOptions;
   readonly #entries = new Map<bigint, ProducerEntry>();
   /** Producers with an open transaction. */
   readonly #open = new Set<bigint>();
-  /** Those whose marker may not be replicated yet, oldest first. */
+  /** Completed transactions whose markers may not be replicated yet, oldest first. */
   #ended: EndedTransaction[] = [];
 
   constructor(options: ProducerStateOptions) {
@@ -160,7 +160,10 @@ export class ProducerState {
     return this.#entries.get(producerId);
   }
 
-  /** Where the first transaction begins that is open, or that ended in a marker at or after `highWatermark`; Infinity without one. */
+  /**
+   * The first offset of the earliest transaction that is open or has its marker at or after `highWatermark`; Infinity
+   * if none.
+   */
   firstUnstableOffset(highWatermark: number): number {
     this.forgetEnded(highWatermark);
     let first = Number.POSITIVE_INFINITY;
@@ -169,14 +172,14 @@ export class ProducerState {
     return first;
   }
 
-  /** Ends before `highWatermark` are replicated: nobody can be told otherwise any more. */
+  /** Drops transactions whose markers are below `highWatermark`: their outcome is final. */
   forgetEnded(highWatermark: number): void {
     while (this.#ended.length > 0 && this.#ended[0]!.markerOffset < highWatermark) this.#ended.shift();
   }
 
   /**
-   * Takes note of a batch that is in the log now. Replaying the log calls this with the same batches and the same times,
-   * so that it comes to the same state. Returns the transaction that the batch ended.
+   * Applies an appended batch. Log replay uses the same batches and times, so it yields the same state. Returns the
+   * transaction that the batch completed, if any.
    */
   note(batch: LogBatch): EndedTransaction | null {
     const { header } = batch;
@@ -220,7 +223,7 @@ export class ProducerState {
     if (entry.transactionOffset !== null) this.#open.add(producerId);
   }
 
-  /** Removes entries that are idle at `nowMs` (M5), and returns whose. */
+  /** Removes entries that are idle at `nowMs` (M5) and returns their producer IDs. */
   expire(nowMs: number): bigint[] {
     return this.#removeWhere((entry) => this.#isIdle(entry, nowMs));
   }
@@ -231,7 +234,7 @@ export class ProducerState {
     return entry !== undefined && this.#isIdle(entry, nowMs) && this.#entries.delete(producerId);
   }
 
-  /** Retention removed everything before `logStartOffset`: what the profile forgets with it goes. */
+  /** Applies retention up to `logStartOffset`, removing entries if the profile does so. */
   forgetBefore(logStartOffset: number): bigint[] {
     if (!this.#options.rules.retentionForgets) return [];
     return this.#removeWhere((entry) => !entry.forgetBefore(logStartOffset) && entry.transactionOffset === null);

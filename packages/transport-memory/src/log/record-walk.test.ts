@@ -10,8 +10,8 @@ const record = (...body: readonly number[]): number[] => [body.length * 2, ...bo
 const faultIn = (section: readonly number[], count = 1, checkOffsetDeltas = false): string | null =>
   findRecordFault(Uint8Array.from(section), 0, count, { checkOffsetDeltas });
 
-const brokenOff = 'record 0 breaks off within a field, or holds a number that is too long';
-const wrongEnd = 'record 0 does not end where its length says';
+const brokenOff = 'record 0 has a truncated field or an overlong varint';
+const wrongEnd = 'record 0 does not match its declared length';
 
 describe('M3: a records section is sound', () => {
   const sections: readonly (readonly [what: string, section: readonly number[], count?: number])[] = [
@@ -63,7 +63,7 @@ describe('M3: a records section is refused', () => {
     });
   }
 
-  it('for an offset delta that is not its index, where that is asked', () => {
+  it('for an offset delta that is not its index, if that is checked', () => {
     const second = record(0, 0, 2, 1, 2, 120, 0);
     expect(faultIn([...record(...sound), ...second], 2, true)).toBeNull();
     expect(faultIn([...record(...sound), ...record(...sound)], 2, true)).toBe('record 1 has offset delta 0');

@@ -1,11 +1,11 @@
-/** Where the walk stands. One walk runs at a time and runs to its end, so one cursor serves all: no allocation for each record. */
+/** A shared cursor avoids allocation per record. Walks are synchronous, so they never overlap. */
 let position = 0;
 
 /** A varint may take five bytes, a varlong ten. */
 const varlongBytesMax = 10;
 
 export interface RecordWalkOptions {
-  /** Whether each record's offset delta must be its index. Kafka asks it of compressed batches only. */
+  /** Whether each offset delta must equal the record's index. Kafka checks this only for compressed batches. */
   readonly checkOffsetDeltas: boolean;
 }
 
@@ -32,8 +32,8 @@ export function findRecordFault(
     skipBytes(bytes, recordEnd); // key
     skipBytes(bytes, recordEnd); // value
     const headers = readVarint(bytes, recordEnd);
-    // Every number before it that can't be read ends up here as NaN.
-    if (Number.isNaN(headers)) return `record ${index} breaks off within a field, or holds a number that is too long`;
+    // An unreadable varint in any earlier field propagates to here as NaN.
+    if (Number.isNaN(headers)) return `record ${index} has a truncated field or an overlong varint`;
     if (headers < 0) return `record ${index} has ${headers} headers`;
     for (let header = 0; header < headers; header++) {
       const keyLength = readVarint(bytes, recordEnd);
@@ -41,7 +41,7 @@ export function findRecordFault(
       position += keyLength;
       skipBytes(bytes, recordEnd);
     }
-    if (position !== recordEnd) return `record ${index} does not end where its length says`;
+    if (position !== recordEnd) return `record ${index} does not match its declared length`;
   }
   return position === end ? null : 'bytes remain after the last record';
 }

@@ -27,7 +27,7 @@ const indexIntervalBytes = 4_096;
 export class Replica {
   readonly brokerId: number;
   readonly log: PartitionLog;
-  /** For what it appends as the leader. Retention frees a segment at a time. */
+  /** Buffer pool for appends as the leader. Retention frees a segment at a time. */
   readonly spares: SpareBuffers;
   highWatermark: number;
   readonly #options: ReplicaOptions;
@@ -47,14 +47,14 @@ export class Replica {
     this.#lastCheckMs = options.runtime.monotonicMs();
   }
 
-  /** Everything below is decided: committed, aborted, or of no transaction. */
+  /** No open transaction has records below this offset. */
   get lastStableOffset(): number {
     return Math.min(this.highWatermark, this.#state.firstUnstableOffset(this.highWatermark));
   }
 
   /**
-   * Aborted transactions that a reader from `from` to `to` has to know of, in the order of their markers. As in Kafka some later ones are among
-   * them: there an index with an entry every four kilobytes says where to stop.
+   * Aborted transactions relevant to a fetch from `from` to `to`, in marker order. As in Kafka, some later ones are
+   * included, because the offset index bounds the range only to within four kilobytes.
    */
   abortedBetween(from: number, to: number): EndedTransaction[] {
     if (this.#aborted.length === 0 || from === to) return [];
@@ -104,7 +104,10 @@ export class Replica {
     return new Map(Array.from(this.#state.entries(), ([producerId, entry]) => [producerId, entry.copy()]));
   }
 
-  /** Appends, and takes note of the producer. Returns whether a new segment began: then the state before it is kept (M4). */
+  /**
+   * Appends a batch and updates the producer state. Returns whether a segment rolled, which snapshots the prior state
+   * (M4).
+   */
   append(batch: LogBatch): boolean {
     this.#runDueCheck();
     const rolls = this.log.rollsFor(batch.sizeBytes);
@@ -116,7 +119,7 @@ export class Replica {
     return rolls;
   }
 
-  /** Removes what ends at or after `offset`, and the memory of it (M6). */
+  /** Removes batches that end at or after `offset`, and their producer state (M6). */
   truncateTo(offset: number): LogBatch[] {
     const removed = this.log.truncateTo(offset);
     this.highWatermark = Math.min(this.highWatermark, this.log.logEndOffset);
@@ -147,7 +150,7 @@ export class Replica {
     this.#report(this.#state.forgetBefore(this.log.logStartOffset), 'retention');
   }
 
-  /** What a broker does at start: it reads the newest good snapshot and replays the log after it (M4). */
+  /** Recovery: loads the newest valid snapshot and replays the log after it (M4). */
   restart({ cleanStop }: { readonly cleanStop: boolean }): void {
     if (cleanStop) this.#takeSnapshot();
     this.#rebuildState();
@@ -163,7 +166,7 @@ export class Replica {
     return gone;
   }
 
-  /** But for what their open transactions hold back. */
+  /** Clears the producer state, except what open transactions need. */
   forgetProducers(): void {
     const inTransaction = [...this.#state.entries()].filter(([, { transactionOffset }]) => transactionOffset !== null);
     this.#state = new ProducerState(this.#options);
@@ -225,8 +228,8 @@ export class Replica {
   }
 
   /**
-   * The broker checks at an interval. Nobody can see an entry between two checks without asking, so the check that was due is
-   * made when somebody asks: a broker with nothing to do has no timer, and virtual time can come to an end.
+   * Runs the periodic expiry check lazily, on access. The result is the same, but an idle broker has no timer, so a
+   * simulation can finish.
    */
   #runDueCheck(): void {
     const { runtime, producerIdExpirationCheckMs } = this.#options;

@@ -5,7 +5,7 @@ import { decodeSnapshot, encodeSnapshot, SnapshotError } from './snapshot.ts';
 
 const offset = fc.nat(Number.MAX_SAFE_INTEGER);
 const sequence = fc.nat(2 ** 31 - 1);
-const notebookBatch = fc.record({
+const batchMetadata = fc.record({
   baseSequence: sequence,
   lastSequence: sequence,
   baseOffset: offset,
@@ -16,7 +16,7 @@ const producerEntry = fc
   .record({
     epoch: fc.integer({ min: -1, max: 2 ** 15 - 1 }),
     lastWriteMs: fc.nat(2 ** 50),
-    batches: fc.array(notebookBatch, { maxLength: 5 }),
+    batches: fc.array(batchMetadata, { maxLength: 5 }),
     markerOffset: fc.option(offset),
     transactionOffset: fc.option(offset),
   })

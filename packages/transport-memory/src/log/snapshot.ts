@@ -17,7 +17,7 @@ const entryBytes = 8 + 2 + 4 * 8 + 4 + 1;
 const noTransaction = -1;
 const batchBytes = 4 + 4 + 8 + 8 + 8;
 
-/** A snapshot is not what was written: the caller does without it. */
+/** The snapshot is corrupt and must be ignored. */
 export class SnapshotError extends Error {
   override readonly name = 'SnapshotError';
 }
@@ -55,19 +55,19 @@ export function encodeSnapshot(entries: Iterable<readonly [bigint, ProducerEntry
 }
 
 /**
- * Reads a snapshot. Takes no more memory than the bytes justify, whatever they say.
- * @throws {SnapshotError} when the bytes are not a whole, undamaged snapshot.
+ * Decodes a snapshot. Allocation is bounded by its size, not by the counts it declares.
+ * @throws {SnapshotError} if it is truncated or corrupt.
  */
 export function decodeSnapshot(bytes: Buffer): Map<bigint, ProducerEntry> {
-  if (bytes.length < headBytes) throw new SnapshotError(`${bytes.length} bytes are no snapshot`);
-  if (bytes.readUInt8(0) !== version) throw new SnapshotError(`version ${bytes.readUInt8(0)} is not known`);
+  if (bytes.length < headBytes) throw new SnapshotError(`${bytes.length} bytes are too few for a snapshot`);
+  if (bytes.readUInt8(0) !== version) throw new SnapshotError(`unknown version ${bytes.readUInt8(0)}`);
   if (crc32c(bytes.subarray(bodyAt)) !== bytes.readUInt32BE(crcAt))
     throw new SnapshotError('the CRC32C does not match');
   const count = bytes.readUInt32BE(bodyAt);
   const entries = new Map<bigint, ProducerEntry>();
   let at = headBytes;
   for (let index = 0; index < count; index++) {
-    if (bytes.length - at < entryBytes) throw new SnapshotError(`entry ${index} is cut off`);
+    if (bytes.length - at < entryBytes) throw new SnapshotError(`entry ${index} is truncated`);
     const producerId = bytes.readBigInt64BE(at);
     const epoch = bytes.readInt16BE(at + 8);
     const lastWriteMs = readFinite(bytes, at + 10);
@@ -78,13 +78,13 @@ export function decodeSnapshot(bytes: Buffer): Map<bigint, ProducerEntry> {
     const batchCount = bytes.readUInt8(at + 46);
     at += entryBytes;
     if (batchCount > rememberedBatches) throw new SnapshotError(`entry ${index}: ${batchCount} batches`);
-    if (bytes.length - at < batchCount * batchBytes) throw new SnapshotError(`entry ${index} is cut off`);
+    if (bytes.length - at < batchCount * batchBytes) throw new SnapshotError(`entry ${index} is truncated`);
     if (entries.has(producerId)) throw new SnapshotError(`producer ${producerId} appears twice`);
     const entry = new ProducerEntry(epoch, lastWriteMs);
     for (let batch = 0; batch < batchCount; batch++, at += batchBytes) {
       entry.add(epoch, readBatch(bytes, at), lastWriteMs);
     }
-    // After the batches: the last thing that the producer's log holds may be a marker.
+    // After the batches, because the producer's last log entry may be a marker.
     entry.mark(epoch, coordinatorEpoch, lastOffset, lastTimestampMs, lastWriteMs);
     if (transactionOffset !== noTransaction) entry.transactionOffset = transactionOffset;
     entries.set(producerId, entry);
@@ -105,6 +105,6 @@ function readBatch(bytes: Buffer, at: number): NotebookBatch {
 
 function readFinite(bytes: Buffer, at: number): number {
   const value = bytes.readDoubleBE(at);
-  if (!Number.isFinite(value)) throw new SnapshotError(`byte ${at} holds no number`);
+  if (!Number.isFinite(value)) throw new SnapshotError(`invalid number at byte ${at}`);
   return value;
 }

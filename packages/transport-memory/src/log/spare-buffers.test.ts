@@ -35,7 +35,7 @@ describe('the memory of batches that retention removed', () => {
     for (const broker of [1, 2, 3]) expect(offsetsIn(partition.batches(broker))).toEqual([34, 35, 36, 37, 38, 39]);
   });
 
-  it('stays as it is for whoever has read it', async () => {
+  it('is not overwritten once it has been read', async () => {
     const { partition, write } = shortLog();
     await write(3);
     const read = partition.batches(1);

@@ -1,9 +1,9 @@
-/** Node cuts smaller buffers out of slabs that it shares. */
+/** Node allocates smaller buffers from a shared pool. */
 const smallestBytes = 4_096;
 
 /**
- * Buffers of batches that retention removed, for the batches that come. The engine collects its whole heap for every
- * dozen megabytes of new buffers: with records of 1 KiB that was a third of all time, the producer's included.
+ * Recycles the buffers of batches deleted by retention. V8 runs a full GC for every dozen megabytes of new buffers,
+ * which took a third of total time with 1 KiB records, including the producer's.
  */
 export class SpareBuffers {
   readonly #limitBytes: number;
@@ -24,11 +24,11 @@ export class SpareBuffers {
     return copy;
   }
 
-  /** Takes back what {@link copyOf} gave. Nobody may have a view of it. */
+  /** Returns a buffer from {@link copyOf} to the pool. No view of it may remain. */
   release(copy: Buffer): void {
     if (copy.length < smallestBytes) return;
     if (this.#heldBytes > this.#limitBytes) {
-      // They may all be of sizes that are not sent any more.
+      // The pooled sizes may no longer be in use.
       this.#byCapacity.clear();
       this.#heldBytes = 0;
     }
@@ -40,7 +40,7 @@ export class SpareBuffers {
   }
 }
 
-/** At most an eighth more, so that batches of nearly one size fit one another's buffers. */
+/** Rounds up by at most an eighth, so that similar batches can share buffers. */
 function capacityFor(bytes: number): number {
   const step = 2 ** (28 - Math.clz32(bytes));
   return Math.ceil(bytes / step) * step;

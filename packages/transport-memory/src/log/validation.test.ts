@@ -83,13 +83,13 @@ const rows: readonly Row[] = [
 describe.each(['tutorial', 'kafka-4'] as const)('profile %s', (profile) => {
   it.each(rows)('M2: knows $knows, gets $batch', ({ entry, batch, tutorial, kafka4 = tutorial }) => {
     const [producerEpoch, baseSequence, lastSequence] = batch;
-    const verdict = validateBatch(entry, { producerEpoch, baseSequence, lastSequence }, profiles[profile]);
+    const validation = validateBatch(entry, { producerEpoch, baseSequence, lastSequence }, profiles[profile]);
     const answer =
-      verdict.kind === 'accept'
+      validation.kind === 'accept'
         ? 'accept'
-        : verdict.kind === 'duplicate'
-          ? `duplicate of ${verdict.batch.baseOffset}-${verdict.batch.lastOffset}`
-          : `${verdict.errorCode} expected ${verdict.expectedSequence}`;
+        : validation.kind === 'duplicate'
+          ? `duplicate of ${validation.batch.baseOffset}-${validation.batch.lastOffset}`
+          : `${validation.errorCode} expected ${validation.expectedSequence}`;
     expect(answer).toBe(profile === 'tutorial' ? tutorial : kafka4);
   });
 });
@@ -101,8 +101,8 @@ describe('M2: a refusal names the numbers that a reader of the event looks for',
     ['a new epoch that does not start at 0', five, [4, 10, 11], ['epoch 4 is new', 'sequence 0', '10']],
     ['a gap', five, [3, 12, 13], ['expected sequence 10', '12']],
   ] as const)('%s', (_, known, [producerEpoch, baseSequence, lastSequence], words) => {
-    const verdict = validateBatch(known, { producerEpoch, baseSequence, lastSequence }, profiles.tutorial);
-    const reason = verdict.kind === 'refuse' ? verdict.reason : verdict.kind;
+    const validation = validateBatch(known, { producerEpoch, baseSequence, lastSequence }, profiles.tutorial);
+    const reason = validation.kind === 'refuse' ? validation.reason : validation.kind;
     for (const word of words) expect(reason).toContain(word);
   });
 });

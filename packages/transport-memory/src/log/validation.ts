@@ -3,7 +3,7 @@ import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { ProfileRules } from '../config/profile.ts';
 import type { NotebookBatch, ProducerEntry } from './producer-state.ts';
 
-/** The numbers of a batch that decide whether it is new. */
+/** The producer ID, epoch and sequence range that identify a batch. */
 export interface BatchNumbers {
   readonly producerEpoch: number;
   readonly baseSequence: number;
@@ -11,9 +11,9 @@ export interface BatchNumbers {
 }
 
 /** What the leader does with a batch of an idempotent producer. */
-export type Verdict =
+export type ValidationResult =
   | { readonly kind: 'accept' }
-  /** Stored before: answered with the offsets of then. */
+  /** A duplicate, acknowledged with its original offsets. */
   | { readonly kind: 'duplicate'; readonly batch: NotebookBatch }
   | {
       readonly kind: 'refuse';
@@ -23,15 +23,15 @@ export type Verdict =
       readonly expectedSequence: number | null;
     };
 
-const accept: Verdict = { kind: 'accept' };
+const accept: ValidationResult = { kind: 'accept' };
 
-/** An entry that was written without an epoch knows nothing to hold a batch against. */
+/** An entry without an epoch cannot be validated against. */
 const noEpoch = -1;
 
 /**
- * Rule M2, as one decision. `entry` is what the partition remembers of the producer id, undefined when it knows nothing.
+ * Rule M2, as one decision. `entry` is the partition's state for the producer ID, if any.
  *
- * | the partition knows | the batch has | answer |
+ * | producer state | the batch has | result |
  * | --- | --- | --- |
  * | nothing | sequence 0 | accept |
  * | nothing | another sequence | `tutorial`: UNKNOWN_PRODUCER_ID (59), `kafka-4`: accept |
@@ -42,13 +42,13 @@ const noEpoch = -1;
  * | the same epoch | the sequence after the last one | accept |
  * | the same epoch | anything else | OUT_OF_ORDER_SEQUENCE_NUMBER (45) |
  *
- * So 59 says “I know nothing of you”, and 45 says “I know you, and this is not what comes next”.
+ * 59 means that the producer is unknown, 45 that a known producer sent an unexpected sequence number.
  */
 export function validateBatch(
   entry: ProducerEntry | undefined,
   { producerEpoch, baseSequence, lastSequence }: BatchNumbers,
   rules: ProfileRules,
-): Verdict {
+): ValidationResult {
   if (entry === undefined) {
     if (baseSequence === 0 || rules.unknownProducer === 'accept') return accept;
     return refuse(
@@ -83,6 +83,6 @@ export function validateBatch(
   );
 }
 
-function refuse(errorCode: number, reason: string, expectedSequence: number | null): Verdict {
+function refuse(errorCode: number, reason: string, expectedSequence: number | null): ValidationResult {
   return { kind: 'refuse', errorCode, reason, expectedSequence };
 }

@@ -2,10 +2,10 @@ import type { RecordBatchHeader } from '@sendonce/producer-core/record-batch';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { ProducerEntry } from './producer-state.ts';
 
-/** What a leader remembers of a transaction from the question to its coordinator until the first batch is stored. */
+/** A leader's state for a transaction from its verification request until the first batch is appended. */
 interface Verification {
   readonly epoch: number;
-  /** The first of the batches that asked: a later one may not get into the log before it. */
+  /** The lowest sequence number awaiting verification; a later batch must not be appended before it. */
   lowestSequence: number;
   /** With transaction version 2 each transaction has an epoch of its own, whose sequences begin at 0. */
   readonly startsAtZero: boolean;
@@ -28,8 +28,8 @@ export function isInOpenTransaction(
 }
 
 /**
- * Transactions that the leader of a partition has asked about, by producer id (KIP-890). A marker forgets the question: a batch that was
- * waiting for its answer comes too late then, and would open a transaction that nobody ends.
+ * A leader's transaction verification guards by producer ID (KIP-890). A marker clears the guard, so that a batch still
+ * awaiting verification is rejected instead of starting a hanging transaction.
  */
 export class Verifications {
   readonly #byProducer = new Map<bigint, Verification>();
@@ -48,13 +48,16 @@ export class Verifications {
     this.#byProducer.clear();
   }
 
-  /** Whether the transaction of a batch that is no repeat lets it into the log. */
+  /** Checks a non-duplicate batch against its producer's transaction state. */
   findFault(entry: ProducerEntry | undefined, header: RecordBatchHeader): TransactionFault | null {
     const { producerId, producerEpoch, baseSequence } = header;
     if (!header.isTransactional) {
       return entry === undefined || entry.transactionOffset === null
         ? null
-        : { errorCode: INVALID_TXN_STATE, reason: 'the producer has a transaction open, and the batch is not in it' };
+        : {
+            errorCode: INVALID_TXN_STATE,
+            reason: 'the producer has an open transaction, but the batch is not transactional',
+          };
     }
     if (isInOpenTransaction(entry, header)) return null;
     const verified = this.#byProducer.get(producerId);

@@ -10,23 +10,23 @@ export const usage = `A Kafka cluster for tests, in one process. Any Kafka clien
   npx @sendonce/transport-memory --topic payments:3 --port 9092 --control 9095
 
   --topic NAME[:PARTITIONS]  A topic; repeat it or separate topics with commas. Clients can create more.
-  --auto-create-topics       A topic that a client asks for is made, with one partition.
-  --retention-bytes N        What a partition keeps at least, so that memory is bounded. Default: everything.
-  --brokers N                Default 1.
-  --port N                   Port of the first broker, the others follow. Default 9092; 0 takes free ones.
-  --control N                Port for faults and events by HTTP, on this machine only; 0 takes a free one.
-  --host ADDRESS             Where to listen. Default 127.0.0.1: only programs on this machine get in.
-  --advertised-host NAME     The name by which clients find the brokers, without a port. Default: the host.
-  --profile NAME             kafka-4 (default), or tutorial: the protocol as it is taught.
-  --seed N                   Makes chance repeatable.
+  --auto-create-topics       Create a missing topic, with one partition, when a client requests it.
+  --retention-bytes N        Bytes that each partition retains at least; bounds memory. Default: unlimited.
+  --brokers N                Number of brokers. Default 1.
+  --port N                   Port of the first broker; the others follow. Default 9092; 0 picks free ports.
+  --control N                Port of the HTTP API for fault injection and events (loopback only); 0 picks a free port.
+  --host ADDRESS             Address to listen on. Default 127.0.0.1 (local connections only).
+  --advertised-host NAME     Host name advertised to clients, without a port. Default: the host.
+  --profile NAME             kafka-4 (default), or tutorial: the textbook protocol of brokers before Kafka 2.5.
+  --seed N                   Random seed, for repeatable runs.
   --help
 `;
 
-/** What the command line asks for. */
-export interface Wishes {
+/** The parsed command line. */
+export interface Arguments {
   readonly cluster: MemoryClusterOptions;
   readonly listen: ListenOptions;
-  /** Port for faults and events; undefined: none. */
+  /** The HTTP control port; undefined if disabled. */
   readonly control: number | undefined;
 }
 
@@ -45,10 +45,10 @@ const options = {
 } as const;
 
 /**
- * Reads the command line; null: help is wanted.
- * @throws {ConfigError} for what makes no sense by itself. What the cluster can't be, it says when it is made.
+ * Parses the command line. Returns null for `--help`.
+ * @throws {ConfigError} for invalid syntax. The cluster validates the values when it is created.
  */
-export function readArguments(args: readonly string[]): Wishes | null {
+export function readArguments(args: readonly string[]): Arguments | null {
   const given = parse(args);
   if (given.help) return null;
   return {
@@ -58,7 +58,7 @@ export function readArguments(args: readonly string[]): Wishes | null {
       autoCreateTopics: given['auto-create-topics'],
       retentionBytes: number('--retention-bytes', given['retention-bytes']),
       seed: number('--seed', given.seed),
-      // Its clients are those of real brokers.
+      // Real clients expect real broker behaviour.
       profile: (given.profile ?? 'kafka-4') as Profile,
     },
     listen: {
@@ -74,7 +74,7 @@ function parse(args: readonly string[]) {
   try {
     return parseArgs({ args: [...args], options, strict: true }).values;
   } catch (error) {
-    throw new ConfigError(`${(error as Error).message.split('. ')[0]}. --help lists what there is.`, [], {
+    throw new ConfigError(`${(error as Error).message.split('. ')[0]}. Run with --help to list the options.`, [], {
       cause: error,
     });
   }

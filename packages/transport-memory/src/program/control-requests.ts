@@ -5,50 +5,50 @@ import type { FaultMatch, RequestMatch } from '../faults/fault-match.ts';
 import type { Faults, When } from '../faults/faults.ts';
 import type { PartitionHandle } from '../in-process/partition-handle.ts';
 
-/** What `GET /` answers, and what is told of a path that leads nowhere. Tests run each line. */
+/** The help for `GET /` and for unknown paths. Tests run every line. */
 export const controlHelp = (
   url: string,
-): string => `# A fault strikes the next request that matches; "times" makes it more. Requests to produce, unless "api" names others.
-curl ${url}/faults/lose-reply -d '{"topic":"payments"}'                      # stored, and the client never hears of it
+): string => `# Inject a fault into the next matching request, or into "times" requests. "api" defaults to "produce".
+curl ${url}/faults/lose-reply -d '{"topic":"payments"}'                      # written, but the response is lost
 curl ${url}/faults/lose-request -d '{"api":"fetch","times":3}'
-curl ${url}/faults/reset-connection -d '{"topic":"payments","when":"after"}' # stored, and the connection breaks
+curl ${url}/faults/reset-connection -d '{"topic":"payments","when":"after"}' # written, then the connection is reset
 curl ${url}/faults/delay -d '{"api":"metadata","replyMs":500}'
 curl ${url}/faults/duplicate -d '{"topic":"payments","afterMs":100}'
-curl ${url}/faults/kill -d '{"topic":"payments","when":"after"}'             # stored, and the broker dies; see below
+curl ${url}/faults/kill -d '{"topic":"payments","when":"after"}'             # written, then the broker is killed; see below
 curl ${url}/faults/answer-with -d '{"topic":"payments","errorCode":19}'
-curl ${url}/faults/rates -d '{"loseReply":0.01,"resetBefore":0.01}'          # by chance, for requests of every kind
-curl ${url}/faults/delay-producer-id-blocks -d '{"delayMs":500}'             # when a broker's producer ids run out
-curl ${url}/faults/delay-transaction-markers -d '{"delayMs":500}'            # after the end of a transaction
-curl ${url}/faults/hold-replies -d '{"topic":"payments","times":2}'          # until the next line
+curl ${url}/faults/rates -d '{"loseReply":0.01,"resetBefore":0.01}'          # at random, for every API
+curl ${url}/faults/delay-producer-id-blocks -d '{"delayMs":500}'             # when a broker needs a new block of producer IDs
+curl ${url}/faults/delay-transaction-markers -d '{"delayMs":500}'            # after a commit or abort
+curl ${url}/faults/hold-replies -d '{"topic":"payments","times":2}'          # until release-replies
 curl ${url}/faults/release-replies -d '{}'
-curl -X DELETE ${url}/faults                                                 # nothing goes wrong any more
+curl -X DELETE ${url}/faults                                                 # remove all faults
 
-# A broker freezes and wakes up, dies and starts again.
+# Pause, resume, kill and restart a broker.
 curl -X POST ${url}/brokers/1/pause
 curl -X POST ${url}/brokers/1/resume
 curl -X POST ${url}/brokers/1/kill
 curl -X POST ${url}/brokers/1/restart
 
-# Topics and partitions change. Your client can do some of it, too.
-curl ${url}/topics/refunds -d '{"partitions":2}'                             # a new one
-curl ${url}/topics/refunds/add-partitions -d '{"partitions":3}'              # so many it has then
+# Change topics and partitions. An admin client can do some of this too.
+curl ${url}/topics/refunds -d '{"partitions":2}'                             # create a topic
+curl ${url}/topics/refunds/add-partitions -d '{"partitions":3}'              # the new total
 curl -X DELETE ${url}/topics/refunds
 curl ${url}/topics/payments/0/delete-records-before -d '{"offset":100}'
-curl -X POST ${url}/topics/payments/0/forget-producers                       # "expire-producers": those that were idle too long
+curl -X POST ${url}/topics/payments/0/forget-producers                       # "expire-producers": only the idle ones
 curl -X POST ${url}/topics/payments/0/lose-snapshots                         # or "damage-snapshots"
 curl -X POST ${url}/controller/restart
-# With --brokers 3: another in-sync replica leads; or, where none of them is up, one that lacks records.
+# With --brokers 3: elect another in-sync replica or, if none is available, an out-of-sync one.
 #   curl -X POST ${url}/topics/payments/0/move-leader
 #   curl -X POST ${url}/topics/payments/0/unclean-election
 
-# What is stored, a line for each batch; what happened, a line for each event. With "?follow" it goes on.
+# Dump the log (a line per batch) and the events (a line each). Add "?follow" to stream events.
 curl ${url}/topics/payments/0
 curl ${url}/events
 `;
 
 type Given = Readonly<Record<string, unknown>>;
 
-/** What is left over matches the requests. The methods check all of it. */
+/** The remaining fields form the request match. The `Faults` methods validate everything. */
 const faultsByName: Readonly<Record<string, (faults: Faults, given: Given) => unknown>> = {
   'lose-request': (faults, match) => faults.loseRequest(match),
   'lose-reply': (faults, match) => faults.loseReply(match),
@@ -62,7 +62,7 @@ const faultsByName: Readonly<Record<string, (faults: Faults, given: Given) => un
   'answer-with': (faults, { errorCode, when, logStartOffset, ...match }) =>
     faults.answerWith(errorCode as number, match as FaultMatch, {
       when: when as When,
-      // JSON has one kind of number.
+      // JSON has no bigint.
       logStartOffset: (Number.isSafeInteger(logStartOffset)
         ? BigInt(logStartOffset as number)
         : logStartOffset) as bigint,
@@ -88,52 +88,57 @@ const partitionActions: Readonly<Record<string, (partition: PartitionHandle, giv
 
 const brokerActions: readonly (keyof BrokerHandle)[] = ['kill', 'restart', 'pause', 'resume'];
 
-/** An answer is an object, or a list of them: a line of JSON each. Null: there is no such thing. */
-export type ControlAnswer = object | readonly object[] | null;
+/** An object, or a list sent as JSON lines. Null: no such route. */
+export type ControlResponse = object | readonly object[] | null;
 
-/** @throws {ConfigError} for wrong arguments, as the cluster's own methods do. */
-export function answerControl(cluster: MemoryCluster, method: string, path: string, given: Given): ControlAnswer {
+/** @throws {ConfigError} for invalid arguments, like the cluster's own methods. */
+export function handleControlRequest(
+  cluster: MemoryCluster,
+  method: string,
+  path: string,
+  given: Given,
+): ControlResponse {
   const [kind = '', name = '', detail = '', ...rest] = segmentsOf(path);
-  const asked = `${method} ${kind}`;
-  if (asked === 'POST topics' && rest.length === 1)
+  const route = `${method} ${kind}`;
+  if (route === 'POST topics' && rest.length === 1)
     return changePartition(cluster.partition(name, Number(detail)), rest[0]!, given);
   if (rest.length > 0) return null;
-  if (asked === 'POST faults' && detail === '') {
+  if (route === 'POST faults' && detail === '') {
     const arm = Object.hasOwn(faultsByName, name) ? faultsByName[name] : undefined;
     if (arm === undefined) return null;
     arm(cluster.faults, given);
     return { fault: name, ...given };
   }
-  if (asked === 'DELETE faults' && name === '') {
+  if (route === 'DELETE faults' && name === '') {
     cluster.faults.clear();
     return {};
   }
-  if (asked === 'POST brokers') {
+  if (route === 'POST brokers') {
     const action = brokerActions.find((each) => each === detail);
     if (action === undefined) return null;
     const broker = cluster.broker(Number(name));
     (broker[action] as () => void)();
     return { brokerId: broker.brokerId, state: broker.state };
   }
-  if (asked === 'POST topics' && detail === '') {
+  if (route === 'POST topics' && detail === '') {
     cluster.createTopic(name, given as TopicOptions);
     return { topic: name, ...given };
   }
-  if (asked === 'POST topics' && detail === 'add-partitions') {
+  if (route === 'POST topics' && detail === 'add-partitions') {
     const { partitions } = given;
     cluster.addPartitions(name, partitions as number);
     return { topic: name, partitions: partitions as number };
   }
-  if (asked === 'DELETE topics' && detail === '') {
+  if (route === 'DELETE topics' && detail === '') {
     cluster.deleteTopic(name);
     return {};
   }
-  if (asked === 'POST controller' && name === 'restart') {
+  if (route === 'POST controller' && name === 'restart') {
     cluster.restartController();
     return {};
   }
-  if (asked === 'GET topics') return cluster.dump(name, Number(detail || 0));
-  if (asked === 'GET events' && name === '') return cluster.events;
+  if (route === 'GET topics') return cluster.dump(name, Number(detail || 0));
+  if (route === 'GET events' && name === '') return cluster.events;
   return null;
 }
 
@@ -141,11 +146,11 @@ function segmentsOf(path: string): string[] {
   try {
     return path.split('/').slice(1).map(decodeURIComponent);
   } catch (cause) {
-    throw new ConfigError('the path has a % that stands for no character; the sign itself is %25', ['path'], { cause });
+    throw new ConfigError('the path has invalid percent-encoding; write a literal % as %25', ['path'], { cause });
   }
 }
 
-function changePartition(partition: PartitionHandle, action: string, given: Given): ControlAnswer {
+function changePartition(partition: PartitionHandle, action: string, given: Given): ControlResponse {
   const change = Object.hasOwn(partitionActions, action) ? partitionActions[action] : undefined;
   if (change === undefined) return null;
   change(partition, given);
@@ -156,7 +161,7 @@ function changePartition(partition: PartitionHandle, action: string, given: Give
 export const toLine = (value: object): string =>
   `${JSON.stringify(value, (_, each: unknown) => (typeof each === 'bigint' ? Number(each) : each))}\n`;
 
-/** JSON has no number for “until it is cancelled”. */
+/** Accepts the string "Infinity", which JSON has no number for. */
 export function readGiven(body: string): Given {
   if (body.trim() === '') return {};
   let read: unknown;

@@ -3,18 +3,21 @@ import { createServer, type IncomingMessage, type ServerResponse } from 'node:ht
 import type { AddressInfo } from 'node:net';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { MemoryCluster } from '../cluster.ts';
-import { answerControl, controlHelp, readGiven, toLine } from './control-requests.ts';
+import { controlHelp, handleControlRequest, readGiven, toLine } from './control-requests.ts';
 
 const host = '127.0.0.1';
 const bodyBytesMax = 64 * 1024;
-/** What a client may leave unread of the events that it follows. */
+/** A client that follows events is disconnected when this many bytes are unread. */
 const unreadBytesMax = 16 * 1024 * 1024;
 
 export interface Control extends AsyncDisposable {
   readonly url: string;
 }
 
-/** Faults and events by HTTP, for tests in any language. It has no password, so only programs on this machine get in, and no web page does. */
+/**
+ * An HTTP API for faults and events, for tests in any language. It has no authentication, so it listens only on
+ * loopback and rejects requests from web pages.
+ */
 export async function startControl(cluster: MemoryCluster, port: number): Promise<Control> {
   const server = createServer((request, response) => {
     respond(cluster, request, response).catch((error: unknown) => {
@@ -27,7 +30,7 @@ export async function startControl(cluster: MemoryCluster, port: number): Promis
     server.listen(port, host);
     await once(server, 'listening');
   } catch (error) {
-    throw new ConfigError(`--control: port ${port} can't be had: ${(error as Error).message}`, ['--control'], {
+    throw new ConfigError(`--control: cannot listen on port ${port}: ${(error as Error).message}`, ['--control'], {
       cause: error,
     });
   }
@@ -45,7 +48,7 @@ export async function startControl(cluster: MemoryCluster, port: number): Promis
 async function respond(cluster: MemoryCluster, request: IncomingMessage, response: ServerResponse): Promise<void> {
   const { method = '', headers } = request;
   if (isFromWebPage(request)) {
-    end(response, 403, toLine({ error: 'web pages may not ask here' }));
+    end(response, 403, toLine({ error: 'requests from web pages are not allowed' }));
     return;
   }
   const { pathname, searchParams } = new URL(request.url ?? '/', `http://${host}`);
@@ -54,12 +57,12 @@ async function respond(cluster: MemoryCluster, request: IncomingMessage, respons
     end(response, 200, help);
     return;
   }
-  const answer = answerControl(cluster, method, pathname, readGiven(await bodyOf(request)));
-  if (answer === null) {
-    end(response, 404, `# There is no ${method} ${pathname}. There is:\n${help}`);
+  const result = handleControlRequest(cluster, method, pathname, readGiven(await bodyOf(request)));
+  if (result === null) {
+    end(response, 404, `# Unknown route: ${method} ${pathname}. Available routes:\n${help}`);
     return;
   }
-  const lines = (Array.isArray(answer) ? answer : [answer]).map(toLine).join('');
+  const lines = (Array.isArray(result) ? result : [result]).map(toLine).join('');
   if (pathname !== '/events' || !searchParams.has('follow')) {
     end(response, 200, lines);
     return;
@@ -72,10 +75,7 @@ async function respond(cluster: MemoryCluster, request: IncomingMessage, respons
   response.on('close', stop);
 }
 
-/**
- * Browsers say where a request comes from, and under which name they found this machine: a page that has a name of its own lead to
- * 127.0.0.1 is known by that name.
- */
+/** Detects cross-site requests by their browser headers, and DNS rebinding by the Host header. */
 function isFromWebPage({ headers }: IncomingMessage): boolean {
   const site = headers['sec-fetch-site'];
   const isOtherHost = !/^(127\.0\.0\.1|localhost|\[::1\])(:\d+)?$/.test(headers.host ?? '');

@@ -4,50 +4,50 @@ import { setFlagsFromString } from 'node:v8';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import { createMemoryCluster, type MemoryCluster } from '../cluster.ts';
 import type { ClusterEvent } from '../config/events.ts';
-import { readArguments, usage, type Wishes } from './arguments.ts';
+import { type Arguments, readArguments, usage } from './arguments.ts';
 import type { Control } from './control.ts';
 
-/** `npx @sendonce/transport-memory`: a cluster in a process of its own, until Ctrl-C. */
-async function run({ cluster: options, listen, control: controlPort }: Wishes): Promise<void> {
-  const asked = Promise.race(['SIGINT', 'SIGTERM'].map((signal) => once(process, signal)));
+/** `npx @sendonce/transport-memory`: runs a cluster in its own process until Ctrl-C. */
+async function run({ cluster: options, listen, control: controlPort }: Arguments): Promise<void> {
+  const stopSignal = Promise.race(['SIGINT', 'SIGTERM'].map((signal) => once(process, signal)));
   const cluster = createMemoryCluster(options);
   await using address = await cluster.listen(listen);
   console.log(`Kafka for tests listens at ${address.brokers.join(',')}`);
-  cluster.onEvent(complain, ['connection-refused', 'batch-damaged']);
+  cluster.onEvent(logRejection, ['connection-refused', 'batch-damaged']);
   await using control = controlPort === undefined ? null : await openControl(cluster, controlPort);
   if (control !== null) console.log(`Faults and events: curl ${control.url}`);
-  console.log('Ctrl-C ends it');
+  console.log('Press Ctrl-C to stop');
   collectLessOften();
-  await asked;
+  await stopSignal;
 }
 
 /**
- * The engine counts the logs' bytes against the limit of a heap that is small, and goes through all of that heap for every dozen
- * megabytes that are stored: half of the broker's work, with next to nothing to free. With this it waits until there is
- * four times as much, as it does by itself for a heap that grows fast. Only here: `listen()` is a guest in its process.
+ * V8 counts log buffers against a small heap limit and runs a full GC for every dozen megabytes stored, which took half
+ * of the broker's time and freed almost nothing. This lets the heap quadruple between collections. It is not done in
+ * `listen()`, which runs in the user's process.
  */
 function collectLessOften(): void {
-  // Bun has another engine.
+  // Bun does not use V8.
   if (!('bun' in process.versions)) setFlagsFromString('--heap-growing-percent=300');
 }
 
-/** Says what a client can't be told, or is unlikely to show. */
-function complain(event: ClusterEvent): void {
-  if (event.type === 'connection-refused') console.error(`broker ${event.brokerId} refused a client: ${event.reason}`);
+/** Logs errors that the client cannot be sent or is unlikely to show. */
+function logRejection(event: ClusterEvent): void {
+  if (event.type === 'connection-refused') console.error(`broker ${event.brokerId} rejected a client: ${event.reason}`);
   if (event.type === 'batch-damaged')
-    console.error(`broker ${event.brokerId} refused a batch for ${event.topic}-${event.partition}: ${event.reason}`);
+    console.error(`broker ${event.brokerId} rejected a batch for ${event.topic}-${event.partition}: ${event.reason}`);
 }
 
-/** The first record shouldn't wait for an HTTP server that most don't need. */
+/** Loaded lazily to keep start-up fast without `--control`. */
 async function openControl(cluster: MemoryCluster, port: number): Promise<Control> {
   const { startControl } = await import('./control.ts');
   return startControl(cluster, port);
 }
 
 try {
-  const wishes = readArguments(process.argv.slice(2));
-  if (wishes === null) console.log(usage);
-  else await run(wishes);
+  const parsed = readArguments(process.argv.slice(2));
+  if (parsed === null) console.log(usage);
+  else await run(parsed);
 } catch (error) {
   if (!(error instanceof ConfigError)) throw error;
   console.error(error.message);

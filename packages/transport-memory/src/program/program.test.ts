@@ -34,7 +34,7 @@ async function sendWithKafkajs(brokers: string[]) {
   return producer;
 }
 
-it('a fault that was asked for by HTTP makes kafkajs store twice; Ctrl-C ends all, connected clients or not', async () => {
+it('a fault injected over HTTP makes kafkajs write twice; Ctrl-C stops the broker even with clients connected', async () => {
   await using program = await running('--topic', 'payments:1');
   const ask = (path: string, body?: object) =>
     fetch(`${program.control}${path}`, body && { method: 'POST', body: JSON.stringify(body) });
@@ -56,7 +56,7 @@ it('a fault that was asked for by HTTP makes kafkajs store twice; Ctrl-C ends al
   await producer.disconnect();
 });
 
-it('every line that it tells to run does what it says', async () => {
+it('every command in the help and the docs works', async () => {
   await using program = await running('--topic', 'payments:1');
   const help = await (await fetch(program.control)).text();
   const page = readFileSync(join(import.meta.dirname, '../../../../docs/test-broker.md'), 'utf8');
@@ -85,7 +85,7 @@ it('events can be followed', async () => {
   expect(JSON.parse(heard.trim().split('\n').at(-1)!)).toMatchObject({ type: 'broker-paused', brokerId: 1 });
 });
 
-it('what makes no sense is told, and web pages get nothing', async () => {
+it('invalid requests get an error, and web pages are rejected', async () => {
   await using program = await running('--topic', 'payments:1');
   const ask = async (path: string, headers: Record<string, string>, body = '') => {
     const asking = request(`${program.control}${path}`, { method: 'POST', headers }).end(body);
@@ -100,11 +100,8 @@ it('what makes no sense is told, and web pages get nothing', async () => {
   ]);
   expect(await ask('/faults/lose-reply', {}, 'topic=payments')).toEqual([400, expect.stringContaining('must be JSON')]);
   expect(await ask('/topics/%', {})).toEqual([400, expect.stringContaining('%25')]);
-  expect(await ask('/faults/answer-with', {}, '{"errorCode":99999}')).toEqual([
-    400,
-    expect.stringContaining('16 bits'),
-  ]);
-  expect(await ask('/brokers/7/kill', {})).toEqual([400, expect.stringContaining('no broker 7')]);
+  expect(await ask('/faults/answer-with', {}, '{"errorCode":99999}')).toEqual([400, expect.stringContaining('16-bit')]);
+  expect(await ask('/brokers/7/kill', {})).toEqual([400, expect.stringContaining('broker 7 does not exist')]);
   expect(await ask('/faults/toString', {})).toEqual([404, expect.stringContaining('faults/lose-reply')]);
   expect(await ask('/faults/lose-reply', {}, 'x'.repeat(70_000))).toEqual([400, expect.stringContaining('larger')]);
   for (const headers of [
@@ -129,9 +126,12 @@ it('a port that is taken, and a line that makes no sense, end it with a word on 
   };
   expect(await outcome('--port', String(port))).toEqual([
     1,
-    `port ${port} of 127.0.0.1 is taken. Choose another, or 0 for a free one.\n`,
+    `port ${port} on 127.0.0.1 is in use. Choose another, or 0 for a free one.\n`,
   ]);
   expect(await outcome('--port', '0', '--control', String(port))).toEqual([1, expect.stringContaining('--control')]);
-  expect(await outcome('--topik', 'payments')).toEqual([1, "Unknown option '--topik'. --help lists what there is.\n"]);
+  expect(await outcome('--topik', 'payments')).toEqual([
+    1,
+    "Unknown option '--topik'. Run with --help to list the options.\n",
+  ]);
   other.close();
 });

@@ -32,15 +32,15 @@ interface TopicEntry {
   readonly partitions: Partition[];
 }
 
-/** Broker ids for each partition, the preferred leader first. Where there are none the cluster decides. */
+/** Broker IDs per partition, the preferred leader first. If empty, the controller assigns them. */
 type Assignments = readonly (readonly number[])[];
 
-/** Where brokers listen, as metadata says. Nothing listens there: the transport finds brokers by their ids. */
+/** The host advertised in metadata. Nothing listens on it: the transport addresses brokers by ID. */
 const host = 'memory';
 const firstPort = 9092;
 const topicIdBytes = 16;
 
-/** Decides who leads what, and knows which brokers are up. It never fails: what it decided is durable. */
+/** Elects leaders and tracks live brokers. It never fails, and its decisions are durable. */
 export class Controller {
   readonly producerIds: ProducerIdController;
   readonly #settings: ClusterSettings;
@@ -48,19 +48,19 @@ export class Controller {
   readonly #events: EventLog;
   readonly #brokers = new Map<number, BrokerProcess>();
   readonly #topics = new Map<string, TopicEntry>();
-  /** Brokers that it takes for down. A frozen one is up until its session ends. */
+  /** Brokers considered down. A paused broker counts as up until its session expires. */
   readonly #down = new Set<number>();
-  /** Counts how often a broker came up: a delayed verdict on an outage that is over changes nothing. */
+  /** Counts each broker's recoveries, so that the timer of a past outage has no effect. */
   readonly #outages = new Map<number, number>();
-  /** What happens to the logs of coordinators is no news for tests of clients. */
-  readonly #unheard = new EventLog(() => 0);
+  /** Discards events about internal topics, which are noise for client tests. */
+  readonly #internalEvents = new EventLog(() => 0);
   #topicsMade = 0;
   readonly #topicChanged: (topic: string) => void;
   #transactionVersion: 1 | 2;
   /** Grows with each change of the cluster's features. */
   #featuresEpoch = 0;
 
-  /** `topicChanged` is told of each topic that was created, deleted or grew. */
+  /** `topicChanged` is called when a topic is created, deleted or gains partitions. */
   constructor(settings: ClusterSettings, codecs: Codecs, events: EventLog, topicChanged: (topic: string) => void) {
     this.#topicChanged = topicChanged;
     this.#transactionVersion = settings.transactionVersion;
@@ -76,7 +76,7 @@ export class Controller {
     });
   }
 
-  /** What clients are told to speak. */
+  /** The finalized features advertised to clients. */
   get features(): { readonly epoch: number; readonly transactionVersion: 1 | 2 } {
     return { epoch: this.#featuresEpoch, transactionVersion: this.#transactionVersion };
   }
@@ -99,7 +99,7 @@ export class Controller {
     return Array.from(this.#partitions(), ({ topic, index }) => ({ topic, partition: index }));
   }
 
-  /** How many topics there ever were. */
+  /** The number of topics ever created. */
   get topicsMade(): number {
     return this.#topicsMade;
   }
@@ -117,13 +117,16 @@ export class Controller {
     return undefined;
   }
 
-  /** What a topic would be like. @throws {ConfigError} as {@link createTopic} does. */
+  /**
+   * Validates a topic without creating it.
+   * @throws {ConfigError} as {@link createTopic} does.
+   */
   checkNewTopic(name: string, options: TopicOptions): Topic {
-    if (this.#topics.has(name)) throw new ConfigError(`topic "${name}" exists already`, ['topic']);
+    if (this.#topics.has(name)) throw new ConfigError(`topic "${name}" already exists`, ['topic']);
     return readTopicOptions(name, options, this.#settings);
   }
 
-  /** Whether a request that gives this id means another topic than the one that has the name now, or one that is gone. */
+  /** Whether the ID belongs to a deleted topic rather than the current one of that name. */
   isOtherTopic(topic: string, topicId: string | undefined): boolean {
     return this.#settings.topicIds && topicId !== undefined && this.#topics.get(topic)?.topicId !== topicId;
   }
@@ -144,7 +147,7 @@ export class Controller {
     return !this.#down.has(brokerId);
   }
 
-  // ---- brokers that come and go
+  // ---- broker lifecycle
 
   brokerKilled(brokerId: number): void {
     this.#takeDownAfter(this.#settings.electionDelayMs, brokerId);
@@ -154,12 +157,12 @@ export class Controller {
     this.#takeDownAfter(this.#settings.sessionTimeoutMs, brokerId);
   }
 
-  /** A clean stop: leadership moves before the process ends. */
+  /** Controlled shutdown: leadership moves before the process exits. */
   brokerStopping(brokerId: number): void {
     this.#takeDown(brokerId);
   }
 
-  /** A new process. When the controller had not missed the old one yet, it does now: what that one led has to be led anew. */
+  /** If the previous incarnation's death was not detected yet, its partitions get new leaders now. */
   brokerStarted(brokerId: number): void {
     this.#takeDown(brokerId);
     this.#takeUp(brokerId);
@@ -202,7 +205,7 @@ export class Controller {
     }
   }
 
-  // ---- elections that somebody asked for
+  // ---- requested elections
 
   /** @throws {ConfigError} when the broker is not an in-sync replica that is up. */
   moveLeader(partition: Partition, brokerId?: number): void {
@@ -212,7 +215,7 @@ export class Controller {
     if (target === leader && target !== noLeader) return;
     if (!isr.includes(target) || !this.isAvailable(target)) {
       throw new ConfigError(
-        `moveLeader: ${brokerId === undefined ? 'no other in-sync replica is' : `broker ${brokerId} is not an in-sync replica that is`} up. In sync: ${isr.join(', ')}`,
+        `moveLeader: ${brokerId === undefined ? 'no other in-sync replica is available' : `broker ${brokerId} is not an available in-sync replica`}. In-sync replicas: ${isr.join(', ')}`,
         ['brokerId'],
       );
     }
@@ -220,14 +223,14 @@ export class Controller {
   }
 
   /**
-   * Makes a replica leader that was not in sync, and reports what that loses.
-   * @throws {ConfigError} while an in-sync replica can lead, or when no other replica is up.
+   * Elects an out-of-sync replica and reports the lost records.
+   * @throws {ConfigError} if an in-sync replica can lead, or no other replica is up.
    */
   uncleanElection(partition: Partition, brokerId?: number): void {
     const { leadership } = partition;
     if (leadership.leader !== noLeader) {
       throw new ConfigError(
-        `uncleanElection: broker ${leadership.leader} leads. Kill the in-sync replicas (${leadership.isr.join(', ')}) before.`,
+        `uncleanElection: broker ${leadership.leader} is still the leader. Kill the in-sync replicas (${leadership.isr.join(', ')}) first.`,
         ['uncleanElection'],
       );
     }
@@ -236,7 +239,9 @@ export class Controller {
     );
     const [longest] = candidates.sort((one, other) => other.replica.log.logEndOffset - one.replica.log.logEndOffset);
     if (longest === undefined) {
-      throw new ConfigError('uncleanElection: no replica of the partition is up that could lead.', ['brokerId']);
+      throw new ConfigError('uncleanElection: no replica of the partition is available. Restart one first.', [
+        'brokerId',
+      ]);
     }
     const recordsLost = partition.committedRecordsMissingFrom(longest);
     this.#events.record({
@@ -250,7 +255,7 @@ export class Controller {
     partition.decide(electUnclean(leadership, longest.brokerId));
   }
 
-  /** Has these brokers, which must exist, hold the partition, as soon as they have everything. */
+  /** Reassigns the partition to these existing brokers, completing once they have caught up. */
   moveTo(partition: Partition, brokerIds: readonly number[]): void {
     const { options } = this.#topics.get(partition.topic)!;
     partition.moveTo(brokerIds, (brokerId) => this.#makeMember(partition.topic, partition.index, options, brokerId));
@@ -258,7 +263,10 @@ export class Controller {
 
   // ---- topics
 
-  /** Returns what the topic is like. @throws {ConfigError} when the topic exists, or an option is wrong. */
+  /**
+   * Returns the topic's configuration.
+   * @throws {ConfigError} if the topic exists or an option is invalid.
+   */
   createTopic(name: string, options: TopicOptions = {}, assignments: Assignments = []): Topic {
     const made = this.checkNewTopic(name, options);
     const { topicId, partitions } = this.addTopic(name, made, assignments);
@@ -267,14 +275,14 @@ export class Controller {
     return made;
   }
 
-  /** Whether a client may have so many partitions more: a request of a few bytes must not take all memory. */
+  /** Limits client-created partitions, so that a small request cannot exhaust memory. */
   hasRoomFor(partitions: number): boolean {
     let count = partitions;
     for (const topic of this.#topics.values()) count += topic.partitions.length;
     return count <= partitionsForClientsMax;
   }
 
-  /** What a client asks for and nobody has made, where the cluster makes it then. */
+  /** Auto-creates missing topics, if enabled. */
   createMissing(names: readonly string[]): void {
     if (!this.#settings.autoCreateTopics) return;
     for (const name of names)
@@ -299,7 +307,7 @@ export class Controller {
     const partitions = wholeNumber(undefined, { max: partitionsMax })(count, 'partitions');
     if (partitions <= entry.partitions.length) {
       throw new ConfigError(
-        `addPartitions: topic "${name}" has ${entry.partitions.length} partitions; the new number must be larger, not ${partitions}`,
+        `addPartitions: topic "${name}" has ${entry.partitions.length} partitions; the new count must be larger, not ${partitions}`,
         ['partitions'],
       );
     }
@@ -308,7 +316,7 @@ export class Controller {
     this.#topicChanged(name);
   }
 
-  /** Its records, and what its partitions know of producers, are gone. A topic made again under the name has another id. */
+  /** Deletes the records and producer state. A recreated topic gets a new ID. */
   deleteTopic(name: string): void {
     const { topicId, partitions } = this.#topicOrThrow(name);
     this.#topics.delete(name);
@@ -319,7 +327,7 @@ export class Controller {
 
   #topicOrThrow(name: string): TopicEntry {
     const entry = this.#topics.get(name);
-    if (entry === undefined) throw new ConfigError(`there is no topic "${name}"`, ['topic']);
+    if (entry === undefined) throw new ConfigError(`topic "${name}" does not exist`, ['topic']);
     return entry;
   }
 
@@ -372,14 +380,14 @@ export class Controller {
   }
 
   #eventsOf(topic: string): EventLog {
-    return isInternal(topic) ? this.#unheard : this.#events;
+    return isInternal(topic) ? this.#internalEvents : this.#events;
   }
 
   *#partitions(): Generator<Partition, void, undefined> {
     for (const { partitions } of this.#topics.values()) yield* partitions;
   }
 
-  // ---- what it tells
+  // ---- metadata
 
   addressOf(brokerId: number): { readonly host: string; readonly port: number } {
     return { host, port: firstPort + brokerId - 1 };

@@ -29,7 +29,7 @@ it('M6: a follower drops what its leader does not have before it copies, althoug
   expect(partition.producerState(1)).toEqual(partition.producerState(2));
 });
 
-it('an answer that is injected after a batch was stored leaves refusals as they are', async () => {
+it('an error injected after the append does not replace a real rejection', async () => {
   const { cluster, produce } = simulateCluster();
   cluster.faults.answerWith(46, {}, { when: 'after' });
   await produce({ producerId: 1, baseSequence: 0 });

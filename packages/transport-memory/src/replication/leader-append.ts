@@ -22,7 +22,7 @@ interface Place {
   readonly isOwned: boolean;
 }
 
-/** What became of a batch that reached the leader. Stored or not, it is so as a whole (M3). */
+/** The result of an append, which is all or nothing (M3). */
 export type AppendOutcome =
   | { readonly kind: 'stored'; readonly header: RecordBatchHeader; readonly batch: LogBatch; readonly rolled: boolean }
   | {
@@ -34,7 +34,7 @@ export type AppendOutcome =
     }
   | {
       readonly kind: 'refused';
-      /** Null when the bytes are not a sound batch. */
+      /** Null if the batch is invalid. */
       readonly header: RecordBatchHeader | null;
       readonly errorCode: number;
       readonly reason: string;
@@ -43,7 +43,7 @@ export type AppendOutcome =
 
 const logAppendTimeBit = 0b1000;
 
-/** The leader's whole decision on one batch: sound (M3), new (M2), then stored as it was sent (M4). */
+/** Validates the batch (M3), checks its sequence numbers (M2) and appends it as sent (M4). */
 export function appendAsLeader(
   { replica, verifications }: PartitionMember,
   sent: Uint8Array,
@@ -55,7 +55,7 @@ export function appendAsLeader(
   if (isFault(header)) return { kind: 'refused', header: null, ...header, expectedSequence: null };
   if (hasProducerId(header)) {
     const entry = replica.findProducer(header.producerId);
-    const verdict = validateBatch(
+    const validation = validateBatch(
       entry,
       {
         producerEpoch: header.producerEpoch,
@@ -64,20 +64,20 @@ export function appendAsLeader(
       },
       options.rules,
     );
-    if (verdict.kind === 'duplicate') {
-      const { baseOffset, lastOffset, timestampMs } = verdict.batch;
+    if (validation.kind === 'duplicate') {
+      const { baseOffset, lastOffset, timestampMs } = validation.batch;
       return { kind: 'recognised', header, baseOffset, lastOffset, timestampMs };
     }
     const fault = verifications.findFault(entry, header);
     if (fault !== null) return { kind: 'refused', header, ...fault, expectedSequence: null };
-    if (verdict.kind === 'refuse') return { ...verdict, kind: 'refused', header };
+    if (validation.kind === 'refuse') return { ...validation, kind: 'refused', header };
     verifications.forget(header.producerId);
   }
   const batch = placed(bytes, header, replica, place, options);
   return { kind: 'stored', header, batch, rolled: replica.append(batch) };
 }
 
-/** With bytes of the log's own: the sender may use its buffer again once it has its answer. */
+/** The log needs its own bytes: the sender may reuse its buffer after the response. */
 function placed(
   sent: Buffer,
   header: RecordBatchHeader,
@@ -85,7 +85,7 @@ function placed(
   { leaderEpoch, nowMs, isOwned }: Place,
   { timestampType }: LeaderAppendOptions,
 ): LogBatch {
-  // A small part of what was read from a socket must not keep all of it in memory.
+  // Copy a small slice, which would otherwise pin a large read buffer.
   const bytes = isOwned && 2 * sent.length > sent.buffer.byteLength ? sent : spares.copyOf(sent);
   placeBatch(bytes, BigInt(log.logEndOffset), leaderEpoch);
   if (timestampType === 'LogAppendTime') {
@@ -93,7 +93,7 @@ function placed(
     bytes.writeBigInt64BE(BigInt(nowMs), headerAt.maxTimestamp);
     writeBatchCrc(bytes, bytes.length);
   } else if (header.timestampType === 'LogAppendTime') {
-    // A client can't decide that the broker's clock was used.
+    // Only the broker may set the LogAppendTime flag.
     bytes.writeInt16BE(header.attributes & ~logAppendTimeBit, headerAt.attributes);
     writeBatchCrc(bytes, bytes.length);
   }

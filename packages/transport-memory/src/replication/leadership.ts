@@ -1,4 +1,4 @@
-/** Who leads a partition, as the controller decided it. A value: a change is another one. */
+/** A partition's leader and ISR, as decided by the controller. Immutable. */
 export interface Leadership {
   /** Broker id; -1 while no in-sync replica is up. */
   readonly leader: number;
@@ -15,8 +15,8 @@ export function elect(leadership: Leadership, leader: number): Leadership {
 }
 
 /**
- * A broker went down, or stopped reporting. It leaves the in-sync replicas unless it is the last: that one alone is sure to
- * have every acknowledged record, so that nobody else may lead (short of an unclean election).
+ * Removes a failed broker from the ISR unless it is the last member: only that replica is known to have every
+ * acknowledged record, so no other may lead without an unclean election.
  */
 export function afterBrokerDown(
   leadership: Leadership,
@@ -31,13 +31,13 @@ export function afterBrokerDown(
   return leader === brokerId ? elect(shrunk, firstAvailable(shrunk.isr, assigned, isAvailable)) : shrunk;
 }
 
-/** A broker came up: a partition without a leader takes it when it is in sync. */
+/** A broker came up: it becomes the leader of a leaderless partition if it is in the ISR. */
 export function afterBrokerUp(leadership: Leadership, brokerId: number): Leadership {
   if (leadership.leader !== noLeader || !leadership.isr.includes(brokerId)) return leadership;
   return elect(leadership, brokerId);
 }
 
-/** The leader that the assignment prefers among the in-sync replicas that are up; {@link noLeader} when none is. */
+/** The first live in-sync replica in assignment order; {@link noLeader} if there is none. */
 export function firstAvailable(
   isr: readonly number[],
   assigned: readonly number[],
@@ -46,7 +46,7 @@ export function firstAvailable(
   return assigned.find((brokerId) => isr.includes(brokerId) && isAvailable(brokerId)) ?? noLeader;
 }
 
-/** An unclean election: `leader` was not in sync, and what it has is the log from now on. */
+/** An unclean election: the out-of-sync replica's log becomes authoritative. */
 export function electUnclean(leadership: Leadership, leader: number): Leadership {
   return { leader, leaderEpoch: leadership.leaderEpoch + 1, isr: [leader] };
 }

@@ -7,7 +7,7 @@ import { type Leadership, noLeader } from './leadership.ts';
 /** The process that a replica lives in. */
 export interface BrokerProcess {
   readonly brokerId: number;
-  /** Neither killed nor frozen. */
+  /** Neither killed nor paused. */
   readonly isRunning: boolean;
 }
 
@@ -23,8 +23,8 @@ export type AckEnd = 'replicated' | 'timed-out' | 'not-leader';
 const nothingHeard: Leadership = { leader: noLeader, leaderEpoch: -1, isr: [] };
 
 /**
- * One broker's part in a partition: its replica, who it believes is the leader, and, while that is itself, who waits for an
- * answer. A frozen or cut-off broker believes what it last heard.
+ * One broker's state for a partition: its replica, its view of the leadership and, as leader, the delayed Produce
+ * requests. A paused or isolated broker keeps a stale view.
  */
 export class PartitionMember {
   readonly process: BrokerProcess;
@@ -32,9 +32,9 @@ export class PartitionMember {
   view: Leadership = nothingHeard;
   /** Whether a fetch from the leader is under way. */
   isFetching = false;
-  /** The leader epoch for which its log was cut to the leader's: before that nothing may be copied. */
+  /** The leader epoch for which the log was truncated. Replication must wait for truncation. */
   truncatedInEpoch = -1;
-  /** What it asked coordinators while it leads. */
+  /** Transaction verifications started as leader. */
   readonly verifications = new Verifications();
   readonly #runtime: Runtime;
   readonly #followerEnds = new Map<number, number>();
@@ -67,7 +67,7 @@ export class PartitionMember {
     );
   }
 
-  /** Notes how far a follower got, as its fetches tell the leader. */
+  /** Records a follower's log end offset, as reported by its fetches. */
   noteFollowerEnd(brokerId: number, logEndOffset: number): void {
     if (this.#followerEndsEpoch !== this.view.leaderEpoch) {
       this.#followerEnds.clear();
@@ -77,8 +77,8 @@ export class PartitionMember {
   }
 
   /**
-   * How far a follower is known to be in this leader's epoch. Its log can't be looked at instead: behind the back of a leader
-   * that was deposed without hearing of it, the others' logs grow with other records.
+   * A follower's known end offset in this leader's epoch. Its actual log cannot be used: if this leader is stale, that
+   * log may contain another leader's records.
    */
   followerEnd(brokerId: number): number {
     const isKnown = this.#followerEndsEpoch === this.view.leaderEpoch;
@@ -112,7 +112,7 @@ export class PartitionMember {
     this.#settle('not-leader', () => true);
   }
 
-  /** The process died: nobody is answered, and the next one has to hear again who leads. */
+  /** The broker died: pending requests get no response, and the leadership must be learned again. */
   die(): void {
     for (const { timer } of this.#waiters) this.#runtime.cancel(timer);
     this.#waiters = [];

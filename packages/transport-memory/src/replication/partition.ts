@@ -38,7 +38,7 @@ export interface PartitionOptions
   readonly index: number;
   readonly minInsyncReplicas: number;
   readonly replicationDelay: DelayRange;
-  /** How long a broker takes to hear of a new leader. */
+  /** How long a broker takes to learn of a new leader. */
   readonly metadataDelay: DelayRange;
   readonly runtime: Runtime;
   readonly events: EventLog;
@@ -46,19 +46,19 @@ export interface PartitionOptions
   readonly isAvailable: (brokerId: number) => boolean;
 }
 
-/** What a produce request says about all of its batches. */
+/** The Produce request fields that apply to all of its batches. */
 export interface ProduceTerms extends Pick<ProduceRequest, 'acks' | 'timeoutMs' | 'transaction'> {
-  /** Whether the log may keep the batch's bytes as they are. Left out: it copies them. */
+  /** If true, the log may keep the batch's bytes without copying. */
   readonly isOwned?: boolean | undefined;
 }
 
-/** Answers one partition of a produce request. Called once, at once or later; never when the broker died. */
+/** Completes one partition of a Produce request. Called once, possibly synchronously, unless the broker dies. */
 export type ProduceDone = (result: PartitionResult) => void;
 
 const { NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT } =
   protocolErrorCodes;
 
-/** A partition: its members, who leads them, and how records get from the leader to the others (M6). */
+/** A partition: its replicas, leadership and replication (M6). */
 export class Partition {
   readonly topic: string;
   readonly index: number;
@@ -80,7 +80,7 @@ export class Partition {
     this.#options = options;
   }
 
-  /** What the controller decided. Brokers may not have heard of it yet. */
+  /** The controller's view, which brokers may not have received yet. */
   get leadership(): Leadership {
     return this.#leadership;
   }
@@ -89,7 +89,7 @@ export class Partition {
     return this.#members;
   }
 
-  /** Which brokers have it, and which of them come or go. */
+  /** The replica assignment, including any reassignment in progress. */
   get placement(): Placement {
     return this.#placement;
   }
@@ -102,19 +102,21 @@ export class Partition {
     return this.members.find((member) => member.brokerId === brokerId);
   }
 
-  /** The member that leads, while it is running and knows. */
+  /** The leader, if it is running and knows that it leads. */
   get leader(): PartitionMember | undefined {
     const leader = this.member(this.#leadership.leader);
     return leader?.process.isRunning && leader.believesItLeads ? leader : undefined;
   }
 
-  /** Who leads, as a broker has heard it, or one without a replica from the controller (KIP-951). Undefined: nobody. */
+  /**
+   * The leader known to a replica, or to the controller for a broker without one (KIP-951). Undefined if there is none.
+   */
   leaderKnownTo(member: PartitionMember | undefined): PartitionResult['currentLeader'] {
     const { leader, leaderEpoch } = member?.view ?? this.#leadership;
     return leader === noLeader ? undefined : { brokerId: leader, leaderEpoch };
   }
 
-  /** The member whose log stands for the partition's: the leader, or without one the longest. */
+  /** The replica that represents the partition: the leader or, without one, the longest log. */
   get shown(): PartitionMember {
     const leader = this.member(this.#leadership.leader);
     if (leader !== undefined) return leader;
@@ -123,7 +125,7 @@ export class Partition {
     );
   }
 
-  /** Calls `watcher` whenever more can be read, or somebody else leads. Returns how to stop. */
+  /** Calls `watcher` when more records are readable or the leader changes. Returns a function that unsubscribes. */
   watch(watcher: () => void): () => void {
     this.#watchers.add(watcher);
     return () => void this.#watchers.delete(watcher);
@@ -141,7 +143,11 @@ export class Partition {
     const { minInsyncReplicas } = this.#options;
     if (acks === 'all' && member.view.isr.length < minInsyncReplicas) {
       done(
-        this.#refused(member, NOT_ENOUGH_REPLICAS, `${member.view.isr.length} in sync, ${minInsyncReplicas} needed`),
+        this.#refused(
+          member,
+          NOT_ENOUGH_REPLICAS,
+          `${member.view.isr.length} in-sync replica(s), but minInsyncReplicas is ${minInsyncReplicas}`,
+        ),
       );
       return;
     }
@@ -159,15 +165,15 @@ export class Partition {
       if (outcome.rolled) this.enforceRetention();
     }
     const appendedMs = outcome.kind === 'stored' ? nowMs : outcome.timestampMs;
-    const answer = (errorCode: number): void => done(this.#stored(member, errorCode, baseOffset, appendedMs));
+    const respond = (errorCode: number): void => done(this.#stored(member, errorCode, baseOffset, appendedMs));
     if (acks === 'all')
-      member.awaitReplication(lastOffset + 1, timeoutMs, (end) => answer(this.#ackError(member, end)));
-    else answer(protocolErrorCodes.NONE);
+      member.awaitReplication(lastOffset + 1, timeoutMs, (end) => respond(this.#ackError(member, end)));
+    else respond(protocolErrorCodes.NONE);
   }
 
   /**
-   * Before the first batch of a transaction is stored, its coordinator has to be asked whether the partition belongs to it. Returns who asks; null
-   * when nobody needs to.
+   * Before a transaction's first batch is appended, its coordinator must confirm the partition. Returns the verifying
+   * leader, or null if no verification is needed.
    */
   beginVerification(brokerId: number, batch: Uint8Array, version: 1 | 2): ProducerIdentity | null {
     const member = this.member(brokerId);
@@ -180,8 +186,8 @@ export class Partition {
   }
 
   /**
-   * Writes the end of a transaction into the leader's log, and returns its offset; null when the producer or the coordinator is an old one,
-   * whose marker would end another's transaction.
+   * Appends a transaction marker and returns its offset; null if the producer or coordinator epoch is stale, since the
+   * marker would end a newer transaction.
    */
   appendMarker(leader: PartitionMember, marker: TransactionMarker): number | null {
     const { replica, verifications, view } = leader;
@@ -218,7 +224,7 @@ export class Partition {
     runtime.schedule(delayMs, () => {
       follower.isFetching = false;
       if (!this.#members.includes(follower)) return;
-      // Another may lead by now. Its fetch was not begun because this one was under way.
+      // The leader may have changed, and this fetch blocked one from the new leader.
       const current = this.members.find((member) => follower.follows(member));
       if (current === undefined) return;
       this.#copy(current, follower);
@@ -232,7 +238,7 @@ export class Partition {
     this.#expandIsr(leader, follower);
   }
 
-  /** A follower that has just copied has everything. */
+  /** A follower that has just fetched is caught up. */
   #expandIsr(leader: PartitionMember, follower: PartitionMember): void {
     const { brokerId } = follower;
     const isCurrent = leader.view.leaderEpoch === this.#leadership.leaderEpoch;
@@ -241,11 +247,11 @@ export class Partition {
     this.#leadership = { ...this.#leadership, isr };
     leader.view = this.#leadership;
     this.#options.events.record({ type: 'isr-expanded', ...this.#where, brokerId, isr });
-    // Not now: the leader, which may have to go, is in the middle of something.
+    // Deferred: completing the reassignment may remove the leader in mid-operation.
     if (isMoving(this.#placement)) this.#options.runtime.endOfTurn(() => this.#completeMove());
   }
 
-  /** Everything that each in-sync replica has is committed: it can be read, and acks=all answers. */
+  /** Records on all in-sync replicas are committed: they become readable, and acks=all requests complete. */
   #advanceHighWatermark(leader: PartitionMember): void {
     let committed = leader.replica.log.logEndOffset;
     for (const brokerId of leader.view.isr) {
@@ -264,7 +270,7 @@ export class Partition {
 
   // ---- changes of leadership
 
-  /** The controller's decision. Each running broker hears of it after its delay. */
+  /** Applies the controller's decision. Each running broker learns of it after its metadata delay. */
   decide(next: Leadership): void {
     const before = this.#leadership;
     if (next === before) return;
@@ -289,7 +295,7 @@ export class Partition {
     for (const member of this.members) this.inform(member);
   }
 
-  /** Tells a member what was decided, once its delay is over. */
+  /** Sends the decision to a replica after its metadata delay. */
   inform(member: PartitionMember): void {
     const { metadataDelay, runtime } = this.#options;
     const delayMs = drawDelayMs(metadataDelay, runtime);
@@ -297,9 +303,9 @@ export class Partition {
     else runtime.schedule(delayMs, () => this.learn(member));
   }
 
-  /** A running member takes note of the latest decision, and does its part. */
+  /** Applies the latest decision on a running replica. */
   learn(member: PartitionMember): void {
-    // One that was removed since has nothing more to do here.
+    // The replica may have been removed meanwhile.
     if (!member.process.isRunning || !this.#members.includes(member)) return;
     member.view = this.#leadership;
     if (member.believesItLeads) {
@@ -321,7 +327,8 @@ export class Partition {
     this.#fetchFrom(leader, follower);
   }
 
-  // Not only when one of them hears of the other: the leader may have been frozen then, and be back before it is told anything.
+  // Also needed outside leadership changes: the leader may have been paused during one and resumed before being
+  // notified.
   #truncate(leader: PartitionMember, follower: PartitionMember): void {
     if (follower.truncatedInEpoch === leader.view.leaderEpoch) return;
     follower.truncatedInEpoch = leader.view.leaderEpoch;
@@ -338,7 +345,7 @@ export class Partition {
     }
   }
 
-  /** Records that acks=all promised to keep, and that this member does not have: what it would lose as the leader. */
+  /** The committed records that this replica lacks, which would be lost if it became leader. */
   committedRecordsMissingFrom(member: PartitionMember): number {
     const [best] = [...this.members].sort((one, other) => other.replica.highWatermark - one.replica.highWatermark);
     const { log, highWatermark } = best!.replica;
@@ -350,11 +357,11 @@ export class Partition {
     return missing;
   }
 
-  // ---- other brokers
+  // ---- reassignment
 
   /**
-   * Has these brokers hold the partition, the preferred leader first. Those that it had stay until the new ones have everything. `join` makes the
-   * replica of a broker that has none.
+   * Reassigns the partition to these brokers, the preferred leader first. Old replicas stay until the new ones have
+   * caught up. `join` creates a replica on a new broker.
    */
   moveTo(target: readonly number[], join: (brokerId: number) => PartitionMember): void {
     this.#placement = movedTo(target, this.#placement);
@@ -364,7 +371,7 @@ export class Partition {
     for (const member of joined) this.inform(member);
   }
 
-  /** Leaves the partition where it was before it began to move. Returns whether that is possible without losing records. */
+  /** Cancels the reassignment. Returns false if that would lose records. */
   cancelMove(): boolean {
     const settled = reverted(this.#placement, this.#leadership.isr);
     if (settled !== null) this.#settle(settled);
@@ -383,7 +390,7 @@ export class Partition {
     this.#members = replicas.map((brokerId) => this.member(brokerId)!);
     const { leader } = this.#leadership;
     const next = replicas.includes(leader) ? leader : firstAvailable(isr, replicas, this.#options.isAvailable);
-    // The epoch grows when a replica goes although the leader may be the same: that is how brokers and clients notice.
+    // Removing a replica bumps the epoch even if the leader is unchanged, so that brokers and clients notice.
     const isSame = removed.length === 0 && next === leader;
     this.decide({ ...(isSame ? this.#leadership : elect(this.#leadership, next)), isr });
     for (const member of removed) this.#dismiss(member);
@@ -394,7 +401,10 @@ export class Partition {
     if (member.process.isRunning) member.loseLeadership();
   }
 
-  /** The topic was deleted: from now on nothing is stored, copied or acknowledged. A frozen broker can't answer who waits for it. */
+  /**
+   * The topic was deleted: nothing more is appended, replicated or acknowledged. A paused broker cannot fail its
+   * pending requests.
+   */
   end(): void {
     this.#leadership = elect(this.#leadership, noLeader);
     this.#hasEnded = true;
@@ -407,7 +417,7 @@ export class Partition {
     return this.#hasEnded;
   }
 
-  // ---- records that go
+  // ---- record deletion
 
   /** Moves the log start on every running replica; at most to the high watermark. */
   deleteRecordsBefore(offset: number): void {
@@ -428,7 +438,7 @@ export class Partition {
     this.deleteRecordsBefore(replica.log.retainedFrom(this.#options, nowMs, replica.highWatermark));
   }
 
-  // ---- answers
+  // ---- responses
 
   #ackError(leader: PartitionMember, end: AckEnd): number {
     if (end === 'timed-out') return REQUEST_TIMED_OUT;
@@ -441,7 +451,7 @@ export class Partition {
     if (errorCode !== protocolErrorCodes.NONE) {
       return errorCode === NOT_LEADER_OR_FOLLOWER
         ? this.#notLeader(member)
-        : this.#refused(member, errorCode, 'stored by the leader, but not replicated as it should be');
+        : this.#refused(member, errorCode, 'appended by the leader, but not sufficiently replicated');
     }
     return {
       topic: this.topic,
@@ -454,7 +464,7 @@ export class Partition {
   }
 
   #notLeader(member: PartitionMember | undefined): PartitionResult {
-    const result = this.#refused(member, NOT_LEADER_OR_FOLLOWER, 'this broker does not lead the partition');
+    const result = this.#refused(member, NOT_LEADER_OR_FOLLOWER, 'this broker is not the leader of the partition');
     const currentLeader = this.leaderKnownTo(member);
     return currentLeader === undefined ? result : { ...result, currentLeader };
   }
@@ -473,7 +483,7 @@ export class Partition {
 
   #report({ brokerId }: PartitionMember, outcome: AppendOutcome): void {
     const { events } = this.#options;
-    if (outcome.kind === 'stored' && !events.isHeard('batch-stored')) {
+    if (outcome.kind === 'stored' && !events.hasListener('batch-stored')) {
       events.count('batch-stored');
       return;
     }
@@ -489,7 +499,7 @@ export class Partition {
     if (outcome.kind === 'recognised') {
       events.record({ type: 'batch-recognised', ...where, ...numbers, baseOffset: outcome.baseOffset });
     } else {
-      events.tell({ type: 'batch-stored', ...where, ...numbers, baseOffset: outcome.batch.baseOffset });
+      events.emit({ type: 'batch-stored', ...where, ...numbers, baseOffset: outcome.batch.baseOffset });
     }
   }
 

@@ -1,12 +1,12 @@
-/** Which brokers have a partition. While it moves those that come and those that go both do. A value: a change is another one. */
+/** A partition's replica assignment, which includes adding and removing replicas during a reassignment. Immutable. */
 export interface Placement {
-  /** Broker ids; the first one is the leader that is preferred. */
+  /** Broker IDs, the preferred leader first. */
   readonly replicas: readonly number[];
   readonly adding: readonly number[];
   readonly removing: readonly number[];
 }
 
-/** A {@link Placement} that is no longer on its way, and who of it is in sync. */
+/** A {@link Placement} with no reassignment in progress, and its ISR. */
 export interface SettledPlacement {
   readonly replicas: readonly number[];
   readonly isr: readonly number[];
@@ -18,7 +18,7 @@ export const isMoving = ({ adding, removing }: Placement): boolean => adding.len
 
 const inOrder = (brokerIds: readonly number[]): readonly number[] => brokerIds.toSorted((one, other) => one - other);
 
-/** Where it is on its way already, Kafka goes on adding and removing the same brokers, unless there are others now. */
+/** During a reassignment, Kafka keeps the adding and removing sets unless the new target supplies others. */
 export function movedTo(target: readonly number[], { replicas, ...before }: Placement): Placement {
   const removing = inOrder(replicas.filter((brokerId) => !target.includes(brokerId)));
   const adding = inOrder(target.filter((brokerId) => !replicas.includes(brokerId)));
@@ -29,7 +29,10 @@ export function movedTo(target: readonly number[], { replicas, ...before }: Plac
   };
 }
 
-/** Where the move ends; null while replicas have to catch up. As in Kafka, those that were there before are waited for only where it gets fewer. */
+/**
+ * The completed reassignment; null while replicas are catching up. As in Kafka, existing replicas are awaited only if
+ * the replication factor decreases.
+ */
 export function completed({ replicas, adding, removing }: Placement, isr: readonly number[]): SettledPlacement | null {
   const stays = (brokerId: number): boolean => !removing.includes(brokerId);
   const settled = { replicas: replicas.filter(stays), isr: isr.filter(stays) };
@@ -37,7 +40,7 @@ export function completed({ replicas, adding, removing }: Placement, isr: readon
   return settled.isr.length > 0 && awaited.every((brokerId) => isr.includes(brokerId)) ? settled : null;
 }
 
-/** Back to the brokers that had it; null when none of them is in sync any more. */
+/** Reverts to the original replicas; null if none of them is still in sync. */
 export function reverted({ replicas, adding }: Placement, isr: readonly number[]): SettledPlacement | null {
   const wasThere = (brokerId: number): boolean => !adding.includes(brokerId);
   const settled = { replicas: replicas.filter(wasThere), isr: isr.filter(wasThere) };

@@ -18,7 +18,7 @@ it('M1: what was left of a block is not used after a restart of the broker', asy
   expect(await ask()).toBe(10n);
 });
 
-it('M1: a broker that waits for a block answers COORDINATOR_LOAD_IN_PROGRESS', async () => {
+it('M1: a broker that waits for a block returns COORDINATOR_LOAD_IN_PROGRESS', async () => {
   const { runtime, cluster, transport } = simulateCluster({ producerIdBlockSize: 1, producerIdBlockDelayMs: 50 });
   const ask = () => runtime.runUntilSettled(transport.initProducerId());
   await expect(ask()).rejects.toMatchObject({ errorCode: 14, retriable: true });

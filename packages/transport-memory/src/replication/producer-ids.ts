@@ -10,7 +10,7 @@ export interface ProducerIdBlock {
 
 /** Where brokers get their blocks of producer ids from. */
 export interface ProducerIdBlockSource {
-  /** Calls `granted` with a block that nobody else gets. It may take a while, and be lost when the controller restarts. */
+  /** Calls `granted` with an exclusive block. The grant may be delayed, or lost if the controller restarts. */
   requestBlock(brokerId: number, granted: (block: ProducerIdBlock) => void, lost: () => void): void;
 }
 
@@ -23,8 +23,8 @@ export interface ProducerIdControllerOptions {
 }
 
 /**
- * The controller's part of rule M1. What it has handed out is durable before a broker hears of it, so that no id is given
- * twice: one that was on its way when the controller restarted is never used.
+ * The controller's part of rule M1. Blocks are persisted before they are granted, so no ID is issued twice; a block
+ * lost in a restart is never used.
  */
 export class ProducerIdController implements ProducerIdBlockSource {
   readonly #options: ProducerIdControllerOptions;
@@ -56,7 +56,7 @@ export class ProducerIdController implements ProducerIdBlockSource {
     scheduleQuietly(runtime, delayMs, () => (life === this.#life ? grant() : lost()));
   }
 
-  /** Until it is called again: how long a broker waits for a block. Null: as the cluster was made. */
+  /** Overrides the block allocation delay; null restores the configured one. */
   slowDown(blockDelay: DelayRange | null): void {
     this.#blockDelay = blockDelay ?? this.#options.blockDelay;
   }
@@ -67,7 +67,7 @@ export class ProducerIdController implements ProducerIdBlockSource {
   }
 }
 
-/** A broker's part of rule M1: it gives out the ids of its block, one after the other. */
+/** A broker's part of rule M1: issues the IDs of its block in order. */
 export class ProducerIdAllocator {
   readonly #brokerId: number;
   readonly #source: ProducerIdBlockSource;
@@ -81,7 +81,7 @@ export class ProducerIdAllocator {
     this.#source = source;
   }
 
-  /** The next id; null while a block is on its way. */
+  /** The next ID; null while waiting for a block. */
   next(): bigint | null {
     if (this.#left === 0) this.#request();
     if (this.#left === 0) return null;
@@ -89,7 +89,7 @@ export class ProducerIdAllocator {
     return this.#nextId++;
   }
 
-  /** What was left of the block is forgotten with the process. */
+  /** The rest of the block is lost on restart. */
   restart(): void {
     this.#life++;
     this.#left = 0;

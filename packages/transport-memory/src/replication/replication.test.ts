@@ -121,7 +121,7 @@ describe('M6: followers', () => {
 });
 
 describe('M6: acks=all', () => {
-  it('answers when every in-sync replica has the batch, and readers see it then', async () => {
+  it('responds when every in-sync replica has the batch, which then becomes readable', async () => {
     const { runtime, cluster, send } = simulateCluster({ ...three, replicationDelayMs: 20 });
     const sent = send({ producerId: 1 });
     let isAnswered = false;
@@ -167,7 +167,7 @@ describe('M6: acks=all', () => {
     expect(await produce({ producerId: 1, baseSequence: 1, acks: 'leader' })).toMatchObject({ errorCode: 0 });
   });
 
-  it('when they became too few after it was stored, the answer says so', async () => {
+  it('returns an error if the ISR became too small after the append', async () => {
     const { runtime, cluster, send } = simulateCluster({ ...careful, sessionTimeoutMs: 500 });
     cluster.broker(2).pause();
     cluster.broker(3).pause();
@@ -179,7 +179,7 @@ describe('M6: acks=all', () => {
     expect(cluster.partition('payments', 0).logEndOffset).toBe(1);
   });
 
-  it('a frozen follower holds the answer up until it is taken out of sync', async () => {
+  it('a paused follower delays the response until it leaves the ISR', async () => {
     const { runtime, cluster, send } = simulateCluster({ ...three, sessionTimeoutMs: 500 });
     cluster.broker(2).pause();
     const sent = send({ producerId: 1 });
@@ -249,7 +249,7 @@ describe('M6: a leader that was deposed without hearing of it', () => {
     expect(cluster.dump('payments', 0).map(({ producerId }) => producerId)).toEqual([1n, 2n]);
   });
 
-  it('answers acks=leader all the same, and the record is lost: that is what it promises', async () => {
+  it('still acknowledges acks=leader, and the record is lost, as that setting allows', async () => {
     const { cluster, send, runtime } = simulateCluster({ ...three, sessionTimeoutMs: 500 });
     await runtime.runUntilSettled(send({ producerId: 1, baseSequence: 0 }));
     cluster.broker(1).pause();
@@ -271,7 +271,7 @@ describe('M6: leaders', () => {
     });
   });
 
-  it('until it hears of its election, the new leader refuses too', async () => {
+  it('the new leader also rejects requests until it learns of its election', async () => {
     const { runtime, cluster, produce } = simulateCluster({ ...three, metadataDelayMs: 30 });
     await runtime.advance(30);
     expect(await produce({ producerId: 1, baseSequence: 0 })).toMatchObject({ errorCode: 0 });
@@ -298,7 +298,7 @@ describe('M6: leaders', () => {
     expect(await produce({ producerId: 1, baseSequence: 0, broker: 3 })).toMatchObject({ baseOffset: 0n });
   });
 
-  it('a broker that stops cleanly hands leadership on first, and says so to whoever waits', async () => {
+  it('a controlled shutdown moves leadership first and fails waiting requests', async () => {
     const { runtime, cluster, send } = simulateCluster({ ...three, replicationDelayMs: 100 });
     const sent = send({ producerId: 1 });
     await runtime.advance(50);
@@ -336,7 +336,7 @@ describe('M6: leaders', () => {
     partition.moveLeader(3);
     expect([partition.leader, partition.leaderEpoch]).toEqual([3, 2]);
     cluster.broker(1).kill();
-    expect(() => partition.moveLeader(1)).toThrow(/not an in-sync replica/);
+    expect(() => partition.moveLeader(1)).toThrow(/not an available in-sync replica/);
   });
 });
 
@@ -362,10 +362,10 @@ describe('M6: an unclean election', () => {
     expect(partition.batches(1)).toEqual(partition.batches(3));
   });
 
-  it('is refused while somebody leads, or nobody is up', () => {
+  it('is rejected while there is a leader or no replica is up', () => {
     const { cluster } = simulateCluster(three);
     const partition = cluster.partition('payments', 0);
-    expect(() => partition.uncleanElection()).toThrow(/broker 1 leads/);
+    expect(() => partition.uncleanElection()).toThrow(/broker 1 is still the leader/);
     for (const broker of [3, 2, 1]) cluster.broker(broker).kill();
     expect(() => partition.uncleanElection()).toThrow(/no replica/);
   });

@@ -1,8 +1,8 @@
 import type { PartitionMember } from './partition-member.ts';
 
 /**
- * Rule M6: a follower takes the leader's bytes as they are and rebuilds the producer state itself. The bytes of a stored
- * batch never change, so that both logs can hold the same ones.
+ * Rule M6: a follower copies the leader's bytes and builds its own producer state. Stored batches are immutable, so the
+ * logs share them.
  */
 export function copyFromLeader(follower: PartitionMember, leader: PartitionMember): void {
   const from = leader.replica;
@@ -10,7 +10,7 @@ export function copyFromLeader(follower: PartitionMember, leader: PartitionMembe
   const { logStartOffset } = from.log;
   const { logEndOffset } = to.log;
   const [next] = from.log.batchesFrom(Math.max(logEndOffset, logStartOffset));
-  // What would come next was deleted, or the follower is empty at an offset where no batch of the leader begins.
+  // The next batch was deleted, or the empty follower's offset is not a batch boundary on the leader.
   const isApart = next === undefined ? logEndOffset < logStartOffset : next.baseOffset !== logEndOffset;
   if (isApart) to.restartAt(next?.baseOffset ?? logStartOffset);
   for (const batch of from.log.batchesFrom(to.log.logEndOffset)) to.append(batch);
@@ -19,8 +19,8 @@ export function copyFromLeader(follower: PartitionMember, leader: PartitionMembe
 }
 
 /**
- * Removes from the follower what its new leader does not have: epoch by epoch, from the newest, until both agree where one
- * ends (KIP-101, KIP-279). Returns the number of records removed.
+ * Truncates the follower to its new leader's log, epoch by epoch from the newest (KIP-101, KIP-279). Returns the number
+ * of records removed.
  */
 export function truncateToLeader(follower: PartitionMember, leader: PartitionMember): number {
   const own = follower.replica.log;
@@ -33,7 +33,7 @@ export function truncateToLeader(follower: PartitionMember, leader: PartitionMem
     follower.replica.truncateTo(Math.min(shared.endOffset, ownEnd));
     if (shared.leaderEpoch === epoch) break;
   }
-  // A log that holds nothing has no epoch to compare by, and may still end after the leader's: it begins anew.
+  // An empty log has no epoch to compare but may still end past the leader's, so it is reset.
   const { logStartOffset, logEndOffset } = leader.replica.log;
   if (own.logEndOffset > logEndOffset) follower.replica.restartAt(logStartOffset);
   return Math.max(0, endBefore - own.logEndOffset);

@@ -58,7 +58,7 @@ describe.each(codecs)('M3: $name', (codec) => {
     expect(await store(cluster(), first, ...later)).toEqual([0, 0, 0, 0, 0, 0]);
   });
 
-  it('bytes that are none of the codec’s are an error of the broker, as Kafka answers', async () => {
+  it('corrupt compressed data is a server error, as in Kafka', async () => {
     const sent = await compressBatch(plain, codec);
     sent.fill(0xee, 61);
     writeBatchCrc(sent, sent.length);

@@ -17,7 +17,7 @@ type ScriptStep = [
   baseOffset: number,
 ];
 
-describe('profile kafka-4 answers as a Kafka 4.1.0 broker did', () => {
+describe('profile kafka-4 responds as a Kafka 4.1.0 broker did', () => {
   const { scripts } = readVectors<{ readonly scripts: readonly ScriptStep[][] }>('producer-state-kafka-4.1.json');
 
   it('there are 150 scripts of 32 batches', () => {

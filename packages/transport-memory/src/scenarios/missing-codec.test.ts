@@ -8,7 +8,7 @@ vi.mock('#codec-packages', () => ({
   codecPackages: { snappy: () => Promise.reject(new Error('there is no binary for this machine')) },
 }));
 
-it('M3: where a codec could not be installed, the answer and an event say so', async () => {
+it('M3: a codec that is not installed is reported in the response and an event', async () => {
   const cluster = createMemoryCluster({ topics: { payments: {} } });
   const transport = cluster.transport();
   const batch = await compressBatch(batchOf({}), snappy);

@@ -18,7 +18,7 @@ const prelude = `
     transport.produce(1, { acks: 'all', timeoutMs, partitions: [{ topic: 'payments', partition: 0, batch }] });
 `;
 
-it('an unanswered request keeps the process alive, as a socket does', async () => {
+it('a pending request keeps the process alive, as a socket does', async () => {
   const { stdout } = await run(`${prelude}
     cluster.faults.loseReply();
     await produce(50).catch((error) => console.log(error.code));

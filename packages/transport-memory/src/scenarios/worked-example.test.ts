@@ -17,16 +17,16 @@ it('M2: the tutorial’s worked example, number for number', async () => {
 
   cluster.faults.loseReply({ baseSequence: 4 });
   cluster.faults.loseRequest({ baseSequence: 6 });
-  const unanswered = [
+  const pending = [
     send({ producerId, baseSequence: 4, count: 2 }),
     send({ producerId, baseSequence: 6, count: 3 }),
     send({ producerId, baseSequence: 9, count: 3 }),
   ];
   await runtime.settle();
-  expect(await unanswered[2]).toMatchObject({ errorCode: 45 });
+  expect(await pending[2]).toMatchObject({ errorCode: 45 });
   expect(eventsOf('batch-refused')).toMatchObject([{ baseSequence: 9, expectedSequence: 6 }]);
-  await expect(runtime.runUntilSettled(unanswered[0]!)).rejects.toMatchObject({ sent: 'maybe' });
-  await expect(unanswered[1]).rejects.toMatchObject({ sent: 'maybe' });
+  await expect(runtime.runUntilSettled(pending[0]!)).rejects.toMatchObject({ sent: 'maybe' });
+  await expect(pending[1]).rejects.toMatchObject({ sent: 'maybe' });
 
   expect(await produce({ producerId, baseSequence: 4, count: 2 })).toMatchObject({ errorCode: 0, baseOffset: 904n });
   expect(await produce({ producerId, baseSequence: 6, count: 3 })).toMatchObject({ errorCode: 0, baseOffset: 906n });

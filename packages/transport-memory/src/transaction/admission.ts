@@ -17,13 +17,13 @@ const {
   PRODUCER_FENCED,
 } = protocolErrorCodes;
 
-/** While the transaction before is ending a leader asks again, for so long, before its client has to. */
+/** While the previous transaction is completing, the leader retries internally before failing the client's request. */
 const askAgainMs = 20;
 const askAgainForMs = 100;
 
 /**
- * A broker's part in the transactions of others: before a partition that it leads gets the first batch or offset of one, it asks the transaction's
- * coordinator whether the partition belongs to it, or adds it (KIP-890). So nothing late can open a transaction that nobody ends.
+ * Before appending a transaction's first batch or offset to a partition, the leader verifies or adds the partition with
+ * the transaction coordinator (KIP-890). This prevents hanging transactions caused by late writes.
  */
 export class TransactionAdmission {
   readonly #process: CoordinatorProcess;
@@ -58,7 +58,7 @@ export class TransactionAdmission {
       return;
     }
     const name = { topic: partition.topic, partition: partition.index };
-    this.#ask(transaction, identity, name, (errorCode) => {
+    this.#verify(transaction, identity, name, (errorCode) => {
       const isInTime = this.#runtime.monotonicMs() + askAgainMs <= sinceMs + askAgainForMs;
       if (errorCode === NONE) partition.produce(brokerId, batch, request, done);
       else if (errorCode === CONCURRENT_TRANSACTIONS && isInTime)
@@ -67,15 +67,15 @@ export class TransactionAdmission {
     });
   }
 
-  /** Answers with what the client is told. The answer is lost when this process dies meanwhile. */
-  #ask(
+  /** Calls back with the error code for the client, unless this broker dies first. */
+  #verify(
     transaction: ProduceTransaction,
     identity: ProducerIdentity,
     partition: PartitionName,
     done: (errorCode: number) => void,
   ): void {
     const { life } = this.#process;
-    this.#coordinators.ask(transaction, identity, partition, (errorCode) => {
+    this.#coordinators.verifyOrAdd(transaction, identity, partition, (errorCode) => {
       if (life === this.#process.life)
         this.#process.whenRunning(() => done(translated(errorCode, transaction.version)));
     });
@@ -91,7 +91,8 @@ export class TransactionAdmission {
 
 function translated(errorCode: number, version: 1 | 2): number {
   if (errorCode === PRODUCER_FENCED) return INVALID_PRODUCER_EPOCH;
-  // Old clients don't come again after these, or only after asking who leads. After this one they do.
+  // Old clients do not retry these errors, or only after a metadata refresh, so they are mapped to one that they do
+  // retry.
   const isAway = [COORDINATOR_LOAD_IN_PROGRESS, COORDINATOR_NOT_AVAILABLE, NOT_COORDINATOR].some(
     (code) => code === errorCode,
   );

@@ -21,18 +21,18 @@ import {
   verifyPartition,
 } from './transaction.ts';
 
-/** The broker that a coordinator is a part of. */
+/** The broker that hosts a coordinator. */
 export interface CoordinatorProcess {
   readonly brokerId: number;
   readonly isRunning: boolean;
-  /** Counts the processes that the broker has been. */
+  /** The broker's incarnation, incremented on each restart. */
   readonly life: number;
   readonly nextProducerId: NextProducerId;
-  /** Calls `work` now, or when a frozen process goes on; never when it died. */
+  /** Runs `work` now or on resume; never if the broker dies first. */
   whenRunning(work: () => void): void;
 }
 
-/** What coordinators have in common. */
+/** Dependencies shared by all coordinators. */
 export interface CoordinatorSurroundings {
   readonly runtime: Runtime;
   readonly record: RecordEvent;
@@ -47,17 +47,17 @@ export interface CoordinatorSurroundings {
   readonly firstEpoch: number;
 }
 
-/** `transaction` is what is known of the id now; null with an error. */
+/** `transaction` is the ID's current state; null on error. */
 type Decided = (errorCode: number, transaction: Transaction | null) => void;
 
-/** What a coordinator knows while it leads one partition of `__transaction_state`. */
+/** A coordinator's state for one partition of `__transaction_state` that it leads. */
 interface Shard {
   readonly partition: Partition;
   readonly leaderEpoch: number;
   readonly transactions: Map<string, Transaction>;
   /** Ids whose next state is being written. */
   readonly writing: Set<string>;
-  /** The log is written anew, with one record for each id, when it is larger. */
+  /** The log is compacted to one record per ID above this size. */
   compactAtBytes: number;
 }
 
@@ -75,8 +75,8 @@ const writeAgainMs = 100;
 const compactAtBytesMin = 1024 * 1024;
 
 /**
- * Decides about the transactions of those ids whose partition of `__transaction_state` its broker leads. What it decided is in that log before
- * anybody hears of it, so that another broker can take over.
+ * Coordinates the transactional IDs whose `__transaction_state` partition this broker leads. State changes are
+ * persisted before the response is sent, so that another broker can take over.
  */
 export class TransactionCoordinator {
   readonly #process: CoordinatorProcess;
@@ -89,7 +89,7 @@ export class TransactionCoordinator {
     this.#surroundings = surroundings;
   }
 
-  /** Takes over the partition's transactions whenever its broker becomes the leader. */
+  /** Loads the partition's transactions whenever this broker becomes its leader. */
   follow(partition: Partition): void {
     const look = (): void => {
       if (this.#process.isRunning) this.#shardOf(partition);
@@ -98,14 +98,14 @@ export class TransactionCoordinator {
     look();
   }
 
-  /** The process died: what it knew is in the log. */
+  /** The broker died: only the state in the log survives. */
   die(): void {
     this.#shards.clear();
   }
 
   // ---- requests
 
-  /** Where a transaction had to be aborted first, the answer is CONCURRENT_TRANSACTIONS: the client comes again. */
+  /** Returns CONCURRENT_TRANSACTIONS if an open transaction must be aborted first; the client retries. */
   initialise(
     transactionalId: string,
     request: { readonly timeoutMs: number; readonly identity: ProducerIdentity | null },
@@ -147,7 +147,7 @@ export class TransactionCoordinator {
     return verifyPartition(this.#find(shard, transactionalId), identity, partition);
   }
 
-  /** Answers when the end is certain, and before the markers are written. */
+  /** Responds once the outcome is persisted, before the markers are written. */
   end(
     transactionalId: string,
     identity: ProducerIdentity,
@@ -165,7 +165,7 @@ export class TransactionCoordinator {
     );
   }
 
-  /** Undefined: there is no such id. A number: the error. */
+  /** Returns undefined for an unknown ID, or an error code. */
   describe(transactionalId: string): Transaction | undefined | number {
     const shard = this.#shardOf(this.#surroundings.partitionOf(transactionalId));
     return shard === null ? NOT_COORDINATOR : this.#find(shard, transactionalId);
@@ -177,7 +177,7 @@ export class TransactionCoordinator {
       .flatMap((shard) => [...shard.transactions]);
   }
 
-  // ---- decisions, and their way into the log
+  // ---- state transitions and persistence
 
   #decide(transactionalId: string, decide: (current: Transaction | undefined) => Decision, done: Decided): void {
     const shard = this.#shardOf(this.#surroundings.partitionOf(transactionalId));
@@ -202,7 +202,7 @@ export class TransactionCoordinator {
       });
   }
 
-  /** An id that nobody used for long is forgotten. */
+  /** Expires idle transactional IDs lazily. */
   #find({ transactions }: Shard, transactionalId: string): Transaction | undefined {
     const found = transactions.get(transactionalId);
     if (found === undefined || found.state === 'Ongoing' || isEnding(found)) return found;
@@ -230,7 +230,7 @@ export class TransactionCoordinator {
     partition.produce(this.#process.brokerId, batch, { acks: 'all', timeoutMs: writeTimeoutMs }, written);
   }
 
-  /** Keeps the log from growing for ever: each id that is in use once, and what lies before that is deleted. */
+  /** Compacts the log: rewrites each live ID once and deletes the earlier records. */
   #compact(shard: Shard): void {
     const { partition, transactions, writing } = shard;
     const log = partition.member(this.#process.brokerId)!.replica.log;
@@ -277,7 +277,7 @@ export class TransactionCoordinator {
     else runtime.schedule(delayMs, () => this.#process.whenRunning(write));
   }
 
-  /** Looks now and then, as long as there is a transaction that may last too long. */
+  /** Checks periodically while any transaction can time out. */
   #checkTimeoutsLater(): void {
     if (this.#checksTimeouts) return;
     this.#checksTimeouts = true;
@@ -293,7 +293,7 @@ export class TransactionCoordinator {
     const nowMs = this.#surroundings.runtime.wallClockMs();
     for (const [transactionalId, { state, startedMs, timeoutMs, producerId, epoch }] of this.list()) {
       if (state !== 'Ongoing') continue;
-      // Also for one that is aborted now: its log may not take that.
+      // Includes transactions being aborted now, since that write may fail.
       this.#checkTimeoutsLater();
       if (nowMs - startedMs < timeoutMs) continue;
       this.#surroundings.record({
@@ -311,9 +311,9 @@ export class TransactionCoordinator {
     }
   }
 
-  // ---- who leads
+  // ---- leadership
 
-  /** What it knows of a partition's ids; null when another broker leads it. */
+  /** The state of a partition's IDs; null if another broker leads it. */
   #shardOf(partition: Partition): Shard | null {
     const known = this.#shards.get(partition.index);
     if (known !== undefined && this.#isCurrent(known)) return known;

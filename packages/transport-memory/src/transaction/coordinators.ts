@@ -12,7 +12,7 @@ import { writeMarker } from './write-marker.ts';
 
 const noDelay: DelayRange = { minMs: 0, maxMs: 0 };
 
-/** The transaction coordinators of a cluster, one on each broker, and who asks them. */
+/** A cluster's transaction coordinators, one per broker, and the routing of requests to them. */
 export class TransactionCoordinators {
   readonly #controller: Controller;
   readonly #settings: ClusterSettings;
@@ -48,12 +48,12 @@ export class TransactionCoordinators {
     return coordinator;
   }
 
-  /** Until it is called again: how long it takes until the markers of a transaction are written. Null: no time. */
+  /** Sets the delay before markers are written; null for none. */
   slowDown(markerDelay: DelayRange | null): void {
     this.#markerDelay = markerDelay ?? noDelay;
   }
 
-  /** Where the state of an id is kept. The topic is made when the first one is asked for. */
+  /** The ID's partition of `__transaction_state`, which is created on first use. */
   partitionOf(transactionalId: string): Partition {
     if (this.#controller.partitionsOf(stateTopic).length === 0) {
       const partitions = this.#settings.brokers;
@@ -65,21 +65,21 @@ export class TransactionCoordinators {
     return partitions[hashOf(transactionalId) % partitions.length]!;
   }
 
-  /** Broker id; -1 while nobody leads the id's partition. */
+  /** The coordinator's broker ID; -1 if the ID's partition has no leader. */
   brokerOf(transactionalId: string): number {
     return this.partitionOf(transactionalId).leadership.leader;
   }
 
-  /** Whether a partition belongs to a transaction, or may: then it does from now on. Answers with an error code. */
-  ask(
+  /** Verifies that a partition is in a transaction, or adds it. Calls back with an error code. */
+  verifyOrAdd(
     { transactionalId, version }: ProduceTransaction,
     identity: ProducerIdentity,
     partition: PartitionName,
     done: (errorCode: number) => void,
   ): void {
-    const asked = this.#coordinators.get(this.brokerOf(transactionalId));
-    if (!asked?.process.isRunning) done(protocolErrorCodes.COORDINATOR_NOT_AVAILABLE);
-    else if (version === 1) done(asked.coordinator.verify(transactionalId, identity, partition));
-    else asked.coordinator.add(transactionalId, identity, [partition], version, done);
+    const owner = this.#coordinators.get(this.brokerOf(transactionalId));
+    if (!owner?.process.isRunning) done(protocolErrorCodes.COORDINATOR_NOT_AVAILABLE);
+    else if (version === 1) done(owner.coordinator.verify(transactionalId, identity, partition));
+    else owner.coordinator.add(transactionalId, identity, [partition], version, done);
   }
 }

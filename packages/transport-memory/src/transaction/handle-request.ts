@@ -7,7 +7,7 @@ import type { Addition, DescribedTransaction, TransactionReply, TransactionReque
 const { INVALID_REQUEST, NONE, OPERATION_NOT_ATTEMPTED, TRANSACTIONAL_ID_NOT_FOUND, UNKNOWN_TOPIC_OR_PARTITION } =
   protocolErrorCodes;
 
-/** Works on a request to a broker's coordinator. `exists`: whether there is such a partition. */
+/** Handles a transaction coordinator request. `exists` tests whether a partition exists. */
 export function handleTransactionRequest(
   coordinator: TransactionCoordinator,
   exists: (partition: PartitionName) => boolean,
@@ -26,9 +26,9 @@ export function handleTransactionRequest(
   } else if (request.kind === 'add-offsets') {
     const { transactionalId, identity, groupId } = request;
     const partition = { topic: offsetsTopic, partition: offsetsPartitionOf(groupId) };
-    const answer = (errorCode: number): void => done({ kind: 'add-offsets', errorCode });
-    if (transactionalId === '' || groupId === '') answer(INVALID_REQUEST);
-    else coordinator.add(transactionalId, identity, [partition], 1, answer);
+    const respond = (errorCode: number): void => done({ kind: 'add-offsets', errorCode });
+    if (transactionalId === '' || groupId === '') respond(INVALID_REQUEST);
+    else coordinator.add(transactionalId, identity, [partition], 1, respond);
   } else if (request.kind === 'end') {
     const { transactionalId, identity } = request;
     coordinator.end(transactionalId, identity, request, (errorCode, next) => done({ kind: 'end', errorCode, next }));
@@ -42,7 +42,7 @@ export function handleTransactionRequest(
   }
 }
 
-/** All of its partitions, or none: where one doesn't exist, the others are not tried. */
+/** All or nothing: if one partition does not exist, the others are not attempted. */
 function add(
   coordinator: TransactionCoordinator,
   exists: (partition: PartitionName) => boolean,
@@ -54,10 +54,10 @@ function add(
     done(partitions.map((each) => (exists(each) ? OPERATION_NOT_ATTEMPTED : UNKNOWN_TOPIC_OR_PARTITION)));
     return;
   }
-  const answerAll = (errorCode: number): void => done(partitions.map(() => errorCode));
-  if (transactionalId === '') answerAll(INVALID_REQUEST);
+  const completeAll = (errorCode: number): void => done(partitions.map(() => errorCode));
+  if (transactionalId === '') completeAll(INVALID_REQUEST);
   else if (isQuestion) done(partitions.map((each) => coordinator.verify(transactionalId, identity, each)));
-  else coordinator.add(transactionalId, identity, partitions, version, answerAll);
+  else coordinator.add(transactionalId, identity, partitions, version, completeAll);
 }
 
 function describe(coordinator: TransactionCoordinator, transactionalId: string): DescribedTransaction {

@@ -134,7 +134,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(scene.seen).toEqual(['next', 'and on']);
   });
 
-  test('4: a commit that was carried out and not answered is committed, once', async () => {
+  test('4: a commit whose response was lost is committed once', async () => {
     const scene = new Scene(version);
     const producer = await scene.producer({ requestTimeoutMs: 1_000 });
     scene.cluster.faults.loseReply({ api: 'endTxn', times: 2 });
@@ -239,7 +239,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(scene.seen).toEqual(['next']);
   });
 
-  test('11: a leader that dies before it answers has its batch once', async () => {
+  test('11: a leader that dies before it responds has its batch once', async () => {
     const scene = new Scene(version, { brokers: 3, topics: replicated });
     const producer = await scene.producer({ requestTimeoutMs: 1_000 });
     scene.cluster.faults.kill({}, 'after');
@@ -382,7 +382,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(scene.seen).toEqual(['a', 'b']);
   });
 
-  test('32: an answer to the end that makes no sense is asked for again', async () => {
+  test('32: EndTxn is retried after an invalid response', async () => {
     const scene = new Scene(version);
     const producer = await scene.producer();
     scene.cluster.faults.answerWith(-1, { api: 'endTxn' }, { when: 'after' });

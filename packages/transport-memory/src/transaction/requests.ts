@@ -3,7 +3,7 @@ import type { PartitionName } from '../config/partition-name.ts';
 import type { TransactionMarker } from '../log/marker.ts';
 import type { Transaction, TransactionVersion } from './transaction.ts';
 
-/** Partitions that a client, or a broker for one, adds to a transaction or asks about. */
+/** Partitions to add to or verify in a transaction, from a client or a broker acting for one. */
 export interface Addition {
   readonly transactionalId: string;
   readonly identity: ProducerIdentity;
@@ -44,7 +44,7 @@ export type TransactionReply =
   | { readonly kind: 'end'; readonly errorCode: number; readonly next: ProducerIdentity | null }
   | { readonly kind: 'describe' | 'list'; readonly transactions: readonly DescribedTransaction[] };
 
-/** What the leader of a partition remembers of one producer. */
+/** A leader's state for one producer. */
 export interface ActiveProducer {
   readonly producerId: bigint;
   readonly epoch: number;
@@ -61,7 +61,7 @@ export interface DescribedPartition extends PartitionName {
   readonly producers: readonly ActiveProducer[];
 }
 
-/** A marker that somebody else than the coordinator writes: an administrator who ends a transaction that hangs. */
+/** A marker written by an administrator to end a hanging transaction. */
 export interface MarkerRequest {
   readonly marker: TransactionMarker;
   readonly partitions: readonly PartitionName[];

@@ -4,7 +4,7 @@ import { encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
 import type { PartitionLog } from '../log/partition-log.ts';
 import type { Transaction, TransactionState } from './transaction.ts';
 
-/** In Kafka's order: the place of each is its number in the log. */
+/** In Kafka's order: the index is the persisted value. */
 const stateNames: readonly TransactionState[] = [
   'Empty',
   'Ongoing',
@@ -28,7 +28,7 @@ export function encodeStates(
   return encodeCoordinatorBatch(encoded, nowMs);
 }
 
-/** What the log says of each transactional id: its newest record. */
+/** Loads each transactional ID's latest record. */
 export function readStates(log: PartitionLog): Map<string, Transaction> {
   const found = new Map<string, Transaction>();
   for (const { bytes, header } of log.batches()) {
@@ -65,7 +65,7 @@ function decodeState(value: Buffer): Transaction {
     state: stateNames[stored.transactionStatus]!,
     producerId: stored.producerId,
     epoch: stored.producerEpoch,
-    // Kafka's log does not have it: a request that comes again after its coordinator died is refused.
+    // Kafka does not persist this, so a retry after a coordinator failover is rejected.
     lastEpoch: -1,
     previousProducerId: stored.previousProducerId,
     nextProducerId: stored.nextProducerId,

@@ -112,7 +112,7 @@ class Player {
   }
 }
 
-it.each(scripts)('script $seed gets the answers of Kafka 4.1', async ({ transactionVersion, steps }) => {
+it.each(scripts)('script $seed gets the responses of Kafka 4.1', async ({ transactionVersion, steps }) => {
   const player = new Player(transactionVersion);
   for (const [index, step] of steps.entries())
     expect(await player.play(step), `step ${index}: ${JSON.stringify(step)}`).toEqual(step[2]);

@@ -32,12 +32,12 @@ describe('when the epochs of a producer id are used up', () => {
     expect(ended).toMatchObject({ state: 'CompleteCommit', ...next, previousProducerId: 7n });
   });
 
-  it('the repeat of a lost answer gets the new id as well, and the other result is refused', () => {
+  it('a retry after a lost response also gets the new ID, and the opposite result is rejected', () => {
     expect(endAndRaiseEpoch(ended, last, true, nextProducerId, 3)).toBe(ended);
     expect(endAndRaiseEpoch(ended, last, false, nextProducerId, 3)).toBe(48);
   });
 
-  it('a producer that goes on after an error gets a new id, and again when it asks again', () => {
+  it('a producer that recovers from an error gets a new ID, and again on a retry', () => {
     const idle: Transaction = { ...ongoing, state: 'CompleteAbort', partitions: [] };
     const request = { timeoutMs: 60_000, identity: last };
     const renewed = initialise(idle, request, nextProducerId, 0, 1) as Transaction;
@@ -70,7 +70,7 @@ describe('when the epochs of a producer id are used up', () => {
 describe('the first batch of a transaction in a partition', () => {
   const header = (batch: TestBatch) => readBatchHeader(batchOf({ producerId: 7, isTransactional: true, ...batch }));
 
-  it('comes too late when the transaction ended while its coordinator was asked', () => {
+  it('is rejected if the transaction ended during verification', () => {
     const verifications = new Verifications();
     verifications.begin(header({}), true);
     expect(verifications.findFault(undefined, header({}))).toBeNull();
@@ -78,7 +78,7 @@ describe('the first batch of a transaction in a partition', () => {
     expect(verifications.findFault(undefined, header({}))).toMatchObject({ errorCode: 48 });
   });
 
-  it('is the first of those that asked, and with version 2 the first of the epoch', () => {
+  it('is the first of those awaiting verification, and with version 2 the first of the epoch', () => {
     const verifications = new Verifications();
     verifications.begin(header({ baseSequence: 3 }), false);
     verifications.begin(header({ baseSequence: 5 }), false);
@@ -88,7 +88,7 @@ describe('the first batch of a transaction in a partition', () => {
     expect(verifications.findFault(undefined, header({ epoch: 1, baseSequence: 3 }))).toMatchObject({ errorCode: 45 });
   });
 
-  it('opens it: later ones need no answer, and one outside of it is refused', () => {
+  it('opens it: later ones need no verification, and one outside of it is rejected', () => {
     const entry = new ProducerEntry(0, 0);
     entry.transactionOffset = 4;
     const none = new Verifications();

@@ -4,8 +4,8 @@ import type { PartitionName } from '../config/partition-name.ts';
 import { lastUsableEpoch } from '../config/profile.ts';
 
 /**
- * `Empty`: there was none yet, for this producer id and epoch. `Ongoing`: partitions or offsets were added. `Prepare…`: its end is decided and its
- * markers are on their way. `Complete…`: every partition has one.
+ * `Empty`: no transaction yet for this producer ID and epoch. `Ongoing`: partitions or offsets were added. `Prepare…`:
+ * the outcome is decided and markers are being written. `Complete…`: all markers are written.
  */
 export type TransactionState =
   | 'Empty'
@@ -18,16 +18,16 @@ export type TransactionState =
 /** 1: clients add partitions themselves, and the epoch stays. 2: leaders add them, and each transaction has an epoch of its own (KIP-890). */
 export type TransactionVersion = 1 | 2;
 
-/** What its coordinator knows of a transactional id. A value: a change is another one. */
+/** The coordinator's state for a transactional ID (Kafka's `TransactionMetadata`). Immutable. */
 export interface Transaction {
   readonly state: TransactionState;
   readonly producerId: bigint;
   readonly epoch: number;
-  /** The epoch before, while the request that raised it may come again; -1 when it may not. */
+  /** The previous epoch while the request that bumped it may be retried; otherwise -1. */
   readonly lastEpoch: number;
-  /** The producer id before, when its epochs were used up; -1 without one. */
+  /** The previous producer ID, if its epochs were exhausted; otherwise -1. */
   readonly previousProducerId: bigint;
-  /** The producer id from the next transaction on, told already; -1 where it stays. */
+  /** The producer ID already returned for the next transaction; -1 if it is unchanged. */
   readonly nextProducerId: bigint;
   readonly timeoutMs: number;
   readonly partitions: readonly PartitionName[];
@@ -37,7 +37,7 @@ export interface Transaction {
   readonly version: TransactionVersion;
 }
 
-/** A request about a transactional id ends in an error, or in what is known of it from now on; the same value when nothing changes. */
+/** An error code or the new state; the same object if nothing changed. */
 export type Decision = number | Transaction;
 
 /** The next producer id of the coordinator's broker; null while it waits for a block of them. */
@@ -58,19 +58,19 @@ const noProducerId = -1n;
 
 const isExhausted = (epoch: number): boolean => epoch >= lastUsableEpoch;
 
-/** Whether markers are on their way. Until they are written every request about the id has to come again, whoever asks. */
+/** Whether markers are being written. Until then, every request for the ID must be retried. */
 export function isEnding({ state }: Transaction): boolean {
   return state === 'PrepareCommit' || state === 'PrepareAbort';
 }
 
-/** Who may write in the next transaction. */
+/** The producer ID and epoch for the next transaction. */
 export function identityOf({ producerId, epoch, nextProducerId }: Transaction): ProducerIdentity {
   return nextProducerId === noProducerId ? { producerId, epoch } : { producerId: nextProducerId, epoch: 0 };
 }
 
 /**
- * InitProducerId: a new instance, which fences the one before, or the same one that goes on after an error and names its identity (KIP-360).
- * An open transaction is aborted first; the client has to come again for its epoch then.
+ * InitProducerId: either a new instance, which fences the previous one, or an existing one that sends its identity to
+ * recover from an error (KIP-360). An open transaction is aborted first, and the client must then retry.
  */
 export function initialise(
   current: Transaction | undefined,
@@ -104,7 +104,7 @@ export function initialise(
   const same = { ...fresh, producerId, previousProducerId };
   if (identity === null) return { ...same, epoch: epoch + 1, lastEpoch: none };
   if (identity.epoch === epoch) return { ...same, epoch: epoch + 1, lastEpoch: epoch };
-  // Its answer was lost. Another instance would have made it forget the last epoch.
+  // A retry after a lost response. A new instance would have cleared the last epoch.
   return identity.epoch === lastEpoch ? { ...same, epoch, lastEpoch } : PRODUCER_FENCED;
 }
 
@@ -114,7 +114,10 @@ function mayGoOn({ producerId, previousProducerId }: Transaction, identity: Prod
   );
 }
 
-/** Aborts an open transaction under a higher epoch, so that its producer can't write to it any more. It may ask for the new epoch, and go on. */
+/**
+ * Aborts an open transaction with a bumped epoch, which fences its producer. The producer may request the new epoch and
+ * continue.
+ */
 export function fence(current: Transaction, nextProducerId: NextProducerId, nowMs: number): Decision {
   const raised = raiseEpoch(current, nextProducerId);
   return raised === null
@@ -122,7 +125,10 @@ export function fence(current: Transaction, nextProducerId: NextProducerId, nowM
     : { ...current, ...raised, state: 'PrepareAbort', updatedMs: nowMs };
 }
 
-/** The markers have the next epoch. Where that is the very last one, the next transaction has another producer id; null while there is none. */
+/**
+ * Markers use the next epoch. If that is the final one, the next transaction needs a new producer ID; null while none
+ * is available.
+ */
 function raiseEpoch(
   { epoch }: Transaction,
   nextProducerId: NextProducerId,
@@ -131,7 +137,7 @@ function raiseEpoch(
   return next === null ? null : { epoch: epoch + 1, lastEpoch: epoch, nextProducerId: next };
 }
 
-/** Partitions, those of group offsets among them, belong to the transaction from now on. */
+/** Adds partitions, including `__consumer_offsets` partitions, to the transaction. */
 export function addPartitions(
   current: Transaction | undefined,
   identity: ProducerIdentity,
@@ -154,7 +160,10 @@ export function addPartitions(
   };
 }
 
-/** Whether a partition belongs to the transaction, as an error code: leaders ask it where clients add partitions themselves. */
+/**
+ * Returns an error code for whether a partition is in the transaction. Used by leaders when clients add partitions
+ * themselves.
+ */
 export function verifyPartition(
   current: Transaction | undefined,
   identity: ProducerIdentity,
@@ -175,7 +184,7 @@ function check(current: Transaction | undefined, { producerId, epoch }: Producer
   return current.epoch === epoch ? null : PRODUCER_FENCED;
 }
 
-/** EndTxn by a client of version 1. A repeat is known by its result. */
+/** EndTxn in transaction version 1. A retry is recognized by its matching result. */
 export function end(
   current: Transaction | undefined,
   identity: ProducerIdentity,

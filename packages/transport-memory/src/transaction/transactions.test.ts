@@ -79,7 +79,7 @@ describe('M8: what is read', () => {
     expect(records).toHaveLength(1);
   });
 
-  it('ends at the last stable offset, for whoever asks for the end as well', async () => {
+  it('ends at the last stable offset, also when the latest offset is requested', async () => {
     const { client } = scene(2);
     const me = await client.start(id);
     await client.produce(id, me, { count: 3 });
@@ -92,7 +92,7 @@ describe('M8: what is read', () => {
 });
 
 describe('M8: while markers are on their way', () => {
-  it('version 1: whoever goes on comes again, and nothing of the transaction can be read', async () => {
+  it('version 1: the next request must be retried, and nothing of the transaction can be read', async () => {
     const { client, cluster, runtime, seen } = scene(1);
     cluster.faults.delayTransactionMarkers(1_000);
     const me = await client.start(id);
@@ -111,7 +111,7 @@ describe('M8: while markers are on their way', () => {
     expect(seen).toEqual(['first']);
   });
 
-  it('19: version 2: an empty abort right behind a commit comes again, and fences nobody', async () => {
+  it('19: version 2: an empty abort right after a commit must be retried, and fences no producer', async () => {
     const { client, cluster, runtime, seen } = scene(2);
     let me = await client.start(id);
     await client.produce(id, me, { value: 'first' });
@@ -128,7 +128,7 @@ describe('M8: while markers are on their way', () => {
     expect(seen).toEqual(['first', 'second']);
   });
 
-  it('version 2: the leader asks for a tenth of a second, and then its client has to', async () => {
+  it('version 2: the leader retries for a tenth of a second, and then its client has to', async () => {
     const { client, cluster, runtime } = scene(2);
     let me = await client.start(id);
     await client.produce(id, me);
@@ -195,7 +195,7 @@ describe('a transaction that lasts too long', () => {
     expect(await client.produce(id, { ...me, epoch: producerEpoch })).toMatchObject({ errorCode: 0 });
   });
 
-  it('may not ask for more time than the cluster allows', async () => {
+  it('may not request a longer timeout than the cluster allows', async () => {
     const { client } = scene(2, { transactionMaxTimeoutMs: 1_000 });
     expect(await client.init(id, null, 1_001)).toMatchObject({ errorCode: 50 });
     expect(await client.init(id, null, 1_000)).toMatchObject({ errorCode: 0 });
@@ -217,7 +217,7 @@ it('a new instance fences the one before, and its transaction is aborted', async
   expect(seen).toEqual(['of the new one']);
 });
 
-it('an id that nobody used for seven days is forgotten', async () => {
+it('an ID that is unused for seven days expires', async () => {
   const { client, runtime } = scene(2);
   const before = await client.start(id);
   await runtime.advance(7 * 24 * 60 * 60 * 1_000);
@@ -225,7 +225,7 @@ it('an id that nobody used for seven days is forgotten', async () => {
   expect((await client.start(id)).producerId).not.toBe(before.producerId);
 });
 
-it('clients are told which version to speak, also when it changes', async () => {
+it('the transaction version is advertised to clients, also when it changes', async () => {
   const { client, cluster } = scene(2, { transactionVersion: 1 });
   const told = async (version: number) => {
     const { finalizedFeatures, finalizedFeaturesEpoch, supportedFeatures } = await client.ask(apiVersions, version, {});
@@ -264,7 +264,7 @@ describe('M8: with three brokers', () => {
     expect(seen).toEqual(['kept']);
   });
 
-  it('an end that was answered is carried out, though its coordinator died before the markers', async () => {
+  it('an acknowledged EndTxn completes even if its coordinator died before writing the markers', async () => {
     const here = scene(2, threeBrokers);
     const { client, cluster, runtime, seen } = here;
     await findCoordinators(here);
@@ -340,7 +340,7 @@ describe('M8: with three brokers', () => {
     expect(seen).toEqual(['open', 'under another leader']);
   });
 
-  it('only its coordinator answers for an id', async () => {
+  it('only its coordinator serves an ID', async () => {
     const here = scene(2, threeBrokers);
     await findCoordinators(here);
     here.client.coordinator = (here.client.coordinator % 3) + 1;

@@ -2,12 +2,12 @@ import type { TransactionMarker } from '../log/marker.ts';
 import type { Partition } from '../replication/partition.ts';
 
 /**
- * Writes the end of a transaction into a partition, under the next leader again when one is lost before the marker is replicated. `done` is called
- * once: when the marker is safe, or there is nothing to end any more.
+ * Writes a transaction marker, retrying on the next leader if leadership is lost before replication. `done` is called
+ * once, when the marker is replicated or no longer needed.
  */
 export function writeMarker(partition: Partition, marker: TransactionMarker, done: () => void): void {
   let writtenInEpoch = -1;
-  /** Infinity while it is being written: the partition tells its watchers of that, too. */
+  /** Infinity during the append, which itself notifies the partition's watchers. */
   let offset: number | null = Number.POSITIVE_INFINITY;
   let isDone = false;
   const isSafe = (): boolean => {

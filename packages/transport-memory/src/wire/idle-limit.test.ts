@@ -58,22 +58,25 @@ it('half a request and silence is refused when that time is over', async () => {
   await runtime.advance(10 * minuteMs);
   expect(socket.destroyed).toBe(true);
   expect(cluster.events).toEqual([
-    expect.objectContaining({ type: 'connection-refused', reason: expect.stringContaining('half a request') }),
+    expect.objectContaining({ type: 'connection-refused', reason: expect.stringContaining('an incomplete request') }),
   ]);
 });
 
-it('so is a client that leaves its answers unread', async () => {
+it('so is a client that does not read its responses', async () => {
   const { runtime, cluster, socket, ask } = connect();
   ask();
   socket.writableLength = 100;
   await runtime.advance(10 * minuteMs);
   expect(socket.destroyed).toBe(true);
   expect(cluster.events).toEqual([
-    expect.objectContaining({ type: 'connection-refused', reason: expect.stringContaining('unread') }),
+    expect.objectContaining({
+      type: 'connection-refused',
+      reason: expect.stringContaining('did not read its responses'),
+    }),
   ]);
 });
 
-it('who waits for an answer is not idle', async () => {
+it('a client that waits for a response is not idle', async () => {
   const { runtime, cluster, socket, ask } = connect();
   await runtime.advance(minuteMs);
   cluster.broker(1).pause();

@@ -4,12 +4,12 @@ import { scheduleQuietly } from '../config/quiet-timer.ts';
 export interface IdleLimitOptions {
   readonly runtime: Runtime;
   readonly limitMs: number;
-  /** Whether somebody waits for something: that is no idleness. */
+  /** A connection with a pending request is not idle. */
   readonly isBusy: () => boolean;
   readonly onIdle: () => void;
 }
 
-/** Notices when nothing has happened for a while. One timer, however much happens. */
+/** An idle timeout that uses one timer regardless of activity. */
 export class IdleLimit {
   readonly #options: IdleLimitOptions;
   #activeAtMs: number;
@@ -21,7 +21,7 @@ export class IdleLimit {
     this.#timer = this.#look(options.limitMs);
   }
 
-  /** Something happened. */
+  /** Records activity. */
   touch(): void {
     this.#activeAtMs = this.#options.runtime.monotonicMs();
   }

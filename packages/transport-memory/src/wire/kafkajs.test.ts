@@ -57,7 +57,7 @@ it('a lost reply makes kafkajs store twice; idempotent it is recognised', async 
   expect(cluster.eventCounts['batch-recognised']).toBe(1);
 });
 
-it('kafkajs creates, lists and deletes topics, and is told why it can not', async () => {
+it('kafkajs creates, lists and deletes topics, and gets the reason for each failure', async () => {
   await using running = await start();
   const { cluster, kafka } = running;
   const admin = kafka.admin();

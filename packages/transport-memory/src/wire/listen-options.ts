@@ -14,18 +14,31 @@ import {
 import { ConfigError } from '@sendonce/producer-core/transport';
 
 export interface ListenOptions {
-  /** Port of broker 1; the others have the ports behind it. Default 0: free ones. */
+  /**
+   * The port of broker 1; the other brokers use the following ports. 0 picks free ports.
+   * @defaultValue `0`
+   */
   readonly port?: number | undefined;
-  /** The address to listen at. Default `127.0.0.1`: only programs on this machine get in. */
+  /**
+   * The address to listen on. The default accepts only local connections.
+   * @defaultValue `'127.0.0.1'`
+   */
   readonly host?: string | undefined;
   /**
-   * The host name, without a port, under which clients find the brokers, as Kafka's `advertised.listeners`. Default: `host`. Give it where `host` is `0.0.0.0`, or
-   * where a certificate names another.
+   * The host name, without a port, advertised to clients (`advertised.listeners`). Set it if `host` is `0.0.0.0` or the
+   * certificate has another name.
+   * @defaultValue `host`
    */
   readonly advertisedHost?: string | undefined;
-  /** With it clients connect by TLS: `cert` and `key`, and `ca` with `requestCert` where clients show certificates too, as `node:tls` takes them. */
+  /**
+   * Enables TLS with options of `node:tls`: `cert` and `key`, plus `ca` and `requestCert` for mTLS.
+   * @defaultValue none
+   */
   readonly tls?: TlsOptions | undefined;
-  /** Passwords by user. With it clients log in, by SASL PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512. */
+  /**
+   * Passwords by username. If set, clients must authenticate with SASL PLAIN, SCRAM-SHA-256 or SCRAM-SHA-512.
+   * @defaultValue none
+   */
   readonly users?: Readonly<Record<string, string>> | undefined;
 }
 
@@ -41,7 +54,7 @@ const portMax = 65_535;
 /** Not `isIPv6` of `node:net`: this file is also loaded in browsers. */
 const ipv6 = /^([\da-f]*:){2,}[\da-f.]*(%\S+)?$/i;
 
-/** @throws {ConfigError} naming the option that is wrong or unknown. */
+/** @throws {ConfigError} naming the invalid or unknown option. */
 export function readListenOptions(given: unknown): ListenSettings {
   const read = readOptions<ListenSettings>('listen', given, {
     port: wholeNumber(0, { max: portMax }),
@@ -69,8 +82,8 @@ function hostProblem(host: string): string {
 }
 
 const readUsers: FieldReader<ReadonlyMap<string, string>> = (given, field) => {
-  // Not the object itself in a message: there are passwords in it.
-  if (!isPlainObject(given)) return fail(field, 'an object from users to passwords', typeof given);
+  // Report only the type: the value contains passwords.
+  if (!isPlainObject(given)) return fail(field, 'an object that maps usernames to passwords', typeof given);
   return new Map(
     Object.entries(given).map(([user, password]) => {
       if (typeof password === 'string') return [user, password];

@@ -35,13 +35,13 @@ it('an IPv6 address is given in brackets, as clients take it', async () => {
   expect(address.brokers).toEqual([expect.stringMatching(/^\[::1\]:\d+$/)]);
 });
 
-it('a port that is taken is told, and leaves nothing open', async () => {
+it('a port in use is reported, and nothing stays open', async () => {
   const port = await freePort();
   await using _taken = await createMemoryCluster().listen({ port: port + 1 });
   const cluster = createMemoryCluster({ brokers: 2 });
   const error = await cluster.listen({ port }).catch((reason: unknown) => reason);
   expect(error).toBeInstanceOf(ConfigError);
-  expect((error as ConfigError).message).toContain(`port ${port + 1} of 127.0.0.1 is taken`);
+  expect((error as ConfigError).message).toContain(`port ${port + 1} on 127.0.0.1 is in use`);
   const knocking = connect(port, '127.0.0.1');
   await expect(once(knocking, 'connect')).rejects.toThrow('ECONNREFUSED');
 });

@@ -8,14 +8,14 @@ import type { Login } from './login.ts';
 import { SharedMemory } from './shared-memory.ts';
 import { WireConnection, type WireConnectionOptions } from './wire-connection.ts';
 
-/** Open connections to one broker; further ones are refused. */
+/** Connection limit per broker. */
 const connectionsMax = 1_000;
-/** What all clients of an address may have here together that is under way. What is stored is not counted. */
+/** Limit on in-flight request and response bytes across all clients. Stored records do not count. */
 const heldBytesMax = 512 * 1024 * 1024;
 
-/** A cluster that clients in any language can reach, until it is closed. */
+/** The cluster's TCP listeners, reachable by clients in any language until closed. */
 export class ClusterAddress implements AsyncDisposable {
-  /** `host:port` of each broker, in the order of their ids: what a client takes as its brokers. */
+  /** The `host:port` of each broker in ID order, for use as bootstrap brokers. */
   readonly brokers: readonly string[];
   readonly #end: () => Promise<void>;
   #closed: Promise<void> | null = null;
@@ -26,7 +26,7 @@ export class ClusterAddress implements AsyncDisposable {
     this.#end = end;
   }
 
-  /** Ends every connection and frees the ports. The cluster stays as it is. May be called twice. */
+  /** Closes all connections and releases the ports. The cluster keeps running. Idempotent. */
   close(): Promise<void> {
     this.#closed ??= this.#end();
     return this.#closed;
@@ -39,7 +39,7 @@ export class ClusterAddress implements AsyncDisposable {
 
 /**
  * Opens a port for each broker.
- * @throws {ConfigError} when a port is taken, or can't be had for another reason. Nothing is open then.
+ * @throws {ConfigError} if a port cannot be bound. No port stays open then.
  */
 export async function listen(
   brokers: ReadonlyMap<number, Broker>,
@@ -60,13 +60,13 @@ export async function listen(
   };
   let stopFollowing = (): void => {};
   const end = async (): Promise<void> => {
-    // First: a broker that starts again must not open its port once more.
+    // First, so that a restarting broker does not reopen its port.
     stopFollowing();
     const closed = [...servers.values()].filter(({ listening }) => listening).map((server) => once(server, 'close'));
     for (const server of servers.values()) server.close();
     for (const socket of sockets) socket.destroy();
     await Promise.all(closed);
-    for (const broker of brokers.values()) broker.answerWaitingFetches();
+    for (const broker of brokers.values()) broker.completeWaitingFetches();
   };
   for (const [brokerId, broker] of brokers) {
     const refuse = (reason: string) => options.events.record({ type: 'connection-refused', brokerId, reason });
@@ -77,16 +77,16 @@ export async function listen(
       sockets.add(socket);
       socket.on('close', () => sockets.delete(socket));
     });
-    server.on('tlsClientError', ({ message }: Error) => refuse(`no TLS connection came about: ${message}`));
+    server.on('tlsClientError', ({ message }: Error) => refuse(`the TLS handshake failed: ${message}`));
     server.maxConnections = connectionsMax;
-    server.on('drop', () => refuse(`there are ${connectionsMax} connections already`));
+    server.on('drop', () => refuse(`the limit of ${connectionsMax} connections was reached`));
     servers.set(brokerId, server);
   }
-  // Metadata leads to every broker: none may be asked before all of them have their port.
+  // Metadata lists every broker, so all ports are opened together.
   const opened = await Promise.allSettled(
     [...servers].map(async ([brokerId, server]) => {
       const port = firstPort === 0 ? 0 : firstPort + brokerId - 1;
-      // A client that has been trying may get in at once, and asks where the others are.
+      // A retrying client may connect immediately and request metadata.
       ports.set(brokerId, port);
       await open(server, host, port);
       ports.set(brokerId, (server.address() as AddressInfo).port);
@@ -97,11 +97,11 @@ export async function listen(
     await end();
     throw failed.reason;
   }
-  // A port is open while its broker's process lives: clients treat a refused connection in another way than one that breaks.
+  // A killed broker's port is closed: clients handle a refused connection differently from a broken one.
   for (const [brokerId, server] of servers) {
     if (brokers.get(brokerId)!.state === 'killed') server.close();
     server.on('error', (error) => {
-      options.events.record({ type: 'connection-refused', brokerId, reason: `it can't listen: ${error.message}` });
+      options.events.record({ type: 'connection-refused', brokerId, reason: `the listener failed: ${error.message}` });
     });
   }
   stopFollowing = options.events.listen(
@@ -119,12 +119,12 @@ export async function listen(
   );
 }
 
-/** @throws {ConfigError} when there is something wrong with the certificate or its key. */
+/** @throws {ConfigError} if the certificate or key is invalid. */
 async function serverMaker(tls: TlsOptions | undefined): Promise<(serve: (socket: Socket) => void) => Server> {
   if (tls === undefined) return (serve) => createServer({ noDelay: true }, serve);
   const node = await import('node:tls');
   try {
-    // To hear of what is wrong before anything is open.
+    // Validates the options before any port is opened.
     node.createSecureContext(tls);
     return (serve) => node.createServer({ noDelay: true, ...tls }, serve);
   } catch (error) {
@@ -132,7 +132,7 @@ async function serverMaker(tls: TlsOptions | undefined): Promise<(serve: (socket
   }
 }
 
-/** Most clusters have no users, and Node takes its time to load what checks passwords. */
+/** Loaded lazily: most clusters have no users, and `node:crypto` is slow to load. */
 async function loginMaker(users: ListenSettings['users']): Promise<() => Login | undefined> {
   if (users === undefined) return () => undefined;
   const { Login } = await import('./login.ts');
@@ -141,15 +141,15 @@ async function loginMaker(users: ListenSettings['users']): Promise<() => Login |
 
 async function open(server: Server, host: string, port: number): Promise<void> {
   try {
-    if (port > 65_535) throw new Error('there is no such port');
+    if (port > 65_535) throw new Error('the port is above 65535');
     server.listen(port, host);
     await once(server, 'listening');
   } catch (error) {
     const { code, message } = error as NodeJS.ErrnoException;
     const why =
       code === 'EADDRINUSE'
-        ? `port ${port} of ${host} is taken. Choose another, or 0 for a free one.`
-        : `can't listen at ${host}:${port}: ${message}`;
+        ? `port ${port} on ${host} is in use. Choose another, or 0 for a free one.`
+        : `cannot listen on ${host}:${port}: ${message}`;
     throw new ConfigError(why, ['port', 'host'], { cause: error });
   }
 }

@@ -8,7 +8,7 @@ const scramDigests: ReadonlyMap<string, 'sha256' | 'sha512'> = new Map([
   ['SCRAM-SHA-512', 'sha512'],
 ]);
 
-/** What Kafka's own tools set, and the fewest that clients accept. */
+/** The default of Kafka's tools and the minimum that clients accept. */
 const iterations = 4_096;
 
 type State =
@@ -18,12 +18,12 @@ type State =
   | { readonly name: 'known' }
   | { readonly name: 'refused' };
 
-export interface LoginAnswer {
+export interface LoginResponse {
   readonly errorCode: number;
   readonly authBytes: Buffer;
 }
 
-/** How far a client is in saying who it is, on one connection. Passwords are kept as the caller gave them: this is for tests. */
+/** SASL state of one connection. Passwords are kept in plain text: this is for tests. */
 export class Login {
   readonly mechanisms: readonly string[] = ['PLAIN', ...scramDigests.keys()];
   readonly #users: ReadonlyMap<string, string>;
@@ -45,8 +45,8 @@ export class Login {
     return NONE;
   }
 
-  /** The client's next message in that mechanism. */
-  hear(message: Buffer): LoginAnswer {
+  /** Handles the client's next SASL message. */
+  hear(message: Buffer): LoginResponse {
     const state = this.#state;
     if (state.name === 'challenged') return this.#end(state.check(message.toString()));
     if (state.name !== 'chosen') return { errorCode: ILLEGAL_SASL_STATE, authBytes: Buffer.alloc(0) };
@@ -58,7 +58,7 @@ export class Login {
     return { errorCode: NONE, authBytes: Buffer.from(challenge.text) };
   }
 
-  #end(lastWord: Buffer | null): LoginAnswer {
+  #end(lastWord: Buffer | null): LoginResponse {
     this.#state = { name: lastWord === null ? 'refused' : 'known' };
     return {
       errorCode: lastWord === null ? SASL_AUTHENTICATION_FAILED : NONE,
@@ -66,7 +66,7 @@ export class Login {
     };
   }
 
-  /** RFC 4616. Nobody may act for somebody else. */
+  /** RFC 4616. Acting as another user is not allowed. */
   #plain(message: string): Buffer | null {
     const [actsFor, user = '', password, ...rest] = message.split('\0');
     const isRight = rest.length === 0 && this.#users.has(user) && this.#users.get(user) === password;

@@ -1,7 +1,7 @@
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type * as node from './listen.ts';
 
-/** In place of `listen.ts`, by the condition `browser`. */
+/** Replaces `listen.ts` under the `browser` condition. */
 export const listen: typeof node.listen = async () => {
-  throw new ConfigError('A browser opens no ports. Reach the cluster by cluster.transport().', []);
+  throw new ConfigError('listen() is not available in a browser. Use cluster.transport() instead.', []);
 };

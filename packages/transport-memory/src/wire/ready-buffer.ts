@@ -1,19 +1,18 @@
-/** A socket gives at most so many bytes at a time: a larger request has to be put together. */
+/** The largest socket read; larger requests must be reassembled. */
 const chunkBytesMax = 64 * 1024;
-/** Clients' usual limit of a request, and some. */
+/** Slightly above clients' usual maximum request size. */
 const readyBytesMax = 1_100_000;
 const pageBytes = 4_096;
 
 /**
- * Memory for the next large request, made ready while the client works on the answer to the last one.
- * The log keeps a request's memory, so each needs new pages. To get them from the system was a quarter of the
- * broker's work, and the client waited for it.
+ * Preallocates memory for the next large request while the client processes the last response. The log keeps each
+ * request's memory, and faulting in new pages took a quarter of the broker's time, on the request path.
  */
 export class ReadyBuffer {
   #buffer: Buffer | null = null;
   #lastCapacity = 0;
 
-  /** A request of this size was answered. After two of nearly one size a third is likely. */
+  /** Records a completed request's size. After two of similar size, a third is likely. */
   expect(bytes: number): void {
     if (bytes <= chunkBytesMax || bytes > readyBytesMax) return;
     const isSteady = fits(bytes, this.#lastCapacity);
@@ -24,7 +23,7 @@ export class ReadyBuffer {
     this.#buffer = buffer;
   }
 
-  /** Bytes of any content, that are the caller's for good. */
+  /** Returns an uninitialized buffer that the caller owns. */
   take(bytes: number): Buffer {
     const buffer = this.#buffer;
     if (buffer === null || !fits(bytes, buffer.length)) return Buffer.allocUnsafe(bytes);
@@ -33,7 +32,7 @@ export class ReadyBuffer {
   }
 }
 
-/** What is left over stays in memory for as long as the rest: an eighth at most. */
+/** Unused capacity is retained with the rest, so allow at most an eighth. */
 function fits(bytes: number, capacity: number): boolean {
   return bytes <= capacity && capacity <= bytes * 1.125;
 }

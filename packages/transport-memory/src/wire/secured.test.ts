@@ -40,8 +40,10 @@ describe('kafkajs logs in', () => {
       await using address = await cluster.listen({ users });
       const sasl = (password: string, username = 'payments') => ({ mechanism, username, password }) as SASLOptions;
       await send(address.brokers, { sasl: sasl(users.payments) });
-      await expect(send(address.brokers, { sasl: sasl('wrong') })).rejects.toThrow('the user or the password is wrong');
-      await expect(send(address.brokers, { sasl: sasl(users.payments, 'nobody') })).rejects.toThrow('is wrong');
+      await expect(send(address.brokers, { sasl: sasl('wrong') })).rejects.toThrow('invalid username or password');
+      await expect(send(address.brokers, { sasl: sasl(users.payments, 'nobody') })).rejects.toThrow(
+        'invalid username or password',
+      );
       await expect(send(address.brokers, {})).rejects.toThrow();
       expect(cluster.dump('payments', 0)).toHaveLength(1);
     },
@@ -56,7 +58,7 @@ it('TLS: kafkajs sends by it, one that does not speak it is turned away, and a k
   await expect(send(address.brokers, { sasl })).rejects.toThrow();
   expect(cluster.events.at(-1)).toMatchObject({
     type: 'connection-refused',
-    reason: expect.stringContaining('no TLS'),
+    reason: expect.stringContaining('TLS handshake failed'),
   });
   const producer = new Kafka({ brokers: [...address.brokers], ssl: { ca: [cert] }, sasl, logLevel: 0 }).producer();
   await producer.connect();
@@ -73,18 +75,18 @@ it('a connection that says nothing before TLS does not hold up the end', async (
   await address.close();
 });
 
-it('a wrong certificate is told before anything listens', async () => {
+it('an invalid certificate is reported before any port is opened', async () => {
   await expect(createMemoryCluster().listen({ tls: { key, cert: 'none' } })).rejects.toThrow(/^tls: /);
 });
 
 describe('who has not logged in', () => {
-  it('gets no answer to other requests, and the connection ends', async () => {
+  it('gets no response to other requests, and the connection closes', async () => {
     const cluster = createMemoryCluster({ topics });
     await using address = await cluster.listen({ users });
     using client = new RawClient(address.brokers[0]!);
     client.send(metadata, 1, 1, { topics: null });
     await once(client.socket, 'close');
-    expect(cluster.events.at(-1)).toMatchObject({ reason: expect.stringContaining('had not logged in') });
+    expect(cluster.events.at(-1)).toMatchObject({ reason: expect.stringContaining('before authentication') });
   });
 
   it('can not do it out of turn, twice, or by a mechanism that is not there', async () => {

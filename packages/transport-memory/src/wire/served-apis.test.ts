@@ -3,7 +3,7 @@ import { join } from 'node:path';
 import { expect, it } from 'vitest';
 import { servedApis } from './served-apis.ts';
 
-it('the docs name every request that is answered, with its versions', () => {
+it('the docs list every supported API with its versions', () => {
   const page = readFileSync(join(import.meta.dirname, '../../../../docs/reference/protocol.md'), 'utf8');
   const [, table] = /\| Request .*\n\| -.*\n((?:\|.*\n)+)/.exec(page)!;
   const rows = table!

@@ -38,13 +38,13 @@ const servedApiVersions = serve({
   name: 'apiVersions',
   announced: apiVersions.versions,
   read: () => ({ api: 'apiVersions' }),
-  answer: (reply, _body, { controller }, version) => {
+  respond: (reply, _body, { controller }, version) => {
     const { epoch, transactionVersion } = controller.features;
     const name = 'transaction.version';
     return {
       errorCode: reply.api === 'apiVersions' ? protocolErrorCodes.NONE : errorOf(reply),
       apiKeys: announcement(),
-      // Older clients can't read that a feature may be off.
+      // Older clients cannot read a feature whose minimum version is 0.
       supportedFeatures: version >= firstWithOptionalFeatures ? [{ name, minVersion: 0, maxVersion: 2 }] : [],
       finalizedFeaturesEpoch: BigInt(epoch),
       finalizedFeatures: [{ name, minVersionLevel: transactionVersion, maxVersionLevel: transactionVersion }],
@@ -52,7 +52,7 @@ const servedApiVersions = serve({
   },
 });
 
-/** Every request that is answered. Nothing else is announced. */
+/** All supported APIs; only these are advertised. */
 export const servedApis: ReadonlyMap<number, ServedApi> = new Map(
   [
     servedProduce,

@@ -14,7 +14,9 @@ it('who holds most has to go when all together hold too much; who left is not co
   const three = hold('three', 50);
   expect(refused).toEqual([]);
   hold('four', 1);
-  expect(refused).toEqual(['one: it held 50 bytes, the most of all clients, and together they may hold 100']);
+  expect(refused).toEqual([
+    "one: the clients' shared memory limit of 100 bytes was exceeded, and this one held the most (50 bytes)",
+  ]);
   Object.assign(three, { heldBytes: 10 });
   memory.look(three);
   hold('five', 89);

@@ -1,14 +1,14 @@
 import { ReadyBuffer } from './ready-buffer.ts';
 
-/** A connection, as far as its memory goes. */
+/** A connection's memory usage. */
 export interface MemoryHolder {
   readonly heldBytes: number;
   refuse(reason: string): void;
 }
 
 /**
- * Bounds what many connections hold together. Each alone may be within its limits, and a thousand of them more than the machine has. Who
- * holds most then has to go: half a request that never goes on can't keep the others out.
+ * Bounds the total memory of all connections, which per-connection limits cannot do. The largest holder is
+ * disconnected, so that a stalled partial request cannot starve the others.
  */
 export class SharedMemory {
   /** One for all, so that idle connections hold none. */
@@ -21,7 +21,7 @@ export class SharedMemory {
     this.#bytesMax = bytesMax;
   }
 
-  /** The connection holds more than before, or less. */
+  /** Updates the connection's usage and enforces the limit. */
   look(holder: MemoryHolder): void {
     const { heldBytes } = holder;
     this.#bytes += heldBytes - (this.#held.get(holder) ?? 0);
@@ -37,6 +37,8 @@ export class SharedMemory {
   #endLargest(): void {
     const [largest, bytes] = [...this.#held].reduce((one, other) => (other[1] > one[1] ? other : one));
     this.forget(largest);
-    largest.refuse(`it held ${bytes} bytes, the most of all clients, and together they may hold ${this.#bytesMax}`);
+    largest.refuse(
+      `the clients' shared memory limit of ${this.#bytesMax} bytes was exceeded, and this one held the most (${bytes} bytes)`,
+    );
   }
 }

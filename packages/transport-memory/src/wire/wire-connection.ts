@@ -2,19 +2,19 @@ import { FrameSplitter, MalformedMessageError } from '@sendonce/kafka-protocol';
 import type { Broker } from '../broker/broker.ts';
 import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';
 import { type ClusterReply, isSilent } from '../broker/requests.ts';
+import { decodeRequest } from './decode-request.ts';
 import { IdleLimit } from './idle-limit.ts';
 import type { WireContext } from './served/served-api.ts';
 import type { MemoryHolder, SharedMemory } from './shared-memory.ts';
-import { understand } from './understand.ts';
 
 /** Kafka's own limit (`socket.request.max.bytes`). */
 const requestBytesMax = 100 * 1024 * 1024;
-/** Unanswered requests, and their bytes, after which no more is read. Clients have far fewer under way; the rest waits in the socket. */
+/** Reading pauses at this many pending requests or bytes. Clients normally have far fewer in flight. */
 const requestsMax = 100;
 const readAheadBytesMax = 8 * 1024 * 1024;
 /** Kafka's own limit (`connections.max.idle.ms`). */
 const idleMsMax = 10 * 60_000;
-/** The client decides how long it waits. */
+/** The client enforces its own timeout. */
 const noTimeLimit = Number.POSITIVE_INFINITY;
 
 export type WireConnectionOptions = Omit<ClientConnectionOptions, 'connectTimeoutMs' | 'silentEnds' | 'onClosed'> & {
@@ -39,8 +39,7 @@ export interface WireSocket {
 }
 
 /**
- * A client's socket at a broker. It is the way between them, as a proxy is: each request goes on by a {@link ClientConnection}, so that
- * everything that can go wrong there goes wrong here.
+ * Serves a client socket by proxying each request through a {@link ClientConnection}, so that the same faults apply.
  */
 export class WireConnection implements MemoryHolder {
   readonly #socket: WireSocket;
@@ -49,11 +48,11 @@ export class WireConnection implements MemoryHolder {
   readonly #connection: ClientConnection;
   readonly #frames = new FrameSplitter(requestBytesMax, (bytes) => this.#options.memory.ready.take(bytes));
   readonly #idleLimit: IdleLimit;
-  /** The first bytes of all. */
+  /** The connection's first bytes. */
   #greeting: Buffer | null = null;
-  /** Requests that were passed on and are not done with, oldest first. */
-  readonly #unanswered: { readonly bytes: number }[] = [];
-  #unansweredBytes = 0;
+  /** Forwarded requests that have not completed, oldest first. */
+  readonly #pending: { readonly bytes: number }[] = [];
+  #pendingBytes = 0;
 
   constructor(socket: WireSocket, broker: Broker, options: WireConnectionOptions) {
     this.#socket = socket;
@@ -63,14 +62,14 @@ export class WireConnection implements MemoryHolder {
       ...options,
       connectTimeoutMs: noTimeLimit,
       silentEnds: 'when-done',
-      // Node can't reset what is encrypted: there the connection ends.
+      // Node cannot reset a TLS socket, so it is closed instead.
       onClosed: (_, ending) =>
         ending === 'end' || 'encrypted' in socket ? socket.destroy() : socket.resetAndDestroy(),
     });
     this.#idleLimit = new IdleLimit({
       runtime: options.runtime,
       limitMs: idleMsMax,
-      isBusy: () => this.#unanswered.length > 0,
+      isBusy: () => this.#pending.length > 0,
       onIdle: () => this.#expire(),
     });
     socket.on('data', (chunk: Buffer) => {
@@ -85,30 +84,31 @@ export class WireConnection implements MemoryHolder {
       this.#read();
       options.memory.look(this);
     });
-    // A client that breaks the connection is no error of ours; `close` follows.
+    // A client's connection error is not ours; `close` follows.
     socket.on('error', () => {});
-    // What it wrote before it left is still worked on, and may have arrived in this very turn.
+    // Requests written before the disconnect are still processed, and may have arrived in this turn.
     socket.on('close', () => {
       options.memory.forget(this);
       this.#idleLimit.stop();
-      options.runtime.endOfTurn(() => this.#connection.close('the client left', 'CLOSED'));
+      options.runtime.endOfTurn(() => this.#connection.close('the client disconnected', 'CLOSED'));
     });
   }
 
-  /** Requests that are here in part or unanswered, and answers that the client has not read. */
+  /** Bytes of partial and pending requests and of unread responses. */
   get heldBytes(): number {
-    return this.#frames.bufferedBytes + this.#unansweredBytes + this.#socket.writableLength;
+    return this.#frames.bufferedBytes + this.#pendingBytes + this.#socket.writableLength;
   }
 
-  /** Ends the connection, and says why. */
+  /** Closes the connection and records the reason. */
   refuse(reason: string): void {
     this.#options.events.record({ type: 'connection-refused', brokerId: this.#broker.brokerId, reason });
     this.#socket.destroy();
   }
 
   #expire(): void {
-    if (this.#socket.writableLength > 0) this.refuse(`its answers were left unread for ${idleMsMax} ms`);
-    else if (this.#frames.isWithinFrame) this.refuse(`half a request came, and nothing more for ${idleMsMax} ms`);
+    if (this.#socket.writableLength > 0) this.refuse(`it did not read its responses for ${idleMsMax} ms`);
+    else if (this.#frames.isWithinFrame)
+      this.refuse(`it sent an incomplete request and then nothing for ${idleMsMax} ms`);
     else {
       const { brokerId } = this.#broker;
       this.#options.events.record({ type: 'connection-expired', brokerId, idleMs: idleMsMax });
@@ -116,7 +116,7 @@ export class WireConnection implements MemoryHolder {
     }
   }
 
-  /** Passes on whole requests, as long as the client takes its answers. */
+  /** Forwards complete requests while the client keeps reading responses. */
   #read(): void {
     try {
       while (!this.#isFull && !this.#socket.destroyed) {
@@ -135,37 +135,37 @@ export class WireConnection implements MemoryHolder {
   }
 
   get #isFull(): boolean {
-    const { length } = this.#unanswered;
-    return length >= requestsMax || this.#unansweredBytes >= readAheadBytesMax || this.#socket.writableNeedDrain;
+    const { length } = this.#pending;
+    return length >= requestsMax || this.#pendingBytes >= readAheadBytesMax || this.#socket.writableNeedDrain;
   }
 
   #pass(frame: Buffer): void {
-    const { request, encode } = understand(frame, this.#options.context);
-    const unanswered = { bytes: frame.length };
-    this.#unanswered.push(unanswered);
-    this.#unansweredBytes += frame.length;
-    const answer = (reply: ClusterReply): void => {
-      this.#done(unanswered, isSilent(request));
+    const { request, encode } = decodeRequest(frame, this.#options.context);
+    const pending = { bytes: frame.length };
+    this.#pending.push(pending);
+    this.#pendingBytes += frame.length;
+    const respond = (reply: ClusterReply): void => {
+      this.#done(pending, isSilent(request));
       try {
         this.#write(encode(reply) ?? []);
       } catch (error) {
-        // An answer repeats what was asked, and may have no room for it.
+        // A response echoes request fields, which may be too long to encode.
         if (!(error instanceof RangeError)) throw error;
-        this.refuse(`its request can't be answered: ${error.message}`);
+        this.refuse(`the response to its request cannot be encoded: ${error.message}`);
       }
       this.#read();
-      if (this.#unanswered.length === 0) this.#options.memory.ready.expect(unanswered.bytes);
+      if (this.#pending.length === 0) this.#options.memory.ready.expect(pending.bytes);
     };
-    // When it rejects, the connection has ended, and the client sees it.
-    this.#connection.send(request, noTimeLimit, answer, () => {});
+    // A rejection means that the connection closed, which the client sees.
+    this.#connection.send(request, noTimeLimit, respond, () => {});
   }
 
-  /** Answers come in order, so that one before it was lost. The end of a request that wants none says nothing of the others. */
-  #done(unanswered: { readonly bytes: number }, isAlone: boolean): void {
-    const index = this.#unanswered.indexOf(unanswered);
+  /** Responses are ordered, so any earlier one was lost. An acks=0 completion says nothing about the others. */
+  #done(pending: { readonly bytes: number }, isAlone: boolean): void {
+    const index = this.#pending.indexOf(pending);
     if (index < 0) return;
-    const settled = isAlone ? this.#unanswered.splice(index, 1) : this.#unanswered.splice(0, index + 1);
-    for (const { bytes } of settled) this.#unansweredBytes -= bytes;
+    const settled = isAlone ? this.#pending.splice(index, 1) : this.#pending.splice(0, index + 1);
+    for (const { bytes } of settled) this.#pendingBytes -= bytes;
   }
 
   #write(pieces: readonly Uint8Array[]): void {
@@ -180,8 +180,8 @@ export class WireConnection implements MemoryHolder {
 
 const greetingBytes = 8;
 
-/** Says what it is that speaks, where it is no client of Kafka's. */
+/** Names the protocol of a non-Kafka client. */
 function speakerOf(greeting: Buffer): string {
-  if (greeting[0] === 0x16 && greeting[1] === 3) return ': it speaks TLS, and this port does not';
-  return /^[A-Z]{3,7} /.test(greeting.toString('latin1')) ? ': it speaks HTTP, as a web browser does' : '';
+  if (greeting[0] === 0x16 && greeting[1] === 3) return ': the client uses TLS, but this listener does not';
+  return /^[A-Z]{3,7} /.test(greeting.toString('latin1')) ? ': the client uses HTTP and may be a web browser' : '';
 }

@@ -10,7 +10,7 @@ const commitTo = (name: string) => ({
   topics: [{ name, partitions: [{ partitionIndex: 0, committedOffset: 7n }] }],
 });
 
-it('a fault strikes any kind of request, by the topic that it names', async () => {
+it('a fault matches any API by the topic in its request', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
@@ -32,7 +32,7 @@ it('a fault strikes any kind of request, by the topic that it names', async () =
   });
 });
 
-it('an error can be answered after the work was done, to other requests than produce too', async () => {
+it('an error can be injected after processing, for APIs other than Produce too', async () => {
   const cluster = createMemoryCluster();
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
@@ -87,7 +87,7 @@ it('rates may concern some requests only', async () => {
   await expect(produceOne(cluster.transport(), { topic: 'refunds' })).rejects.toThrow('reset');
 });
 
-it('a topic that a client asks for is created where the cluster says so, unless the client says no', async () => {
+it('a requested topic is auto-created if the cluster allows it, unless the client opts out', async () => {
   const ask = async (autoCreateTopics: boolean, allowAutoTopicCreation: boolean, name = 'payments') => {
     const cluster = createMemoryCluster({ autoCreateTopics });
     await using address = await cluster.listen();

@@ -18,7 +18,7 @@ describe('every request that is announced', () => {
     ),
   );
 
-  it.each(announced)('%s %i is answered', async (_name, version, api) => {
+  it.each(announced)('%s %i gets a response', async (_name, version, api) => {
     const cluster = createMemoryCluster({ topics });
     await using address = await cluster.listen();
     using client = new RawClient(address.brokers[0]!);
@@ -27,7 +27,7 @@ describe('every request that is announced', () => {
   });
 });
 
-it('topics are named by their ids where the version has them, and an id that nobody has is unknown', async () => {
+it('topics are identified by ID in versions that support it, and an unknown ID is an error', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
@@ -102,7 +102,7 @@ it('a fetch waits for records, and what comes behind it on the connection waits 
   expect(initProducerId.decodeResponse(0, await consumer.answer()).header.correlationId).toBe(2);
 });
 
-it('a frozen broker answers when it wakes up, a fetch too', async () => {
+it('a paused broker responds when it resumes, to a fetch too', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
@@ -135,14 +135,14 @@ describe('bytes that make no sense end their connection, and an event says why',
   const frame = (...bytes: number[]): Buffer => Buffer.from([0, 0, 0, bytes.length, ...bytes]);
 
   it.each([
-    ['a web browser', Buffer.from('GET / HTTP/1.1\r\n\r\n'), 'it speaks HTTP'],
-    ['a client that wants TLS', Buffer.from([0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc]), 'it speaks TLS'],
+    ['a web browser', Buffer.from('GET / HTTP/1.1\r\n\r\n'), 'the client uses HTTP'],
+    ['a client that wants TLS', Buffer.from([0x16, 3, 1, 2, 0, 1, 0, 1, 0xfc]), 'the client uses TLS'],
     ['a size of 2 GB', Buffer.from([0x7f, 0xff, 0xff, 0xff]), 'a frame declares 2147483647 bytes'],
     ['a negative size', Buffer.from([0xff, 0xff, 0xff, 0xff]), 'a frame declares -1 bytes'],
-    ['a frame without a header', frame(0, 3), "a request can't be 2 bytes long"],
-    ['a kind that is not there', frame(0, 99, 0, 0, 0, 0, 0, 1), 'requests of kind 99 are not answered'],
-    ['a version that is not there', frame(0, 3, 0, 99, 0, 0, 0, 1), 'Metadata has no version 99 here'],
-    ['Produce 0, which is only announced', frame(0, 0, 0, 0, 0, 0, 0, 1), 'Produce has no version 0 here'],
+    ['a frame without a header', frame(0, 3), 'a request of 2 bytes is too short'],
+    ['a kind that is not there', frame(0, 99, 0, 0, 0, 0, 0, 1), 'API key 99 is not supported'],
+    ['a version that is not there', frame(0, 3, 0, 99, 0, 0, 0, 1), 'Metadata version 99 is not supported'],
+    ['Produce 0, which is only announced', frame(0, 0, 0, 0, 0, 0, 0, 1), 'Produce version 0 is not supported'],
     [
       'a list that can not be',
       frame(0, 3, 0, 1, 0, 0, 0, 1, 255, 255, 127, 0, 0, 0),
@@ -219,12 +219,12 @@ it.each(['before', 'after'] as const)(
   },
 );
 
-it('what nobody listens to is not put together for each request', async () => {
+it('events without a listener are not built for each request', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
   await client.ask(apiVersions, 0, {});
-  const told = vi.spyOn(EventLog.prototype, 'tell');
+  const told = vi.spyOn(EventLog.prototype, 'emit');
   const topicData = [{ name: 'payments', partitionData: [{ index: 0, records: [batchOf({})] }] }];
   await client.ask(produce, 3, { acks: 1, topicData });
   expect(told).not.toHaveBeenCalled();

@@ -2,10 +2,10 @@ import { fetch, listOffsets, offsetForLeaderEpoch } from '@sendonce/kafka-protoc
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
 
 const readCommitted = 1;
-/** The first version in which a broker that does not lead says who does, and where that one lives. */
+/** The first version that returns the current leader and its endpoint. */
 const firstWithLeader = 16;
 
-/** FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR: the only ones that are about no partition. */
+/** FETCH_SESSION_ID_NOT_FOUND, INVALID_FETCH_SESSION_EPOCH, FETCH_SESSION_TOPIC_ID_ERROR: the only top-level errors. */
 const errorsOfSession: readonly number[] = [70, 71, 106];
 
 export const servedFetch = serve({
@@ -30,8 +30,8 @@ export const servedFetch = serve({
       ),
     },
   }),
-  // The session's id is always 0: there are none, and each fetch names all its partitions.
-  answer: (reply, { topics, isolationLevel }, { addressOf }, version) => {
+  // Fetch sessions are not supported: the session ID is always 0 and every fetch is a full one.
+  respond: (reply, { topics, isolationLevel }, { addressOf }, version) => {
     const found = reply.api === 'fetch' ? reply.partitions.values() : null;
     if (found === null && errorsOfSession.includes(errorOf(reply))) return { errorCode: errorOf(reply) };
     const leaders = new Set<number>();
@@ -85,7 +85,7 @@ export const servedListOffsets = serve({
       })),
     ),
   }),
-  answer: (reply, { topics }) => {
+  respond: (reply, { topics }) => {
     const found = reply.api === 'listOffsets' ? reply.partitions.values() : null;
     return {
       topics: topics.map(({ name, partitions }) => ({
@@ -109,7 +109,7 @@ export const servedOffsetForLeaderEpoch = serve({
     api: 'offsetForLeaderEpoch',
     partitions: topics.flatMap(({ topic, partitions }) => partitions.map((each) => ({ ...each, topic }))),
   }),
-  answer: (reply, { topics }) => {
+  respond: (reply, { topics }) => {
     const found = reply.api === 'offsetForLeaderEpoch' ? reply.partitions.values() : null;
     return {
       topics: topics.map(({ topic, partitions }) => ({

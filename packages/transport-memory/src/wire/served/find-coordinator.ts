@@ -16,7 +16,7 @@ export const servedFindCoordinator = serve({
     of: keyType === transactionKeyType ? 'transaction' : 'group',
     ids: version < 4 ? [key] : coordinatorKeys,
   }),
-  answer: (reply, { key, keyType, coordinatorKeys }, { addressOf }, version) => {
+  respond: (reply, { key, keyType, coordinatorKeys }, { addressOf }, version) => {
     const keys = version < 4 ? [key] : coordinatorKeys;
     const coordinators = keys.map((each, index) => {
       const nodeId = reply.api === 'findCoordinator' ? reply.brokerIds[index]! : -1;

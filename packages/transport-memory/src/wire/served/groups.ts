@@ -8,8 +8,8 @@ import {
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { type Assignment, byTopic, noPartitions, toAssignment } from '../../group/assignment.ts';
 import { type ConsumerGroup, stateOf } from '../../group/consumer-group.ts';
-import { preferredAssignor } from '../../group/dealing.ts';
 import { clientHost } from '../../group/group-log.ts';
+import { preferredAssignor } from '../../group/target-assignment.ts';
 import type { Controller } from '../../replication/controller.ts';
 import { errorAt, errorOf, groupReply, serve } from './served-api.ts';
 
@@ -39,13 +39,13 @@ export const servedConsumerGroupHeartbeat = serve({
       },
     ],
   }),
-  answer: (reply) => {
+  respond: (reply) => {
     const group = groupReply(reply);
     if (group.kind !== 'consumerHeartbeat') return { errorCode: errorAt(reply, 0) };
-    const { assignment, ...answer } = group.answer;
-    const isWelcome = answer.errorCode === NONE && answer.memberEpoch >= 0;
+    const { assignment, ...response } = group.response;
+    const isWelcome = response.errorCode === NONE && response.memberEpoch >= 0;
     return {
-      ...answer,
+      ...response,
       heartbeatIntervalMs: isWelcome ? heartbeatIntervalMs : 0,
       assignment: assignment && { topicPartitions: byTopic(assignment) },
     };
@@ -60,7 +60,7 @@ export const servedConsumerGroupDescribe = serve({
     api: 'consumerGroupDescribe',
     groups: groupIds.map((groupId) => ({ kind: 'describeConsumer', groupId })),
   }),
-  answer: (reply, { groupIds }, { controller }) => ({
+  respond: (reply, { groupIds }, { controller }) => ({
     groups: groupIds.map((groupId, index) => {
       const group = groupReply(reply, index);
       if (group.kind === 'describedConsumer') return describeConsumer(group.group, controller);
@@ -106,7 +106,7 @@ export const servedDescribeGroups = serve({
     api: 'describeGroups',
     groups: groups.map((groupId) => ({ kind: 'describeClassic', groupId })),
   }),
-  answer: (reply, { groups }, _context, version) => ({
+  respond: (reply, { groups }, _context, version) => ({
     groups: groups.map((groupId, index) => {
       const group = groupReply(reply, index);
       if (group.kind !== 'describedClassic') {
@@ -137,7 +137,7 @@ export const servedListGroups = serve({
   name: 'listGroups',
   announced: listGroups.versions,
   read: () => ({ api: 'listGroups' }),
-  answer: (reply, { statesFilter, typesFilter }) => {
+  respond: (reply, { statesFilter, typesFilter }) => {
     if (reply.api !== 'listGroups') return { errorCode: errorOf(reply) };
     const isAsked = (wanted: readonly string[], value: string): boolean =>
       wanted.length === 0 || wanted.some((each) => each.trim().toLowerCase() === value.toLowerCase());
@@ -162,7 +162,7 @@ export const servedDeleteGroups = serve({
     api: 'deleteGroups',
     groups: groupsNames.map((groupId) => ({ kind: 'delete', groupId })),
   }),
-  answer: (reply, { groupsNames }) => ({
+  respond: (reply, { groupsNames }) => ({
     results: groupsNames.map((groupId, index) => {
       const group = groupReply(reply, index);
       return { groupId, errorCode: group.kind === 'errors' ? group.errorCodes[0]! : errorOfGroup(group) };

@@ -20,7 +20,7 @@ export const servedInitProducerId = serve({
     const identity = isNew ? null : { producerId, epoch: producerEpoch };
     return { api: 'initProducerId', transactional: { transactionalId, timeoutMs: transactionTimeoutMs, identity } };
   },
-  answer: (reply, _body, _context, version) => {
+  respond: (reply, _body, _context, version) => {
     if (reply.api !== 'initProducerId')
       return { errorCode: fencedAs(errorOf(reply), version >= firstWithFenced), producerEpoch: noEpoch };
     return {

@@ -3,7 +3,7 @@ import { errorAt, groupReply, serve } from './served-api.ts';
 
 /** The first version in which a new member is given its id before it joins. */
 const firstWithMemberIdRequired = 4;
-/** The first version in which a leader can be told to leave the partitions as they are dealt. */
+/** The first version that supports `skipAssignment`. */
 const firstThatCanSkip = 9;
 
 export const servedJoinGroup = serve({
@@ -26,7 +26,7 @@ export const servedJoinGroup = serve({
       },
     ],
   }),
-  answer: (reply, { memberId }, _context, version) => {
+  respond: (reply, { memberId }, _context, version) => {
     const noProtocol = version < 7 ? '' : null;
     const group = groupReply(reply);
     if (group.kind !== 'join') return { errorCode: errorAt(reply, 0), memberId, protocolName: noProtocol };
@@ -65,7 +65,7 @@ export const servedSyncGroup = serve({
       },
     ],
   }),
-  answer: (reply) => {
+  respond: (reply) => {
     const group = groupReply(reply);
     if (group.kind !== 'sync') return { errorCode: errorAt(reply, 0) };
     const { errorCode, protocolType, protocol, assignment } = group.synced;
@@ -83,7 +83,7 @@ export const servedHeartbeat = serve({
       { kind: 'heartbeat', groupId, identity: { memberId, instanceId: groupInstanceId }, generation: generationId },
     ],
   }),
-  answer: (reply) => ({ errorCode: errorAt(reply, 0) }),
+  respond: (reply) => ({ errorCode: errorAt(reply, 0) }),
 });
 
 export const servedLeaveGroup = serve({
@@ -95,7 +95,7 @@ export const servedLeaveGroup = serve({
     const leaving = version < 3 ? [{ memberId, instanceId: null }] : several;
     return { api: 'leaveGroup', groups: [{ kind: 'leave', groupId, members: leaving }] };
   },
-  answer: (reply, { members }, _context, version) => {
+  respond: (reply, { members }, _context, version) => {
     if (version < 3 || groupReply(reply).kind === 'error') return { errorCode: errorAt(reply, 0) };
     return {
       members: members.map(({ memberId, groupInstanceId }, index) => ({

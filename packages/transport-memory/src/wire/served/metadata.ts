@@ -18,12 +18,12 @@ export const servedMetadata = serve({
       mayCreate: allowAutoTopicCreation,
     };
   },
-  answer: (reply, { topics: asked }, { controller, addressOf }, version) => {
+  respond: (reply, { topics: requested }, { controller, addressOf }, version) => {
     if (reply.api !== 'metadata') {
       const errorCode = errorOf(reply);
       return {
         errorCode,
-        topics: (asked ?? []).map(({ name, topicId }) => ({ name: name ?? '', topicId, errorCode })),
+        topics: (requested ?? []).map(({ name, topicId }) => ({ name: name ?? '', topicId, errorCode })),
       };
     }
     const { brokers, topics } = reply.metadata;
@@ -32,9 +32,9 @@ export const servedMetadata = serve({
       brokers: brokers.map(({ brokerId }) => ({ nodeId: brokerId, ...addressOf(brokerId) })),
       controllerId: brokers[0]?.brokerId ?? noBroker,
       topics: topics.map(({ topic, topicId, errorCode, partitions }, index) => {
-        const askedId = asked?.[index]?.topicId ?? zeroUuid;
-        if (topic === '' && askedId !== zeroUuid)
-          return { name: version >= 12 ? null : '', topicId: askedId, errorCode: UNKNOWN_TOPIC_ID };
+        const requestedId = requested?.[index]?.topicId ?? zeroUuid;
+        if (topic === '' && requestedId !== zeroUuid)
+          return { name: version >= 12 ? null : '', topicId: requestedId, errorCode: UNKNOWN_TOPIC_ID };
         return {
           name: topic,
           topicId: topicId ?? zeroUuid,

@@ -71,10 +71,10 @@ export const servedOffsetCommit = serve({
       },
     ],
   }),
-  answer: (reply, { topics }) => ({ topics: resultsOf(reply, topics) }),
+  respond: (reply, { topics }) => ({ topics: resultsOf(reply, topics) }),
 });
 
-/** The first version in which the transaction need not know of the group. */
+/** The first version that needs no prior AddOffsetsToTxn. */
 const firstThatAddsOffsets = 5;
 /** The first version that knows TRANSACTION_ABORTABLE. */
 const firstWithAbortable = 4;
@@ -109,7 +109,7 @@ export const servedTxnOffsetCommit = serve({
       },
     ],
   }),
-  answer: (reply, { topics }, _context, version) => ({
+  respond: (reply, { topics }, _context, version) => ({
     topics: resultsOf(reply, topics, (errorCode) => abortableAs(errorCode, version >= firstWithAbortable)),
   }),
 });
@@ -123,10 +123,10 @@ export const servedOffsetFetch = serve({
   // The last version names topics by their ids; Kafka 4.1 does not announce it either.
   announced: { min: 1, max: 9 },
   read: ({ groupId, topics, groups, requireStable }, _context, version) => {
-    const asked = version < firstForSeveral ? [{ groupId, memberId: null, memberEpoch: -1, topics }] : groups;
+    const requested = version < firstForSeveral ? [{ groupId, memberId: null, memberEpoch: -1, topics }] : groups;
     return {
       api: 'offsetFetch',
-      groups: asked.map((group) => ({
+      groups: requested.map((group) => ({
         kind: 'committed',
         groupId: group.groupId,
         memberId: group.memberId,
@@ -139,7 +139,7 @@ export const servedOffsetFetch = serve({
       })),
     };
   },
-  answer: (reply, { groups }, _context, version) =>
+  respond: (reply, { groups }, _context, version) =>
     version < firstForSeveral
       ? fetchedOf(groupReply(reply))
       : { groups: groups.map(({ groupId }, index) => ({ groupId, ...fetchedOf(groupReply(reply, index)) })) },
@@ -181,7 +181,7 @@ export const servedOffsetDelete = serve({
       },
     ],
   }),
-  answer: (reply, { topics }) => {
+  respond: (reply, { topics }) => {
     if (groupReply(reply).kind === 'error') return { errorCode: errorAt(reply, 0) };
     return { topics: resultsOf(reply, topics) };
   },

@@ -7,11 +7,11 @@ import {
 import type { PartitionName } from '../../broker/requests.ts';
 import { errorOf, serve } from './served-api.ts';
 
-/** Types of elections: 0 has the preferred replica lead, and there are no others than these two. */
+/** Election types: 0 is preferred, 1 is unclean. */
 const uncleanElection = 1;
 const { ELECTION_NOT_NEEDED, INVALID_REQUEST } = protocolErrorCodes;
 
-/** What belongs to one topic, in the order of the topics. */
+/** Groups partitions by topic, in order. */
 const byTopic = <T extends PartitionName>(partitions: readonly T[]): [string, T[]][] => [
   ...Map.groupBy(partitions, ({ topic }) => topic),
 ];
@@ -27,7 +27,7 @@ export const servedElectLeaders = serve({
     const partitions = electionType > uncleanElection ? [] : (named ?? controller.partitionNames);
     return { api: 'electLeaders', isUnclean: electionType === uncleanElection, partitions };
   },
-  answer: (reply, { electionType, topicPartitions }) => {
+  respond: (reply, { electionType, topicPartitions }) => {
     if (reply.api !== 'electLeaders') return { errorCode: errorOf(reply) };
     if (electionType > uncleanElection) {
       const refusal = { errorCode: INVALID_REQUEST, errorMessage: `Unknown election type ${electionType}` };
@@ -43,7 +43,7 @@ export const servedElectLeaders = serve({
       replicaElectionResults: byTopic(reply.partitions).map(([topic, partitions]) => ({
         topic,
         partitionResult: partitions
-          // Who asks for all hears only of those where there was something to do.
+          // A request for all partitions reports only those that needed an election.
           .filter(({ errorCode }) => topicPartitions !== null || errorCode !== ELECTION_NOT_NEEDED)
           .map(({ partition, errorCode, errorMessage }) => ({ partitionId: partition, errorCode, errorMessage })),
       })),
@@ -62,7 +62,7 @@ export const servedAlterPartitionReassignments = serve({
       partitions.map(({ partitionIndex, replicas }) => ({ topic: name, partition: partitionIndex, replicas })),
     ),
   }),
-  answer: (reply, { allowReplicationFactorChange }) => {
+  respond: (reply, { allowReplicationFactorChange }) => {
     if (reply.api !== 'alterPartitionReassignments') return { allowReplicationFactorChange, errorCode: errorOf(reply) };
     return {
       allowReplicationFactorChange,
@@ -90,7 +90,7 @@ export const servedListPartitionReassignments = serve({
         partitionIndexes.map((partition) => ({ topic: name, partition })),
       ) ?? controller.partitionNames,
   }),
-  answer: (reply) => {
+  respond: (reply) => {
     if (reply.api !== 'listPartitionReassignments') return { errorCode: errorOf(reply) };
     return {
       errorMessage: null,

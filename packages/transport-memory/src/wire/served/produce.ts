@@ -17,11 +17,11 @@ const firstWithAbortable = 11;
 export const servedProduce = serve({
   api: produce,
   name: 'produce',
-  // Versions 0 to 2 are announced and refused, as Kafka does: older clients take their absence for a broker without compression.
+  // As in Kafka, versions 0 to 2 are advertised but rejected: older clients disable compression if they are missing.
   announced: { min: 0, max: 13 },
   read: ({ transactionalId, acks, timeoutMs, topicData }, { controller }, version) => {
     const read = acksByNumber.get(acks);
-    if (read === undefined) throw new MalformedMessageError(`there is no acks ${acks}`);
+    if (read === undefined) throw new MalformedMessageError(`invalid acks value ${acks}`);
     const partitions = topicData.flatMap(({ name, topicId, partitionData }) =>
       partitionData.map(({ index, records }) => ({
         topic: nameOf({ name, topicId }, controller),
@@ -36,7 +36,7 @@ export const servedProduce = serve({
         : ({ transactionalId, version: version < firstThatAddsPartitions ? 1 : 2 } as const);
     return { api: 'produce', produce: { acks: read, timeoutMs, partitions, transaction }, isOwned: true };
   },
-  answer: (reply, { topicData }, { addressOf }, version) => {
+  respond: (reply, { topicData }, { addressOf }, version) => {
     const results = reply.api === 'produce' ? reply.results.values() : null;
     const leaders = new Set<number>();
     const responses = topicData.map(({ name, topicId, partitionData }) => ({

@@ -14,7 +14,7 @@ export const servedDescribeProducers = serve({
   name: 'describeProducers',
   announced: describeProducers.versions,
   read: ({ topics }) => ({ api: 'describeProducers', partitions: partitionsOf(topics) }),
-  answer: (reply, { topics }) => {
+  respond: (reply, { topics }) => {
     const found = reply.api === 'describeProducers' ? reply.partitions.values() : null;
     return {
       topics: topics.map(({ name, partitionIndexes }) => ({
@@ -48,7 +48,7 @@ export const servedWriteTxnMarkers = serve({
       partitions: partitionsOf(topics),
     })),
   }),
-  answer: (reply, { markers }) => ({
+  respond: (reply, { markers }) => ({
     markers: markers.map(({ producerId, topics }, index) => {
       const errorCodes = reply.api === 'writeTxnMarkers' ? reply.errorCodes[index]!.values() : null;
       return {

@@ -10,7 +10,7 @@ export const servedSaslHandshake = serve({
   // After version 0 the client's messages would come without a header.
   announced: { min: 1, max: 1 },
   read: () => ({ api: 'saslHandshake' }),
-  answer: (reply, { mechanism }, { login }) => {
+  respond: (reply, { mechanism }, { login }) => {
     if (reply.api !== 'saslHandshake') return { errorCode: errorOf(reply) };
     return { errorCode: login?.choose(mechanism) ?? ILLEGAL_SASL_STATE, mechanisms: login?.mechanisms ?? [] };
   },
@@ -21,10 +21,11 @@ export const servedSaslAuthenticate = serve({
   name: 'saslAuthenticate',
   announced: saslAuthenticate.versions,
   read: () => ({ api: 'saslAuthenticate' }),
-  answer: (reply, { authBytes }, { login }) => {
+  respond: (reply, { authBytes }, { login }) => {
     if (reply.api !== 'saslAuthenticate') return { errorCode: errorOf(reply) };
-    const answer = login?.hear(Buffer.from(authBytes)) ?? { errorCode: ILLEGAL_SASL_STATE };
-    const errorMessage = answer.errorCode === NONE ? null : 'the user or the password is wrong, or it came out of turn';
-    return { ...answer, errorMessage };
+    const response = login?.hear(Buffer.from(authBytes)) ?? { errorCode: ILLEGAL_SASL_STATE };
+    const errorMessage =
+      response.errorCode === NONE ? null : 'invalid username or password, or an unexpected SASL message';
+    return { ...response, errorMessage };
   },
 });

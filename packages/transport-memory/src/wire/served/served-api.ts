@@ -8,50 +8,50 @@ import type { Login } from '../login.ts';
 
 const { UNKNOWN_SERVER_ERROR, UNKNOWN_TOPIC_ID, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
-/** What requests and answers are translated with. */
+/** The context for decoding requests and encoding responses. */
 export interface WireContext {
   readonly controller: Controller;
   /** Where a broker listens. */
   readonly addressOf: (brokerId: number) => { readonly host: string; readonly port: number };
   /** Milliseconds since 1970. */
   readonly nowMs: () => number;
-  /** Of the connection; absent where everybody may ask. */
+  /** The connection's SASL state; absent without authentication. */
   readonly login?: Login | undefined;
 }
 
-/** One kind of request, as brokers answer it on the wire. */
+/** The wire handler of one API. */
 export interface ServedApi<Q extends Fields = Fields, R extends Fields = Fields> {
   readonly api: Api<Q, R>;
   readonly name: ApiName;
   readonly announced: VersionRange;
-  /** @throws {MalformedMessageError} when no broker could make sense of it. */
+  /** @throws {MalformedMessageError} if the request is invalid. */
   readonly read: (body: ValueOf<Q>, context: WireContext, version: number, clientId: string) => ClusterRequest;
-  readonly answer: (reply: ClusterReply, body: ValueOf<Q>, context: WireContext, version: number) => Given<ValueOf<R>>;
+  readonly respond: (reply: ClusterReply, body: ValueOf<Q>, context: WireContext, version: number) => Given<ValueOf<R>>;
 }
 
-/** The compiler of types has checked each by its own tables; together they are of many types. */
+/** Type-checks a handler against its own schemas, then erases them so that all handlers fit in one map. */
 export function serve<Q extends Fields, R extends Fields>(served: ServedApi<Q, R>): ServedApi {
   return served as unknown as ServedApi;
 }
 
-/** The error of a reply that is one as a whole. */
+/** A response's top-level error code. */
 export const errorOf = (reply: ClusterReply): number =>
   reply.api === 'error' ? reply.errorCode : UNKNOWN_SERVER_ERROR;
 
-/** What became of one of the groups that a request was about. */
+/** The result for one group of a request. */
 export function groupReply(reply: ClusterReply, index = 0): GroupReply {
   if (reply.api === 'listGroups' || !('groups' in reply)) return { kind: 'error', errorCode: errorOf(reply) };
   return reply.groups[index]!;
 }
 
-/** The error for one of the things that a request to a group was about. */
+/** The error code for one item of a group request. */
 export function errorAt(reply: ClusterReply, index: number): number {
   const group = groupReply(reply);
   if (group.kind === 'errors') return group.errorCodes[index]!;
   return group.kind === 'error' ? group.errorCode : UNKNOWN_SERVER_ERROR;
 }
 
-/** A topic is named by its name, or by its id, and then the other is empty. An id that nobody has is the name of no topic. */
+/** Resolves a topic given by name or by ID; the other is empty. An unknown ID resolves to no existing topic. */
 export function nameOf(
   { name, topicId }: { readonly name: string | null; readonly topicId: string },
   controller: Controller,

@@ -2,7 +2,7 @@ import { createTopics, deleteTopics, zeroUuid } from '@sendonce/kafka-protocol';
 import type { Topic, TopicOptions } from '../../config/options.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
 
-/** Kafka's names of the topic options. Any other is refused, by its own name. */
+/** Kafka's names for the supported topic options. Any other config is rejected by name. */
 const configNames: ReadonlyMap<string, { readonly option: keyof TopicOptions; readonly isText?: true }> = new Map([
   ['min.insync.replicas', { option: 'minInsyncReplicas' }],
   ['segment.bytes', { option: 'segmentBytes' }],
@@ -20,7 +20,7 @@ function readConfig(name: string, value: string | null): [string, unknown] {
 }
 
 const byDefault = -1;
-/** Kafka's numbers for where a setting comes from. */
+/** Kafka's config source IDs. */
 const sources = { topic: 1, default: 5 } as const;
 
 function configsOf(topic: Topic, given: readonly { readonly name: string }[]) {
@@ -48,7 +48,7 @@ export const servedCreateTopics = serve({
       assignments: assignments.map(({ partitionIndex, brokerIds }) => ({ partition: partitionIndex, brokerIds })),
     })),
   }),
-  answer: (reply, { topics }, { controller }) => {
+  respond: (reply, { topics }, { controller }) => {
     if (reply.api !== 'createTopics')
       return { topics: topics.map(({ name }) => ({ name, errorCode: errorOf(reply), errorMessage: null })) };
     return {
@@ -73,11 +73,11 @@ export const servedDeleteTopics = serve({
     api: 'deleteTopics',
     topics: version < 6 ? topicNames : topics.map((topic) => nameOf(topic, controller)),
   }),
-  answer: (reply, { topics, topicNames }, _context, version) => {
-    const asked = version < 6 ? topicNames.map((name) => ({ name, topicId: zeroUuid })) : topics;
+  respond: (reply, { topics, topicNames }, _context, version) => {
+    const requested = version < 6 ? topicNames.map((name) => ({ name, topicId: zeroUuid })) : topics;
     const results = reply.api === 'deleteTopics' ? reply.topics : null;
     return {
-      responses: asked.map(({ name, topicId }, index) => ({
+      responses: requested.map(({ name, topicId }, index) => ({
         name: name ?? (results?.[index]?.topic || null),
         topicId,
         errorCode: unknownById(results?.[index]?.errorCode ?? errorOf(reply), topicId),

@@ -11,7 +11,7 @@ import { errorOf, serve } from './served-api.ts';
 
 const { INVALID_PRODUCER_EPOCH, INVALID_TXN_STATE, NONE, PRODUCER_FENCED, TRANSACTION_ABORTABLE } = protocolErrorCodes;
 
-/** Clients that don't know PRODUCER_FENCED get the error that they know for it. */
+/** Maps PRODUCER_FENCED to its older equivalent for clients that do not support it. */
 export const fencedAs = (errorCode: number, isKnown: boolean): number =>
   errorCode === PRODUCER_FENCED && !isKnown ? INVALID_PRODUCER_EPOCH : errorCode;
 
@@ -69,7 +69,7 @@ export const servedAddPartitionsToTxn = serve({
             })),
     },
   }),
-  answer: (reply, { v3AndBelowTopics, transactions }, _context, version) => {
+  respond: (reply, { v3AndBelowTopics, transactions }, _context, version) => {
     const found = 'transaction' in reply && reply.transaction.kind === 'add' ? reply.transaction.errorCodes : [];
     const codesOf = (index: number) =>
       (found[index] ?? []).map((errorCode) => fencedAs(errorCode, version >= firstWithFenced)).values();
@@ -99,14 +99,14 @@ export const servedAddOffsetsToTxn = serve({
       groupId,
     },
   }),
-  answer: (reply, _body, _context, version) => {
-    const isAnswer = 'transaction' in reply && reply.transaction.kind === 'add-offsets';
-    const errorCode = isAnswer ? reply.transaction.errorCode : errorOf(reply);
+  respond: (reply, _body, _context, version) => {
+    const isExpected = 'transaction' in reply && reply.transaction.kind === 'add-offsets';
+    const errorCode = isExpected ? reply.transaction.errorCode : errorOf(reply);
     return { errorCode: fencedAs(errorCode, version >= firstWithFenced) };
   },
 });
 
-/** The first version whose answer has the epoch for the next transaction. */
+/** The first version whose response has the epoch for the next transaction. */
 const firstThatRaisesEpoch = 5;
 
 export const servedEndTxn = serve({
@@ -123,7 +123,7 @@ export const servedEndTxn = serve({
       version: version < firstThatRaisesEpoch ? 1 : 2,
     },
   }),
-  answer: (reply, _body, _context, version) => {
+  respond: (reply, _body, _context, version) => {
     if (!('transaction' in reply) || reply.transaction.kind !== 'end') return { errorCode: errorOf(reply) };
     const { errorCode, next } = reply.transaction;
     return {
@@ -141,7 +141,7 @@ export const servedDescribeTransactions = serve({
     api: 'describeTransactions',
     transaction: { kind: 'describe', transactionalIds },
   }),
-  answer: (reply, { transactionalIds }) => {
+  respond: (reply, { transactionalIds }) => {
     if (!('transaction' in reply) || reply.transaction.kind !== 'describe') {
       const errorCode = errorOf(reply);
       return { transactionStates: transactionalIds.map((transactionalId) => ({ transactionalId, errorCode })) };
@@ -174,7 +174,7 @@ export const servedListTransactions = serve({
   // The last version filters by a regular expression of Java's.
   announced: { min: 0, max: 1 },
   read: () => ({ api: 'listTransactions', transaction: { kind: 'list' } }),
-  answer: (reply, { stateFilters, producerIdFilters, durationFilter }, { nowMs }) => {
+  respond: (reply, { stateFilters, producerIdFilters, durationFilter }, { nowMs }) => {
     if (!('transaction' in reply) || reply.transaction.kind !== 'list') return { errorCode: errorOf(reply) };
     const found = reply.transaction.transactions
       .map(({ transactionalId, transaction }) => ({ transactionalId, ...transaction! }))

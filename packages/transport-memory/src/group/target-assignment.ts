@@ -10,10 +10,10 @@ import {
 } from './consumer-group.ts';
 import { reconcile } from './reconcile.ts';
 
-/** What a coordinator has to know of the cluster's topics. */
+/** The topic metadata that a coordinator needs. */
 export interface TopicDirectory {
   readonly names: readonly string[];
-  /** Counts the topics that were made. */
+  /** The number of topics ever created. */
   readonly version: number;
   readonly idOf: (name: string) => string | undefined;
   readonly nameOf: (topicId: string) => string | undefined;
@@ -21,10 +21,10 @@ export interface TopicDirectory {
 }
 
 /**
- * Puts a member into the group as it is now. Where that changes what the group subscribed to, or `isChange` says so, a new epoch begins and the partitions
- * are dealt anew; and the member goes a step towards what it is to have. `held` is what members had before.
+ * Updates a member in the group. If the subscriptions changed or `isChange` is set, bumps the group epoch and computes
+ * a new target assignment. Then reconciles the member one step towards its target. `held` is what members owned before.
  */
-export function dealAndReconcile(
+export function assignAndReconcile(
   group: ConsumerGroup,
   member: ConsumerMember,
   {
@@ -41,15 +41,16 @@ export function dealAndReconcile(
     const isNew = isChange || metadataHash !== group.metadataHash;
     next = { ...next, metadataHash, isMetadataFresh: true, epoch: group.epoch + (isNew ? 1 : 0) };
   }
-  // Kafka looks whether all members have one subscription only when there is a change: one who joins without any, after another has left, is not seen.
+  // Kafka rechecks homogeneity only on a change, so it misses a member that joins without a subscription after another
+  // has left.
   const isAlike = areAlike(isChange || !group.isMetadataFresh ? next : group);
-  if (next.epoch > next.assignmentEpoch) next = deal(next, isAlike, topics);
+  if (next.epoch > next.assignmentEpoch) next = computeTargets(next, isAlike, topics);
   const target = { epoch: next.assignmentEpoch, assignment: next.targets.get(member.memberId) ?? noPartitions, held };
   const reconciled = reconcile(member, target, owned);
   return withMember(next, old === undefined ? reconciled : unlessSame(old, reconciled));
 }
 
-/** One subscription by names and another by a pattern are never alike, whatever the pattern stands for. */
+/** A subscription by name never equals one by regex, whatever the regex matches. */
 function areAlike({ members }: ConsumerGroup): boolean {
   const subscriptions = new Set([...members.values()].map(({ regex, topics }) => `${regex} ${topics.join()}`));
   return (
@@ -57,8 +58,8 @@ function areAlike({ members }: ConsumerGroup): boolean {
   );
 }
 
-/** When all members are alike, the subscription of the first one stands for all. */
-function deal(group: ConsumerGroup, isAlike: boolean, topics: TopicDirectory): ConsumerGroup {
+/** In a homogeneous group, the first member's subscription stands for all. */
+function computeTargets(group: ConsumerGroup, isAlike: boolean, topics: TopicDirectory): ConsumerGroup {
   const inOrder = [...group.members.values()].toSorted((one, other) => (one.memberId < other.memberId ? -1 : 1));
   const members = inOrder.map((member) => ({
     memberId: member.memberId,
@@ -67,17 +68,17 @@ function deal(group: ConsumerGroup, isAlike: boolean, topics: TopicDirectory): C
     before: group.targets.get(member.memberId) ?? noPartitions,
   }));
   const assign = assignors.get(preferredAssignor(group))!;
-  const dealt = assign(members, (topicId) => topics.partitionCount(topics.nameOf(topicId)!));
+  const assignments = assign(members, (topicId) => topics.partitionCount(topics.nameOf(topicId)!));
   const targets = new Map(
     members.map(({ memberId, before }) => {
-      const target = dealt.get(memberId) ?? noPartitions;
+      const target = assignments.get(memberId) ?? noPartitions;
       return [memberId, areSame(target, before) ? before : target];
     }),
   );
   return { ...group, targets, assignmentEpoch: group.epoch };
 }
 
-/** What most members want, of those that want one. */
+/** The assignor that most members request. */
 export function preferredAssignor({ members }: ConsumerGroup): string {
   const votes = new Map<string, number>();
   for (const { assignor } of members.values())
@@ -86,7 +87,7 @@ export function preferredAssignor({ members }: ConsumerGroup): string {
   return elected?.[0] ?? defaultAssignor;
 }
 
-/** Another number when a topic that somebody subscribed to comes, goes, or grows. */
+/** Changes when a subscribed topic is created, deleted or gains partitions. */
 export function hashOfTopics(group: ConsumerGroup, topics: TopicDirectory): number {
   const names = new Set([...group.members.values()].flatMap((member) => subscriptionOf(group, member)));
   const known = [...names].filter((name) => topics.idOf(name) !== undefined).sort();
@@ -96,7 +97,7 @@ export function hashOfTopics(group: ConsumerGroup, topics: TopicDirectory): numb
   return hash;
 }
 
-/** Takes members out. What they had is dealt when the next one says something. */
+/** Removes members. Their partitions are reassigned on the next heartbeat. */
 export function removeMembers(
   group: ConsumerGroup,
   memberIds: readonly string[],
@@ -119,7 +120,7 @@ export interface Joining {
   readonly instanceId: string | null;
 }
 
-/** A new member; one with the instance of another takes that one's place, with all that it had. */
+/** Adds a member. One with an existing instance ID replaces that member and inherits its assignment. */
 export function takePlace(
   group: ConsumerGroup,
   { memberId }: Joining,

@@ -32,7 +32,7 @@ const fetchOf = (maxWaitMs: number, partitionMaxBytes = 1_000_000) => ({
   topics: [{ topic: 'payments', partitions: [{ partition: 0, fetchOffset: 0n, partitionMaxBytes }] }],
 });
 
-it('half a request and then silence keeps nobody else waiting, nor the end', async () => {
+it('a stalled partial request blocks neither other clients nor close', async () => {
   const cluster = createMemoryCluster({ topics });
   const address = await cluster.listen();
   using silent = new RawClient(address.brokers[0]!);
@@ -53,7 +53,7 @@ it('a thousand clients are served, the next one is refused, and comes in when an
     await refused.closed;
     expect(cluster.events.at(-1)).toMatchObject({
       type: 'connection-refused',
-      reason: 'there are 1000 connections already',
+      reason: 'the limit of 1000 connections was reached',
     });
   } finally {
     for (const client of clients) client[Symbol.dispose]();
@@ -86,7 +86,7 @@ it('a client that never reads is not listened to for long, and others are', asyn
 it.each([
   ['a frozen broker', (cluster: MemoryCluster) => cluster.broker(1).pause()],
   ['slow requests', ({ faults }: MemoryCluster) => faults.delay({ times: 1_000 }, { requestMs: 60_000 })],
-])('a client that wants no answers is not listened to for long either: %s', async (_, slowDown) => {
+])('a client that sends acks=0 requests gets backpressure too: %s', async (_, slowDown) => {
   const cluster = createMemoryCluster({ brokers: 2, topics: { payments: { replicationFactor: 1 } } });
   await using address = await cluster.listen();
   using hasty = new RawClient(address.brokers[0]!);
@@ -105,7 +105,7 @@ it.each([
   }
 });
 
-it('a broker that is killed while a fetch waits ends the connection, and the next leader answers', async () => {
+it('killing a broker during a fetch closes the connection, and the next leader responds', async () => {
   const cluster = createMemoryCluster({ brokers: 2, topics });
   await using address = await cluster.listen();
   using waiting = new RawClient(address.brokers[0]!);
@@ -118,7 +118,7 @@ it('a broker that is killed while a fetch waits ends the connection, and the nex
   expect(responses[0]!.partitions[0]!.errorCode).toBe(0);
 });
 
-it('requests with damaged bytes are answered or end their connection, and the broker lives', async () => {
+it('corrupt requests get a response or close their connection, and the broker survives', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   const { random } = createSimulatedRuntime({ seed: 16 });

@@ -5,37 +5,37 @@ import type { ApiName } from '../config/api-names.ts';
 import type { WireContext } from './served/served-api.ts';
 import { announcement, servedApis } from './served-apis.ts';
 
-/** What a client may ask before it has said who it is. */
+/** APIs allowed before authentication. */
 const beforeLogin: readonly ApiName[] = ['apiVersions', 'saslHandshake', 'saslAuthenticate'];
 
-/** A request as brokers work on it. */
-export interface Understood {
+/** A decoded request and the encoder for its response. */
+export interface DecodedRequest {
   readonly request: ClusterRequest;
-  /** The answer as it goes out; null where the client expects none. */
+  /** Encodes the response; null if the client expects none. */
   readonly encode: (reply: ClusterReply) => Uint8Array[] | null;
 }
 
-/** @throws {MalformedMessageError} when no broker could make sense of the frame. */
-export function understand(frame: Buffer, context: WireContext): Understood {
+/** @throws {MalformedMessageError} if the frame is not a valid, supported request. */
+export function decodeRequest(frame: Buffer, context: WireContext): DecodedRequest {
   const peeked = peekRequest(frame);
-  if (peeked === null) throw new MalformedMessageError(`a request can't be ${frame.length} bytes long`);
+  if (peeked === null) throw new MalformedMessageError(`a request of ${frame.length} bytes is too short for a header`);
   const { apiKey, version, correlationId } = peeked;
   const served = servedApis.get(apiKey);
-  if (served === undefined) throw new MalformedMessageError(`requests of kind ${apiKey} are not answered`);
-  const { api, read, answer } = served;
+  if (served === undefined) throw new MalformedMessageError(`API key ${apiKey} is not supported`);
+  const { api, read, respond } = served;
   if (!api.has(version) || version > served.announced.max) {
-    if (apiKey !== apiVersions.key) throw new MalformedMessageError(`${api.name} has no version ${version} here`);
-    // A client that is newer than the broker: it learns what there is, in the one form that every client reads (KIP-511).
+    if (apiKey !== apiVersions.key) throw new MalformedMessageError(`${api.name} version ${version} is not supported`);
+    // A client newer than the broker gets the supported versions in a v0 response (KIP-511).
     const refusal = { errorCode: protocolErrorCodes.UNSUPPORTED_VERSION, apiKeys: announcement() };
     return { request: { api: 'apiVersions' }, encode: () => apiVersions.encodeResponse(0, correlationId, refusal) };
   }
   const { header, body } = api.decodeRequest(version, frame);
   const request = read(body, context, version, header.clientId ?? '');
   if (context.login?.isDone === false && !beforeLogin.includes(request.api))
-    throw new MalformedMessageError(`a ${api.name} request came from a client that had not logged in`);
+    throw new MalformedMessageError(`received a ${api.name} request before authentication`);
   return {
     request,
     encode: (reply) =>
-      isSilent(request) ? null : api.encodeResponse(version, correlationId, answer(reply, body, context, version)),
+      isSilent(request) ? null : api.encodeResponse(version, correlationId, respond(reply, body, context, version)),
   };
 }

@@ -3,16 +3,16 @@ import { assignors } from './assignors.ts';
 import { type ConsumerGroup, findInstance } from './consumer-group.ts';
 import { goesAway, type HeartbeatRequest } from './consumer-heartbeat.ts';
 
-/** Why a sign of life is refused, in Kafka's words. */
-export interface Refusal {
+/** A heartbeat error, with Kafka's message. */
+export interface HeartbeatError {
   readonly errorCode: number;
   readonly errorMessage: string;
 }
 
 const { GROUP_ID_NOT_FOUND, INVALID_REQUEST, UNSUPPORTED_ASSIGNOR } = protocolErrorCodes;
 
-/** What makes no sense about a request, whatever the group is; null: nothing. */
-export function findFlaw(groupId: string, request: HeartbeatRequest): Refusal | null {
+/** Validates a request independently of the group's state; returns the error or null. */
+export function validateHeartbeat(groupId: string, request: HeartbeatRequest): HeartbeatError | null {
   const { memberId, memberEpoch, instanceId, rackId, assignor } = request;
   const isEmpty = (text: string | null): boolean => text !== null && text.trim() === '';
   const joins = memberEpoch === 0;
@@ -40,14 +40,14 @@ export function findFlaw(groupId: string, request: HeartbeatRequest): Refusal | 
   };
 }
 
-/** `exists`: there is a group of that name, of the classic protocol. */
-export function noConsumerGroup(groupId: string, exists: boolean, { memberEpoch }: HeartbeatRequest): Refusal {
+/** `exists`: a classic group has this ID. */
+export function noConsumerGroup(groupId: string, exists: boolean, { memberEpoch }: HeartbeatRequest): HeartbeatError {
   if (exists) return { errorCode: GROUP_ID_NOT_FOUND, errorMessage: `Group ${groupId} is not a consumer group.` };
   const errorMessage = memberEpoch < 0 ? `Group ${groupId} not found.` : `Consumer group ${groupId} not found.`;
   return { errorCode: GROUP_ID_NOT_FOUND, errorMessage };
 }
 
-/** What a group says with an error code; null where Kafka says nothing either. */
+/** Kafka's message for an error code; null where Kafka has none. */
 export function explain(errorCode: number, request: HeartbeatRequest, group: ConsumerGroup): string | null {
   const { memberId, memberEpoch, instanceId } = request;
   const holder = findInstance(group, instanceId)?.memberId;
