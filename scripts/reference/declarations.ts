@@ -76,11 +76,12 @@ function shown(value: unknown): string | undefined {
   return code(value < 10_000 ? String(value) : String(value).replaceAll(/\B(?=(\d{3})+$)/g, '_'));
 }
 
-/** A docstring's `@defaultValue`, if that is a literal. */
+/** A docstring's `@defaultValue`, if that is one literal. */
 function taggedDefault({ file, start }: Member): string | undefined {
   const comment = file.comments.findLast(({ end }) => end <= start);
   if (comment === undefined || file.text.slice(comment.end, start).trim() !== '') return undefined;
-  const [, literal, number] = /@defaultValue `(?:('[^']*'|true|false|Infinity)|([\d_]+))`/.exec(comment.value) ?? [];
+  const [, literal, number] =
+    /@defaultValue `(?:('[^']*'|true|false|Infinity)|([\d_]+))`(?!, `)/.exec(comment.value) ?? [];
   return number === undefined ? literal && code(literal) : shown(Number(number.replaceAll('_', '')));
 }
 

@@ -111,6 +111,11 @@ describe('the reference check', () => {
     expect(check({ markdown: page.replace('It sold.', '') }).failures).toEqual(failing('`sold` has no Meaning'));
   });
 
+  it('fails for a shared row whose entries differ, which no update can correct', () => {
+    const markdown = page.replace('| `opened` |', '| `opened`, `sold` |');
+    expect(check({ markdown })).toEqual({ failures: failing('sold differs in Fields'), updated: markdown });
+  });
+
   it('reports and updates types, defaults and fields that changed', () => {
     const entry = source.replace('30000', '5').replace('name: string', 'name: string[]').replace('id:', 'sku:');
     const { failures, updated } = check({ entry, mode: 'fast' });

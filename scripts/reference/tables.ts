@@ -35,6 +35,7 @@ export function compareTables(inventory: Inventory, pages: Pages): Comparison {
 
   function compareRow(path: string, sets: readonly string[], columns: readonly string[], row: string): string {
     const cells = cellsOf(row).slice(1, -1);
+    const generated = new Map<string, string>();
     for (const name of cells[0]!.replaceAll('`', '').split(', ')) {
       const owners = sets.filter((set) => inventory.get(set)?.has(name));
       if (owners.length === 0) problems.push(`${path}: ${name} is no longer in ${sets.join(' or ')}; remove its row`);
@@ -43,10 +44,13 @@ export function compareTables(inventory: Inventory, pages: Pages): Comparison {
         for (const [column, value] of Object.entries(inventory.get(set)!.get(name)!)) {
           const at = columns.indexOf(column);
           if (at === -1) problems.push(`${path}: the table of ${name} needs the column ${column}`);
+          else if ((generated.get(column) ?? value) !== value)
+            problems.push(`${path}: ${name} differs in ${column} from the others in its row; give it its own`);
           else if (cells[at] !== value) {
             outdated.push(`${path}: ${column} of ${name} is "${value}" in the source, not "${cells[at]}"`);
             cells[at] = value;
           }
+          if (!generated.has(column)) generated.set(column, value);
         }
       }
     }
