@@ -66,7 +66,11 @@ class Deduplication {
     // The deduplicator shows it to the application's key functions and hooks.
     const copy = shallowCopyOf(message);
     const outcomes = await this.#guarded([message], given, async (at) => [
-      await this.#dedup.process(copy, (_, claim) => withClaim(claim, context, (claimed) => handle(copy, claimed)), at),
+      await this.#dedup.process(
+        copy,
+        (_, claim) => withClaim(claim, 1, context, (claimed) => handle(copy, claimed)),
+        at,
+      ),
     ]);
     const outcome = outcomes[0]!;
     if (this.#passes(message, outcome)) return;
@@ -93,7 +97,7 @@ class Deduplication {
         copies,
         (fresh, claim) => {
           last = fresh;
-          return withClaim(claim, context, async (claimed) => void (await handle(fresh, claimed)));
+          return withClaim(claim, fresh.length, context, async (claimed) => void (await handle(fresh, claimed)));
         },
         { at },
       ),
@@ -165,16 +169,16 @@ function errorOf(outcome: Refused): unknown {
 /** Gives a handler its claim beside what it gets without one. It is to stop when its partition is given up, and when its claim is lost. */
 async function withClaim<T>(
   claim: object,
+  count: number,
   context: MessageContext,
   handle: (context: MessageContext) => T | Promise<T>,
 ): Promise<T> {
   const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
   const { attempt } = context;
-  if (claimSignal === undefined) {
-    // The transaction may have waited long for a connection, and its partition been revoked meanwhile.
-    context.signal.throwIfAborted();
-    return handle(changedContext(context, { ...claim, attempt }));
-  }
+  // The partition may have been revoked while the call waited for a connection, a lease or earlier messages. Under leases, refusing several
+  // messages would be reported as repeated effects.
+  if (claimSignal === undefined || count === 1) context.signal.throwIfAborted();
+  if (claimSignal === undefined) return handle(changedContext(context, { ...claim, attempt }));
   return withEither(context.signal, claimSignal, (signal) =>
     handle(changedContext(context, { ...claim, attempt, signal })),
   );

@@ -401,3 +401,21 @@ test(
     expect(calls).toBe(1);
   },
 );
+
+test('messages that are retried one at a time under leases stop at close()', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    for (const value of ['a', 'b', 'c', 'd']) await group.send([value], 0, keyed(value));
+    const calls: string[] = [];
+    const consumer = await group.consume({
+      dedup: createDeduplicator({ store: memoryStore(), namespace: 'n', logger: { warn: () => {} } }),
+      async handleBatch(messages) {
+        if (calls.push(messages.map(textOf).join('')) === 1) throw new Error('once');
+        await group.pause(1_000);
+      },
+    });
+    await group.until(() => calls.length === 2);
+    await consumer.close();
+    expect(calls).toEqual(['abcd', 'a']);
+  });
+});
