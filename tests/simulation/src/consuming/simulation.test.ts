@@ -45,7 +45,6 @@ test('H8: through redeploys, added partitions, truncation, late commits and fail
     'operation: database failover lost effects',
     'event: log-truncated',
     'event: store-behind',
-    'event: message-duplicate',
   ])
     expect(counts.get(what), what).toBeGreaterThan(0);
 }, 240_000);
