@@ -44,6 +44,7 @@ export interface BegunTransaction extends Transaction, AsyncDisposable {
   abort(): Promise<void>;
 }
 
+/** Options of {@link TransactionalProducer.transaction}. */
 export interface TransactionOptions {
   /**
    * Makes other calls of `transaction()` and `begin()` wait for this transaction instead of rejecting with `TRANSACTION_OPEN`. For short
