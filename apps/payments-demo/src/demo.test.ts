@@ -1,5 +1,6 @@
 import { PassThrough } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
+import { pickPorts } from '@sendonce/test-services';
 import { describe, expect, it } from 'vitest';
 import { chosenScenes, runDemo } from './demo.ts';
 
@@ -71,8 +72,9 @@ describe('the demo', () => {
   });
 
   it('says in a sentence that a broker does not answer, and ends with status 1', async () => {
-    const { status, stderr } = await run('--kafka', '127.0.0.1:1');
-    expect(stderr).toMatch(/could not go on: .*127\.0\.0\.1:1.* --kafka start starts a broker\.$/ms);
+    const unused = `127.0.0.1:${await pickPorts(1)}`;
+    const { status, stderr } = await run('--kafka', unused);
+    expect(stderr).toMatch(new RegExp(`could not go on: .*${unused}.* --kafka start starts a broker\\.$`, 'ms'));
     expect(stderr).not.toMatch(/\n\s+at /);
     expect(status).toBe(1);
   });

@@ -4,6 +4,7 @@ import { type AddressInfo, createServer, type Socket } from 'node:net';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { text } from 'node:stream/consumers';
+import { pickPorts } from '@sendonce/test-services';
 import { describe, expect, it } from 'vitest';
 import { order, post } from '../src/system/memory-system.testkit.ts';
 
@@ -23,6 +24,8 @@ async function untilUrl(output: NodeJS.ReadableStream): Promise<string> {
   }
   throw new Error('it ended without a URL');
 }
+
+const unused = `127.0.0.1:${await pickPorts(1)}`;
 
 describe('the payment system as a command', () => {
   it('starts with nothing installed, takes a payment, and stops in an orderly way when it is told to', async () => {
@@ -52,9 +55,9 @@ describe('the payment system as a command', () => {
     await once(silent, 'listening');
     const child = start('real.ts', {
       PORT: '0',
-      KAFKA_BROKERS: '127.0.0.1:1',
+      KAFKA_BROKERS: unused,
       DATABASE_URL: `postgres://postgres@127.0.0.1:${(silent.address() as AddressInfo).port}/payments`,
-      REDIS_URL: 'redis://127.0.0.1:1',
+      REDIS_URL: `redis://${unused}`,
     });
     const closed = once(child, 'close');
     const stderr = text(child.stderr);
@@ -69,13 +72,13 @@ describe('the payment system as a command', () => {
   it('a database that does not answer is a sentence that shows no password, and nothing is left behind', async () => {
     const child = start('real.ts', {
       PORT: '0',
-      KAFKA_BROKERS: '127.0.0.1:1',
-      DATABASE_URL: 'postgres://postgres:secret@127.0.0.1:1/payments',
-      REDIS_URL: 'redis://127.0.0.1:1',
+      KAFKA_BROKERS: unused,
+      DATABASE_URL: `postgres://postgres:secret@${unused}/payments`,
+      REDIS_URL: `redis://${unused}`,
     });
     const [stderr, stdout] = await Promise.all([text(child.stderr), text(child.stdout), once(child, 'close')]);
     expect(stderr).toMatch(
-      /^The demo could not go on: Postgres can’t be used: .*127\.0\.0\.1:1\. Does DATABASE_URL name /m,
+      /^The demo could not go on: Postgres can’t be used: .*127\.0\.0\.1:\d+\. Does DATABASE_URL name /m,
     );
     expect(stderr + stdout).not.toContain('secret');
     expect(child.exitCode).toBe(1);

@@ -1,4 +1,5 @@
 import { once } from 'node:events';
+import { pickPorts } from '@sendonce/test-services';
 import type { MemoryCluster } from '@sendonce/transport-memory';
 import { afterAll, beforeAll, expect, it } from 'vitest';
 import { order, pgliteStartMs, post, recognised, settledBooks, startMemorySystem } from './memory-system.testkit.ts';
@@ -203,6 +204,7 @@ it('says whether it lives, whether it is ready, and what it counted', async () =
 });
 
 it('what can’t be reached at the start is named, with the reason', async () => {
-  const starting = startMemorySystem({ database: { postgresUrl: 'postgres://127.0.0.1:1/payments' } });
-  await expect(starting).rejects.toThrow('Postgres can’t be used: connect ECONNREFUSED 127.0.0.1:1');
+  const unused = `127.0.0.1:${await pickPorts(1)}`;
+  const starting = startMemorySystem({ database: { postgresUrl: `postgres://${unused}/payments` } });
+  await expect(starting).rejects.toThrow(`Postgres can’t be used: connect ECONNREFUSED ${unused}`);
 });
