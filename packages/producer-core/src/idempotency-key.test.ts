@@ -56,7 +56,14 @@ describe('D1: the option idempotencyKey', () => {
   test.each([
     ['an object', { 'idempotency-key': 'mine' }, [['idempotency-key', 'mine']]],
     ['pairs', [['idempotency-key', 'mine']] as const, [['idempotency-key', 'mine']]],
-    ['another letter case', { 'Idempotency-Key': 'mine' }, [['Idempotency-Key', 'mine']]],
+    [
+      'another letter case, repeated for earlier consumers',
+      { 'Idempotency-Key': 'mine' },
+      [
+        ['Idempotency-Key', 'mine'],
+        ['idempotency-key', 'mine'],
+      ],
+    ],
     ['a null value', { 'idempotency-key': null }, [['idempotency-key', null]]],
   ])('leaves a header of that name that the caller set, and is not asked: %s', async (_, headers, expected) => {
     const asked = (): never => {

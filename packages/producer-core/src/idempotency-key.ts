@@ -10,27 +10,27 @@ export type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Arr
 
 /**
  * The record with the header `idempotency-key` added after its own headers. An existing header of that name, in any letter case,
- * wins unless it is blank. The caller's record is not modified.
+ * gives the key unless it is blank. Earlier consumers read only the lower-case name, so that is always present.
+ * The caller's record is not modified.
  * @throws {ConfigError} when `read` throws or returns what can't be a key.
  */
 export function withIdempotencyKey(record: ProducerRecord, read: IdempotencyKeyReader): ProducerRecord {
   const pairs = headerPairs(record.headers);
-  const own = pairs.filter(([name]) => isKeyHeader(name));
-  if (own.some(([, value]) => value === null || !isBlank(value))) return record;
-  const idempotencyKey = readKey(record, read);
+  const own = pairs.filter(([name]) => name.toLowerCase() === headerName);
+  const usable = own.filter(([, value]) => value === null || !isBlank(value));
+  if (usable.some(([name]) => name === headerName)) return record;
+  const idempotencyKey = usable.at(-1)?.[1] ?? readKey(record, read);
   if (idempotencyKey === undefined) {
-    if (own.length === 0) return record;
+    if (own.length === usable.length) return record;
     throw wrongKey(
       `returned no key for a record whose ${headerName} header is blank`,
       'Set a key, or omit the header.',
     );
   }
-  const others = pairs.filter(([name]) => !isKeyHeader(name));
+  const others = pairs.filter((pair) => !own.includes(pair) || usable.includes(pair));
   const { topic, key, value, partition, timestamp } = record;
   return { topic, key, value, headers: [...others, [headerName, idempotencyKey]], partition, timestamp };
 }
-
-const isKeyHeader = (name: string): boolean => name.toLowerCase() === headerName;
 
 const utf8 = new TextDecoder();
 
