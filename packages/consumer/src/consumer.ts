@@ -32,22 +32,30 @@ import { createWork } from './work/create-work.ts';
 import { StallWatch } from './work/stall-watch.ts';
 
 export interface CloseOptions {
-  /** How long handlers that run may take to end. Default: `drainTimeoutMs`. */
+  /**
+   * How long to wait for running handlers to finish.
+   * @defaultValue the consumer's `drainTimeoutMs`
+   */
   readonly timeoutMs?: number | undefined;
 }
 
-/** Where a partition goes on. */
+/** A partition and the position to move it to. */
 export interface SeekTarget extends TopicPartition {
-  /** The offset of the next message, or a place in the log. */
+  /** The offset of the next message, or a {@link StartPosition}. */
   readonly to: bigint | StartPosition;
 }
 
 const leaveMaxMs = 2_000;
 const startCommitMaxMs = 2_000;
-/** Beside `drainTimeoutMs`, what a member may need until it joins again: to hear of it, and to commit. */
+/**
+ * Added to `drainTimeoutMs` for the rebalance timeout: time to notice the rebalance and to commit.
+ */
 const rebalanceGraceMs = 30_000;
 
-/** Handles the messages of its share of the group's partitions until it is closed. Made by {@link createConsumer}. */
+/**
+ * A group member that handles the messages of its assigned partitions until it is closed. Created
+ * by {@link createConsumer}.
+ */
 export class Consumer implements AsyncDisposable {
   readonly groupId: string;
   readonly #options: ResolvedOptions;
@@ -65,7 +73,7 @@ export class Consumer implements AsyncDisposable {
   readonly #coordinator: Coordinator;
   readonly #stalls: StallWatch;
   readonly #storeWatch: StoreWatch;
-  /** Rings when the group was joined, when partitions begin, and at the end. */
+  /** Rings after a join, when a partition changes state, and on close. */
   readonly #changes: Alarm;
   #closing: Promise<void> | null = null;
   #isClosed = false;
@@ -99,7 +107,8 @@ export class Consumer implements AsyncDisposable {
     };
     const { groupProtocol } = options;
     this.#member = groupProtocol === 'auto' ? new ChoosingMember(coordinator, members) : members[groupProtocol];
-    // Whatever it was: each of them looks whether it has something to do. What one of them would not hear of might stand still for ever.
+    // Every partition state change wakes all of them: one that missed a change could stall for
+    // ever.
     const onChange = (): void => {
       void this.#starts.locate();
       this.#fetcher.wake();
@@ -154,7 +163,7 @@ export class Consumer implements AsyncDisposable {
     this.#running = Promise.all([this.#group.run(), this.#stalls.run(), this.#storeWatch.run()]);
   }
 
-  /** The partitions that this consumer has now, without those that it is giving up. */
+  /** The partitions currently assigned to this consumer, excluding those being revoked. */
   get assignment(): readonly TopicPartition[] {
     const kept = this.#assigned.list.filter(({ isWorkedOn }) => isWorkedOn);
     return kept.map(({ topic, partition }) => ({ topic, partition }));
@@ -172,7 +181,10 @@ export class Consumer implements AsyncDisposable {
     });
   }
 
-  /** Resolves when the consumer has joined its group and knows where each of its partitions begins: `from: 'latest'` misses nothing from then on. */
+  /**
+   * Resolves once the consumer has joined its group and has a start offset for each assigned
+   * partition. With `from: 'latest'`, no message produced after that is missed.
+   */
   async ready(): Promise<void> {
     const isReady = (): boolean =>
       this.#state === 'ready' && [...this.#partitions.values()].every(({ state }) => state === 'running');
@@ -180,14 +192,18 @@ export class Consumer implements AsyncDisposable {
       if (this.#closing !== null) throw closedError();
       await this.#changes.wait();
     }
-    // Uncommitted, a start at the end would be lost in a crash; and the commit's transaction would collide with the caller's next one.
+    // Uncommitted, a start at the log end would be lost in a crash, and the commit's transaction
+    // would collide with the caller's next one.
     const uncommitted = this.#assigned.list.filter(
       ({ committedTo, initialCount }) => committedTo < 0 && (initialCount !== null || this.#options.transactions),
     );
     if (uncommitted.length > 0) await within(startCommitMaxMs, this.#committer.commit(uncommitted), this.#runtime);
   }
 
-  /** Begins no other message of these partitions until `resume`; without any, of all that it has. Those that run may end. */
+  /**
+   * Pauses these partitions (by default all assigned ones) until `resume`. Running handlers finish;
+   * no new ones start.
+   */
   pause(partitions: readonly TopicPartition[] = this.assignment): void {
     for (const partition of this.#held(partitions)) partition.pause();
   }
@@ -197,8 +213,9 @@ export class Consumer implements AsyncDisposable {
   }
 
   /**
-   * Goes on elsewhere, back or forth, and commits that. A message that is being handled may end, and counts no more.
-   * @throws {SendonceError} `NOT_ASSIGNED` when another member has the partition.
+   * Moves a partition forward or back and commits the new position. A running handler may finish,
+   * but its offset is not committed.
+   * @throws {SendonceError} `NOT_ASSIGNED` if the partition is not assigned to this consumer.
    */
   async seek({ to, ...where }: SeekTarget): Promise<void> {
     this.#held([where]);
@@ -208,18 +225,21 @@ export class Consumer implements AsyncDisposable {
       offset = found.get(nameOf(where));
     }
     if (offset === undefined) {
-      throw new SendonceError(`It isn't known where that is in ${nameOf(where)}: its leader did not say. Try again.`, {
+      throw new SendonceError(`Cannot resolve the seek position in ${nameOf(where)}: its leader returned no offset. ` + 'Try again.', {
         code: 'OFFSETS_UNKNOWN',
         retriable: true,
       });
     }
-    // It may have been given up meanwhile.
+    // It may have been revoked meanwhile.
     const [partition] = this.#held([where]);
     partition!.restart();
     this.#starts.start(partition!, offset);
   }
 
-  /** What the group has committed of every partition of the consumer's topics, whoever has it: asked now. */
+  /**
+   * Fetches the group's committed offsets for all partitions of the subscribed topics, including
+   * those of other members.
+   */
   async committed(): Promise<CommittedOffset[]> {
     await this.#cluster.refresh();
     const counts = this.#cluster.partitionCounts;
@@ -235,7 +255,10 @@ export class Consumer implements AsyncDisposable {
     });
   }
 
-  /** As {@link committed}, with what there still is to handle. A partition whose leader does not say is missing. */
+  /**
+   * Like {@link committed}, plus the end offset and lag. Omits partitions whose leader returns no
+   * offsets.
+   */
   async lag(): Promise<PartitionLag[]> {
     const all = await this.committed();
     const request = (position: StartPosition) =>
@@ -251,8 +274,8 @@ export class Consumer implements AsyncDisposable {
   }
 
   /**
-   * Ends in order: no other handler begins, those that run may end, what ended is committed, and the group hears at once that the partitions
-   * are free. Then the transport is closed. May be called twice; never rejects.
+   * Shuts down gracefully: starts no new handlers, waits for running ones, commits their offsets,
+   * leaves the group and closes the transport. Idempotent; never rejects.
    */
   close({ timeoutMs = this.#options.drainTimeoutMs }: CloseOptions = {}): Promise<void> {
     this.#closing ??= this.#close(timeoutMs);
@@ -263,19 +286,19 @@ export class Consumer implements AsyncDisposable {
     return this.close();
   }
 
-  /** @throws {SendonceError} when it doesn't have one of them, or is giving it up. */
+  /** @throws {SendonceError} if one of them is not assigned, or is being revoked. */
   #held(partitions: readonly TopicPartition[]): Partition[] {
     return partitions.map((each) => {
       const partition = this.#partitions.get(nameOf(each));
       if (partition?.isWorkedOn) return partition;
-      throw new SendonceError(`This consumer does not have ${nameOf(each)}: see assignment.`, { code: 'NOT_ASSIGNED' });
+      throw new SendonceError(`Partition ${nameOf(each)} is not assigned to this consumer. Check consumer.assignment ` + 'first.', { code: 'NOT_ASSIGNED' });
     });
   }
 
   get #state(): ConsumerState {
     if (this.#isClosed) return 'closed';
     if (this.#closing !== null) return 'closing';
-    // While the group is dealt anew it goes on with what it keeps.
+    // During a cooperative rebalance it keeps working on the partitions that it retains.
     return this.#member.state === 'stable' || this.#partitions.size > 0 ? 'ready' : 'joining';
   }
 
@@ -289,7 +312,7 @@ export class Consumer implements AsyncDisposable {
     this.#fetcher.close();
     this.#starts.close();
     this.#committer.close();
-    // Without an answer the group notices by itself, when the session's time is over.
+    // If the request fails, the coordinator removes the member when its session times out.
     await within(
       leaveMaxMs,
       this.#member.leave().catch(() => {}),
@@ -306,10 +329,11 @@ function closedError(): SendonceError {
 }
 
 /**
- * Starts a consumer: it joins its group, and hands each message of its partitions to `handle`.
- * @throws {ConfigError} for options that make no sense.
- * @throws {TransportError} when no broker can be reached within `waitForBrokersMs`, or the credentials are refused. Later on nothing ends the
- * consumer but `close`.
+ * Starts a consumer, which joins its group and passes each message of its assigned partitions to
+ * `handle`.
+ * @throws {ConfigError} for invalid options.
+ * @throws {TransportError} if no broker is reachable within `waitForBrokersMs`, or authentication
+ * fails. Once started, only `close` stops the consumer.
  */
 export async function createConsumer<
   Claim = unknown,

@@ -17,16 +17,19 @@ export interface GroupLoopOptions {
   readonly metadataMaxAgeMs: number;
 }
 
-/** A coordinator that moves is nobody's concern for so long. */
+/** Errors that end sooner, as in a coordinator change, are not reported. */
 const graceMs = 10_000;
-/** While somebody has to change something. */
+/** Maximum backoff for errors that need an operator. */
 const longestPauseMs = 30_000;
-/** While brokers come back, or another one takes over. */
+/** Maximum backoff for transient errors. */
 const longestRetryMs = 2_000;
-/** Topics are looked for that often while one is missing, or nobody answers. */
+/** The metadata refresh interval while a topic is missing or the cluster is unreachable. */
 const missingTopicMs = 5_000;
 
-/** Keeps the consumer in its group: joins, takes and gives up partitions, joins again. Ends with `close` alone (rules H1, H5). */
+/**
+ * Maintains group membership: joins, heartbeats, applies assignments and rejoins. Only `close`
+ * stops it (rules H1, H5).
+ */
 export class GroupLoop {
   readonly #member: GroupMember;
   readonly #assigned: AssignedPartitions;
@@ -35,20 +38,23 @@ export class GroupLoop {
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
   readonly #options: GroupLoopOptions;
-  /** Rings after each round. */
+  /** Rings after each successful join. */
   readonly #joined: Alarm;
   readonly #alarm: Alarm;
-  /** Rings at the end alone. */
+  /** Rings only on shutdown. */
   readonly #closing: Alarm;
-  /** Rings when topics should be looked at before their time, and at the end. */
+  /** Rings when metadata should be refreshed early, and on shutdown. */
   readonly #topicsDue: Alarm;
   #isClosing = false;
   #isOver = false;
-  /** Joining again would only push out the other one, and so on for ever. */
+  /**
+   * Once fenced, the member stays out: rejoining would fence the other instance, and so on for
+   * ever.
+   */
   #fencedBy: GroupError | null = null;
-  /** The group is dealt anew, or should be. */
+  /** A rebalance is in progress, or is needed. */
   #isRejoinDue = false;
-  /** When the group last said that this member is in it. */
+  /** When the coordinator last confirmed this membership. */
   #confirmedAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(
@@ -101,20 +107,20 @@ export class GroupLoop {
     await Promise.all(helpers);
   }
 
-  /** No other round begins. The member stays in its group, so that it can give up its partitions in order. */
+  /** Stops rejoining. Heartbeats continue, so that the partitions can be revoked gracefully. */
   close(): void {
     this.#isClosing = true;
     this.#alarm.ring();
   }
 
-  /** The member has left. */
+  /** Stops heartbeats and metadata refreshes. */
   end(): void {
     this.#isOver = true;
     this.#closing.ring();
     this.#topicsDue.ring();
   }
 
-  /** Joins, and goes on with what the group gave. */
+  /** Joins the group and applies the assignment. */
   async #round(): Promise<void> {
     const { drainTimeoutMs } = this.#options;
     this.#isRejoinDue = false;
@@ -130,9 +136,9 @@ export class GroupLoop {
     const group: GroupMetadata = { groupId, memberId, generationId: generation, groupInstanceId };
     for (const partition of this.#assigned.list) if (names.has(partition.name)) partition.group = group;
     this.#assigned.take(added, group);
-    // By KIP-848 the group may be the first to say that a topic is there now.
+    // With KIP-848 the assignment may be the first sign that a topic now exists.
     for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#errors.ended(topicPlaceOf(topic));
-    // Or that one is gone, by taking its partitions away.
+    // Likewise, a revocation may be the first sign that it was deleted.
     if (revoked.length > 0 && this.#member.groupProtocol === 'consumer') this.#topicsDue.ring();
     if (added.length > 0)
       this.#observer.event({
@@ -142,26 +148,28 @@ export class GroupLoop {
         groupProtocol: this.#member.groupProtocol,
       });
     await this.#assigned.release(revoked, drainTimeoutMs);
-    // Only when the group knows of it the others can have them.
+    // Revoked partitions are reassigned only once the coordinator knows that they were released.
     if (revoked.length > 0 || (added.length > 0 && this.#member.confirms)) this.#isRejoinDue = true;
   }
 
-  /** Says that the consumer lives, also while handlers await. */
+  /** Sends heartbeats, independently of handlers. */
   async #sendHeartbeats(): Promise<void> {
     const { drainTimeoutMs, heartbeatIntervalMs, sessionTimeoutMs } = this.#options;
     for (let failures = 0; !this.#isOver; ) {
-      // One that failed is made up for: another broker may be the coordinator now, and know of partitions that are to move.
+      // A failed heartbeat is retried early: a new coordinator may have a rebalance pending.
       const pauseMs = failures === 0 ? heartbeatIntervalMs : backoffMs(failures, heartbeatIntervalMs, this.#runtime);
       const dueMs = this.#runtime.monotonicMs() + pauseMs;
       await this.#closing.wait(pauseMs);
       const lateMs = this.#runtime.monotonicMs() - dueMs;
       if (this.#isOver) return;
       if (this.#member.state !== 'stable') {
-        // While the group is dealt anew it answers nobody until the others have given up theirs.
+        // During a rebalance the coordinator does not respond until the other members have revoked
+        // their partitions.
         if (this.#isUnconfirmedFor(drainTimeoutMs + sessionTimeoutMs)) this.#hold();
         continue;
       }
-      // Nothing ran for longer than the group waits: others may have the partitions already.
+      // The event loop was blocked for longer than the session timeout: the partitions may have
+      // been reassigned.
       if (lateMs + heartbeatIntervalMs >= sessionTimeoutMs) this.#wasFrozen(lateMs);
       try {
         if (await this.#member.heartbeat(this.#assigned.list)) this.#rejoin();
@@ -173,21 +181,25 @@ export class GroupLoop {
       } catch (error) {
         failures++;
         this.#handleGroupError(error);
-        // Who is out joins again, and says what comes of that.
+        // A member that must rejoin reports the result of that instead.
         if (!this.#isRejoinDue) this.#errors.failed(groupPlace, error, graceMs);
-        // Others may have the partitions by now, and every message would be handled twice until the group is heard again.
+        // The partitions may have been reassigned, and every message would be handled twice until
+        // the coordinator responds.
         if (this.#isUnconfirmedFor(sessionTimeoutMs)) this.#hold();
       }
     }
   }
 
-  /** The member's epoch rises whenever anybody comes or goes, without a round, and transactions that name the one before are refused. */
+  /**
+   * The member epoch rises whenever any member joins or leaves, without a rejoin, and transactions
+   * with the old epoch are rejected.
+   */
   #passOnEpoch(): void {
     const generationId = this.#member.generation;
     for (const partition of this.#assigned.list) partition.group = { ...partition.group, generationId };
   }
 
-  /** Whether the group has not said for so long that this member is in it. */
+  /** Whether the coordinator has not confirmed this membership for `ms`. */
   #isUnconfirmedFor(ms: number): boolean {
     return this.#runtime.monotonicMs() - this.#confirmedAtMs >= ms;
   }
@@ -201,7 +213,7 @@ export class GroupLoop {
     this.#observer.event({ type: 'frozen', durationMs: lateMs });
     this.#errors.happened(
       eventLoopPlace,
-      `The event loop stood still for ${(lateMs / 1_000).toFixed(1)} s, longer than sessionTimeoutMs: the group may have given this consumer's partitions to others. Handlers that calculate for long belong into a worker thread.`,
+      `The event loop was blocked for ${(lateMs / 1_000).toFixed(1)} s, longer than ` + "sessionTimeoutMs, so this consumer's partitions may have been reassigned. Move " + 'CPU-heavy handlers to a worker thread.',
       'SENDONCE_CONSUMER_FROZEN',
     );
   }
@@ -214,7 +226,10 @@ export class GroupLoop {
     if ([...assignedCounts].some(([topic, count]) => count === 0 || known.get(topic) !== count)) this.#topicsDue.ring();
   }
 
-  /** Topics grow, appear and go: the member that deals has the group dealt anew then. */
+  /**
+   * Refreshes metadata periodically. The group leader starts a rebalance when a topic is created,
+   * extended or deleted.
+   */
   async #watchTopics(): Promise<void> {
     for (let waitMs = 0; !this.#isOver; ) {
       if (waitMs > 0) await this.#topicsDue.wait(waitMs);
@@ -234,7 +249,7 @@ export class GroupLoop {
     }
   }
 
-  /** A topic that isn't there is said to be missing, and looked for more often. */
+  /** Reports unreadable topics, and returns whether there are any. */
   #reportTopicErrors(): boolean {
     const { faults } = this.#cluster;
     for (const { topic, fault } of faults) {

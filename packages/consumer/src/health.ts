@@ -3,41 +3,48 @@ import type { OngoingErrors } from './observe/ongoing-errors.ts';
 import type { Partition, PartitionState } from './partition/partition.ts';
 
 /**
- * - `joining`: it is on its way into its group, or the group is out of reach.
- * - `ready`: it is in its group, with or without partitions.
+ * - `joining`: joining the group, or the coordinator is unreachable.
+ * - `ready`: a member of the group, with or without partitions.
  */
 export type ConsumerState = 'joining' | 'ready' | 'closing' | 'closed';
 
-/** How a consumer is. Plain JSON: answer a probe with it as it is. Times are ISO 8601, in UTC. */
+/**
+ * The consumer's health, as plain JSON that a health endpoint can return. Times are ISO 8601, in
+ * UTC.
+ */
 export interface ConsumerHealth {
   readonly state: ConsumerState;
   /**
-   * Whether a message that comes now can be expected to be handled. False out of the group, once the group has not answered for ten seconds, and
-   * when every partition is blocked or none of its topics can be read.
+   * Whether a new message can be expected to be handled. False outside the group, after ten seconds
+   * without a response from the coordinator, when every partition is blocked, and when none of the
+   * topics can be read.
    */
   readonly canHandle: boolean;
-  /** Why it can't; `null` while it can. */
+  /** Why `canHandle` is false; otherwise `null`. */
   readonly reason: string | null;
-  /** Messages that can be read and are not handled yet, in the partitions of this consumer; `null` while it isn't known. */
+  /**
+   * Readable messages in the assigned partitions that are not handled yet; `null` while unknown.
+   */
   readonly lag: number | null;
-  /** What fails, or stands still, the oldest first. Others may work. */
+  /** Ongoing errors and stalls, oldest first. Other partitions may still be working. */
   readonly blocked: readonly BlockedPlace[];
   /**
-   * What went wrong and is over, the newest first, and the last of each place: messages that were removed before anybody handled them, partitions that
-   * others got, an event loop that stood still.
+   * The latest past incident per source, newest first: messages deleted before they were handled,
+   * lost partitions, a blocked event loop.
    */
   readonly incidents: readonly Incident[];
   readonly partitions: readonly PartitionHealth[];
 }
 
+/** An ongoing error or stall, and its source. */
 export interface BlockedPlace {
-  /** `partition payments-3`, `the group` or `the cluster`, say. */
+  /** The error source, such as `partition payments-3`, `the group` or `the cluster`. */
   readonly name: string;
   readonly since: string;
   readonly reason: string;
 }
 
-/** Something that went wrong and is over. */
+/** A problem that is over. */
 export interface Incident {
   /** As in {@link BlockedPlace}, or `the event loop`. */
   readonly name: string;
@@ -48,17 +55,20 @@ export interface Incident {
 export interface PartitionHealth {
   readonly topic: string;
   readonly partition: number;
-  /** `waiting`: its next messages lie in a delay topic, and are not due yet. */
+  /** `waiting`: the partition belongs to a retry topic, and its next messages are not due yet. */
   readonly state: PartitionState | 'paused' | 'blocked' | 'waiting';
-  /** Offset of the next message to be handled; `null` while it isn't known. */
+  /** The offset of the next message to handle; `null` while unknown. */
   readonly offset: string | null;
-  /** As above. Gaps of compaction and markers of transactions count. */
+  /**
+   * Offsets left to handle, including compaction gaps and transaction markers; `null` while
+   * unknown.
+   */
   readonly lag: number | null;
 }
 
 export interface HealthInputs {
   readonly state: ConsumerState;
-  /** Without delay topics. */
+  /** Excludes retry topics. */
   readonly topics: readonly string[];
   readonly partitions: readonly Partition[];
   readonly errors: OngoingErrors;
@@ -85,10 +95,10 @@ function partitionHealth(partition: Partition, errors: OngoingErrors): Partition
   };
 }
 
-/** Where the trouble is that keeps every new message from being handled; empty while one can be. */
+/** The error sources that prevent every new message from being handled; empty if one can be. */
 function blockingPlaces(topics: readonly string[], partitions: readonly Partition[], errors: OngoingErrors): string[] {
   if (errors.isLasting(groupPlace)) return [groupPlace];
-  // What lies in a delay topic is none that comes now.
+  // New messages do not arrive in retry topics.
   const forNew = partitions.filter(({ triesBefore }) => triesBefore === 0);
   if (forNew.length > 0 && forNew.every((each) => isBlocked(each, errors))) return forNew.flatMap(placesOf);
   const topicPlaces = topics.map(topicPlaceOf);
@@ -100,7 +110,7 @@ export function healthOf({ state, topics, partitions, errors, nowMs, wallClockMs
   const all = partitions.map((each) => partitionHealth(each, errors));
   const stops = new Set(blockingPlaces(topics, partitions, errors));
   const canHandle = state === 'ready' && stops.size === 0;
-  // Older trouble may concern others: a delay topic, say.
+  // An older error may be unrelated, as in a retry topic.
   const cause = errors.all.find(({ place }) => stops.has(place)) ?? errors.all[0];
   const lags = all.map(({ lag }) => lag);
   return {

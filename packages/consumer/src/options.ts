@@ -31,23 +31,31 @@ import type { OffsetTransaction, TransactionRunner } from './model/transaction-r
 import type { ConsumerHooks, ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
 
-/** Options of `createConsumer`. Durations are milliseconds, sizes bytes. */
+/** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. */
 export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never> {
-  /** The way to the cluster; the consumer connects and closes it. */
+  /** The connection to the cluster. The consumer connects and closes it. */
   readonly transport: ProtocolTransport;
-  /** Consumers with the same name share the partitions of their topics, and go on where others of that name have committed. */
+  /**
+   * The consumer group (`group.id`). Its members share the partitions of their topics and resume
+   * from its committed offsets.
+   */
   readonly groupId: string;
   /** Topic names, as a list or a comma-separated string. */
   readonly topics: string | readonly string[];
-  /** Handles one message at a time of each partition. Either this or `handleBatch`. */
+  /** Handles one message per call. Set either this or `handleBatch`. */
   readonly handle?: MessageHandler<Claim & InTransaction<Transaction>> | undefined;
-  /** Handles many messages of a partition at once. */
+  /** Handles a batch of messages from one partition per call. */
   readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks & InTransaction<Transaction>> | undefined;
-  /** The most messages that `handleBatch` gets at once. Default 500. */
+  /**
+   * The maximum number of messages per `handleBatch` call (`max.poll.records`).
+   * @defaultValue `500`
+   */
   readonly maxBatchMessages?: number | undefined;
   /**
-   * How many messages of a partition `handle` may work on at once. Those of one key stay in order; those without a key have none. Default 1: the
-   * partition's whole order holds (rule H2).
+   * How many messages per partition `handle` may process concurrently. Messages with the same key
+   * stay in order; those without a key are unordered. With 1, the whole partition stays in order
+   * (rule H2).
+   * @defaultValue `1`
    */
   readonly concurrency?: number | undefined;
   /**
@@ -56,82 +64,141 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
    */
   readonly maxConcurrentHandlers?: number | undefined;
   /**
-   * Has each business event handled once, though the log may hold it twice and messages may be read again: a deduplicator of
-   * `@sendonce/consumer-dedup`. With Postgres its transaction is open while the handler runs, and `context.client` writes in it. The
-   * consumer doesn't close it. Not together with `transactions`. One with `commitOffsets` stores the offset in that transaction, too, and
-   * partitions go on from there; that doesn't go with `concurrency`.
+   * A deduplicator from `@sendonce/consumer-dedup`, which processes each business event once
+   * despite duplicate records and redelivery. With Postgres, the handler writes through
+   * `context.client`, in the deduplicator's transaction. With `commitOffsets` that transaction also
+   * stores the offset from which the partition resumes; this excludes `concurrency`. Cannot be
+   * combined with `transactions`. The consumer does not close it.
+   * @defaultValue no deduplication
    */
   readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
   /**
-   * Runs the handler in a transaction of this producer, which has a `transactionalId`, or of a pool. What the handler writes with `context.tx`, and
-   * how far the group got, are committed together or not at all. With `handleBatch` one transaction is enough for many messages. The consumer
-   * doesn't close it. Start positions, seeks and skipped records are committed in transactions of it, too.
+   * A producer with a `transactionalId`, or a pool of them. Each handler call runs in a transaction
+   * that commits the records sent through `context.tx` atomically with the consumed offsets; with
+   * `handleBatch`, one transaction covers the batch. Start positions, seeks and skipped records are
+   * committed in its transactions too. The consumer does not close it.
+   * @defaultValue no transactions
    */
   readonly transactions?: TransactionRunner<Transaction> | undefined;
-  /** What becomes of a message whose handler threw. Default {@link retryForever}: its partition waits, and everybody hears of it (rule H3). */
+  /**
+   * Decides what happens when a handler throws (rule H3). Use `retryThenPark` for a dead-letter
+   * topic, or `delayThenPark` for retry topics.
+   * @defaultValue {@link retryForever}, which blocks the partition and reports it
+   */
   readonly onFailure?: FailurePolicy | undefined;
   /**
-   * Where a group starts on a topic for which it has no committed offsets (`auto.offset.reset`). Partitions that are added later, and a topic that
-   * is created after the consumer started, are read from their beginning. Default `'earliest'`.
+   * Where a group starts on a topic for which it has no committed offsets (`auto.offset.reset`).
+   * Partitions that are added later, and a topic that is created after the consumer started, are
+   * read from their beginning.
+   * @defaultValue `'earliest'`
    */
   readonly from?: StartPosition | undefined;
   /**
-   * What to do when retention has removed unhandled records, or the log was truncated. `'go-on'` continues with the oldest record, or rewinds to
-   * where the logs diverge; `'block'` stops the partition until `seek()`. Both are reported. Default `'go-on'`.
+   * What to do when retention has removed unhandled records, or the log was truncated. `'go-on'`
+   * continues with the oldest record, or rewinds to where the logs diverge; `'block'` stops the
+   * partition until `seek()`. Both are reported.
+   * @defaultValue `'go-on'`
    */
   readonly onRemovedMessages?: 'go-on' | 'block' | undefined;
-  /** Whether messages of open and aborted transactions are passed over. Default `'read_committed'`. */
+  /**
+   * `isolation.level`. `'read_committed'` waits for open transactions and skips aborted ones.
+   * @defaultValue `'read_committed'`
+   */
   readonly isolation?: 'read_committed' | 'read_uncommitted' | undefined;
   /**
-   * How the group shares its partitions. Members may change from one way to another one by one.
+   * The rebalance protocol (`group.protocol`). A group can switch with a rolling restart.
    *
-   * - `'consumer'` (KIP-848, from Kafka 4.0 on): the broker shares them, which disturbs fewer members. Its settings take the place of
-   *   `sessionTimeoutMs`. Older brokers refuse it, and `health()` says so.
-   * - `'classic'` is spoken by every broker and every client.
-   * - `'auto'`: the first where the broker has it, unless classic members are at work in the group; else the second.
+   * - `'consumer'` (KIP-848, Kafka 4.0 and later): the broker assigns partitions, so a rebalance
+   *   affects fewer members. Broker settings replace `sessionTimeoutMs`. Older brokers reject it,
+   *   which `health()` reports.
+   * - `'classic'`: supported by every broker and client.
+   * - `'auto'`: `'consumer'` if the broker supports it and the group has no classic members;
+   *   otherwise `'classic'`.
    *
-   * Default `'auto'`; with `sessionTimeoutMs` or `groupInstanceId` it is `'classic'`, since KIP-848 would change what they mean.
+   * @defaultValue `'auto'`, or `'classic'` if `sessionTimeoutMs` or `groupInstanceId` is set, since
+   * KIP-848 changes their meaning
    */
   readonly groupProtocol?: 'auto' | 'classic' | 'consumer' | undefined;
   /**
-   * Names this process for good, as its place in a StatefulSet does. Closed and started again within `sessionTimeoutMs` it has its partitions back,
-   * without a rebalance unless its topics have changed. Until then nobody works on them. Each consumer of the group needs another one.
+   * Enables static membership (`group.instance.id`). Use a stable name that is unique in the group,
+   * such as a StatefulSet pod's. A consumer that restarts within `sessionTimeoutMs` gets its
+   * partitions back, without a rebalance unless its topics have changed. Until then they are not
+   * consumed.
+   * @defaultValue none: a dynamic member
    */
   readonly groupInstanceId?: string | undefined;
-  /** The group gives the partitions of a member to others when it hears nothing of it for that long. Default 45,000. */
+  /**
+   * The coordinator reassigns a member's partitions after this long without a heartbeat
+   * (`session.timeout.ms`).
+   * @defaultValue `45_000`
+   */
   readonly sessionTimeoutMs?: number | undefined;
-  /** How often the member says that it lives, and so how soon it hears that partitions are dealt anew. Default 3,000. */
+  /**
+   * The interval between heartbeats (`heartbeat.interval.ms`), and so how soon the member notices a
+   * rebalance.
+   * @defaultValue `3_000`
+   */
   readonly heartbeatIntervalMs?: number | undefined;
-  /** How long handlers may take to end when their partition is given up, or the consumer closes. Default 30,000 (rule H5). */
+  /**
+   * How long running handlers may take to finish when their partition is revoked or the consumer
+   * shuts down (rule H5).
+   * @defaultValue `30_000`
+   */
   readonly drainTimeoutMs?: number | undefined;
-  /** How long `createConsumer` waits for brokers that can't be reached yet, as when a whole system starts. Default 0: it rejects at once. */
+  /**
+   * How long `createConsumer` waits for unreachable brokers, as when a whole system starts. With 0
+   * it rejects at once.
+   * @defaultValue `0`
+   */
   readonly waitForBrokersMs?: number | undefined;
-  /** While messages keep coming, offsets are committed that often; a message after a pause is committed at once. Default 1,000. */
+  /**
+   * The interval between offset commits (`auto.commit.interval.ms`). The first message after an
+   * idle period is committed at once.
+   * @defaultValue `1_000`
+   */
   readonly commitIntervalMs?: number | undefined;
-  /** What is fetched ahead of the handlers, for all partitions together. Default 67,108,864 (rule H7). */
+  /**
+   * The prefetch buffer size, for all partitions together (rule H7).
+   * @defaultValue `67_108_864`
+   */
   readonly fetchAheadBytes?: number | undefined;
-  /** How often the member that deals the partitions looks whether topics have grown. Default 60,000. */
+  /**
+   * The metadata refresh interval (`metadata.max.age.ms`), and so how soon the group leader notices
+   * new partitions.
+   * @defaultValue `60_000`
+   */
   readonly metadataMaxAgeMs?: number | undefined;
   /**
-   * Decoders for compressed batches. One that isn't among them is loaded when it is first needed: gzip is there, zstd needs Node 22.15,
-   * snappy the package snappy, lz4 the package lz4-napi.
+   * Codecs for compressed batches. Others are loaded on first use: gzip is built in, zstd needs
+   * Node 22.15, snappy needs the `snappy` package, and lz4 needs `lz4-napi`.
+   * @defaultValue `[]`
    */
   readonly codecs?: readonly CompressionCodec[] | undefined;
-  /** What the messages of one batch may take in memory, however small it was packed. One that takes more blocks its partition. Default 67,108,864. */
+  /**
+   * The maximum size of a batch after decompression. A larger batch blocks its partition.
+   * @defaultValue `67_108_864`
+   */
   readonly maxDecompressedBytes?: number | undefined;
+  /** Callbacks for consumer events. */
   readonly hooks?: ConsumerHooks | undefined;
-  /** Without one, warnings go to `process.emitWarning`. */
+  /**
+   * Receives log lines.
+   * @defaultValue none: warnings go to `process.emitWarning`
+   */
   readonly logger?: ConsumerLogger | undefined;
-  /** Clock, timers and randomness; the platform's by default. */
+  /**
+   * The clock, timers and random numbers, for tests.
+   * @defaultValue the platform's
+   */
   readonly runtime?: Runtime | undefined;
 }
 
-/** What the option `transactions` adds to a handler's context: nothing without it. */
+/** What the `transactions` option adds to a handler's context. */
 export type InTransaction<Transaction> = [Transaction] extends [never] ? unknown : { readonly tx: Transaction };
 
 /** Options with every default filled in. */
 export interface ResolvedOptions extends GivenOptions {
-  /** Topics of the failure policy. They are among `topics`, too. */
+  /** The failure policy's retry topics, which `topics` includes. */
   readonly delays: readonly DelayTopic[];
 }
 
@@ -142,7 +209,7 @@ interface GivenOptions
   > {
   readonly topics: readonly string[];
   readonly dedup: MessageDeduplicator<object, object> | undefined;
-  /** One of the two is there. */
+  /** Exactly one of the two is set. */
   readonly handle: MessageHandler | undefined;
   readonly handleBatch: BatchHandler | undefined;
   readonly transactions: TransactionRunner | undefined;
@@ -165,7 +232,7 @@ function handler<T extends (...args: never[]) => unknown>(signature: string): Fi
   return (given, field) => {
     if (!Object.prototype.toString.call(given).endsWith('GeneratorFunction]'))
       return callback<T>(signature)(given, field);
-    const problem = `${field} is a generator function, whose body would never run. Write async ${signature}`;
+    const problem = `${field} is a generator function, whose body would never run. Use async ${signature}`;
     throw new ConfigError(problem, [field]);
   };
 }
@@ -173,7 +240,7 @@ function handler<T extends (...args: never[]) => unknown>(signature: string): Fi
 const readHooks: FieldReader<ConsumerHooks> = (given = {}, field) => {
   checkFields(field, given, ['onEvent']);
   const hooks = given as ConsumerHooks;
-  if (hooks.onEvent !== undefined) callback('that hears what happens')(hooks.onEvent, `${field}.onEvent`);
+  if (hooks.onEvent !== undefined) callback('(event) => …')(hooks.onEvent, `${field}.onEvent`);
   return hooks;
 };
 
@@ -196,7 +263,7 @@ const readers: FieldReaders<GivenOptions> = {
   transactions: (given, field) => {
     if (given === undefined || typeof (given as Partial<TransactionRunner> | null)?.transaction === 'function')
       return given as TransactionRunner | undefined;
-    return fail(field, 'a producer made with a transactionalId, or a pool of them', given);
+    return fail(field, 'a producer with a transactionalId, or a pool of them', given);
   },
   onFailure: withDefault(retryForever, callback('(failure) => verdict')),
   from: startPosition,
@@ -219,8 +286,8 @@ const readers: FieldReaders<GivenOptions> = {
 };
 
 /**
- * Checks options and fills in defaults.
- * @throws {ConfigError} naming each option that is wrong, and what to write instead.
+ * Validates options and fills in defaults.
+ * @throws {ConfigError} naming each invalid option and how to fix it.
  */
 export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTransaction>(
   options: ConsumerOptions<Claim, BatchClaim, Transaction>,
@@ -230,23 +297,23 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   if ((handle === undefined) === (handleBatch === undefined)) {
     const what =
       handle === undefined ? 'Options handle and handleBatch are missing' : 'Options handle and handleBatch conflict';
-    throw new ConfigError(`${what}: write one of them.`, ['handle', 'handleBatch']);
+    throw new ConfigError(`${what}: set exactly one of them.`, ['handle', 'handleBatch']);
   }
   if (handleBatch !== undefined && concurrency > 1) {
     throw new ConfigError(
-      'Options handleBatch and concurrency conflict: a batch is worked on as one. Write handle, or leave out concurrency.',
+      'Options handleBatch and concurrency conflict: a batch is handled in a single call. ' + 'Use handle, or remove concurrency.',
       ['handleBatch', 'concurrency'],
     );
   }
   if (transactions !== undefined && concurrency > 1) {
     throw new ConfigError(
-      'Options transactions and concurrency conflict: a transaction would commit the offset of its message while earlier ones are still worked on. Write handleBatch, or leave out concurrency.',
+      'Options transactions and concurrency conflict: a transaction would commit its offset ' + 'while earlier messages are still in progress. Use handleBatch, or remove concurrency.',
       ['transactions', 'concurrency'],
     );
   }
   if (transactions !== undefined && dedup !== undefined) {
     throw new ConfigError(
-      'Options dedup and transactions conflict: Kafka would commit the offset before the database commits the effect, and a process that dies in between would lose the effect for good. Write dedup alone where the handler writes to a database, and transactions alone where it writes to Kafka.',
+      'Options dedup and transactions conflict: Kafka would commit the offset before the ' + 'database commits the effect, so a crash in between would lose the effect. Use only ' + 'dedup if the handler writes to a database, and only transactions if it writes to ' + 'Kafka.',
       ['dedup', 'transactions'],
     );
   }
@@ -254,14 +321,14 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
     withMethods('offsets')(dedup, 'dedup');
     if (concurrency > 1) {
       throw new ConfigError(
-        'Options dedup and concurrency conflict: with commitOffsets the database would store the offset of a message while earlier ones are still worked on. Write handleBatch, or leave out concurrency or commitOffsets.',
+        'Options dedup and concurrency conflict: with commitOffsets, the database would ' + 'store an offset while earlier messages are still in progress. Use handleBatch, or ' + 'remove concurrency or commitOffsets.',
         ['dedup', 'concurrency'],
       );
     }
   }
   if (heartbeatIntervalMs * 2 > sessionTimeoutMs) {
     throw new ConfigError(
-      `Options heartbeatIntervalMs: ${heartbeatIntervalMs} and sessionTimeoutMs: ${sessionTimeoutMs} conflict: one lost heartbeat would cost the partitions. Write a third of sessionTimeoutMs or less.`,
+      `Options heartbeatIntervalMs: ${heartbeatIntervalMs} and sessionTimeoutMs: ` + `${sessionTimeoutMs} conflict: a single lost heartbeat would expire the session. Set ` + 'heartbeatIntervalMs to at most a third of sessionTimeoutMs.',
       ['heartbeatIntervalMs', 'sessionTimeoutMs'],
     );
   }
@@ -269,11 +336,12 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   const both = delays.find(({ topic }) => resolved.topics.includes(topic));
   if (both !== undefined) {
     throw new ConfigError(
-      `Options topics and onFailure conflict: "${both.topic}" is a delay topic, which is read anyway. Leave it out of topics.`,
+      `Options topics and onFailure conflict: "${both.topic}" is a retry topic, to which the ` + 'consumer subscribes automatically. Remove it from topics.',
       ['topics', 'onFailure'],
     );
   }
-  // By KIP-848 the broker sets the session's time, and the successor of a named member that died has to wait for its end.
+  // With KIP-848 the broker sets the session timeout, and the successor of a crashed static member
+  // has to wait for it to expire.
   const reliesOnClassic = options.sessionTimeoutMs !== undefined || options.groupInstanceId !== undefined;
   const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
   return { ...resolved, groupProtocol, delays, topics: [...resolved.topics, ...delays.map(({ topic }) => topic)] };

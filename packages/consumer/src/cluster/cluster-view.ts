@@ -8,7 +8,7 @@ import {
 import type { TopicPartition } from '../model/topic-partition.ts';
 
 export interface Leader {
-  /** -1 while there is none. */
+  /** -1 while the partition has no leader. */
   readonly brokerId: number;
   /** -1: unknown. */
   readonly epoch: number;
@@ -23,27 +23,30 @@ interface KnownTopic {
   readonly leaders: readonly Leader[];
 }
 
-/** What the cluster last said about the consumer's topics. A question never makes a topic. */
+/** Cached metadata of the consumer's topics. Its requests never auto-create a topic. */
 export class ClusterView {
   readonly #transport: ProtocolTransport;
   readonly #topics: ReadonlySet<string>;
   readonly #onUpdate: () => void;
-  /** The id that each of its own topics had when it was first heard of. */
+  /** The first topic ID seen for each subscribed topic. */
   readonly #firstIds = new Map<string, string>();
-  /** The partition count of each of its own topics at that time; 0 for one that did not exist. */
+  /** The first partition count seen for each subscribed topic; 0 if it did not exist. */
   readonly #firstCounts = new Map<string, number>();
   #known: ReadonlyMap<string, KnownTopic> = new Map();
   #refreshing: Promise<void> | null = null;
   #groupTopics: readonly string[] = [];
 
-  /** `onAnswer`: leaders may have moved, and topics have been made again. */
+  /**
+   * `onUpdate` is called after each refresh: leaders may have moved, and topics may have been
+   * recreated.
+   */
   constructor(transport: ProtocolTransport, topics: readonly string[], onUpdate: () => void = () => {}) {
     this.#transport = transport;
     this.#topics = new Set(topics);
     this.#onUpdate = onUpdate;
   }
 
-  /** Asks for all topics. Who asks meanwhile waits for the same answer. */
+  /** Requests metadata for all topics. Concurrent callers share one request. */
   refresh(): Promise<void> {
     this.#refreshing ??= this.#request([...new Set([...this.#topics, ...this.#groupTopics])])
       .then((known) => {
@@ -61,7 +64,7 @@ export class ClusterView {
     this.#groupTopics = [...groupTopics];
   }
 
-  /** -1: nobody leads it, as far as is known. */
+  /** -1 if no leader is known. */
   leaderOf(partition: TopicPartition): number {
     return this.leaderAndEpochOf(partition).brokerId;
   }
@@ -74,13 +77,16 @@ export class ClusterView {
     return this.#known.get(topic)?.topicId;
   }
 
-  /** Whether another topic had this name before. */
+  /** Whether the topic was deleted and recreated since the consumer started. */
   wasRecreated(topic: string): boolean {
     const topicId = this.topicIdOf(topic);
     return topicId !== undefined && topicId !== this.#firstIds.get(topic);
   }
 
-  /** How many of the topic's partitions existed when this consumer started; `undefined` until a broker has said. */
+  /**
+   * How many of the topic's partitions existed when this consumer started; `undefined` until
+   * metadata has arrived.
+   */
   firstCountOf(topic: string): number | undefined {
     return this.wasRecreated(topic) ? 0 : this.#firstCounts.get(topic);
   }
@@ -98,37 +104,40 @@ export class ClusterView {
     const known = this.#known.get(topic);
     if (known === undefined || known.errorCode === protocolErrorCodes.NONE) return null;
     if (known.errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION)
-      return `There is no topic "${topic}": it was deleted, is still to be made, or its name is wrong.`;
+      return `Topic "${topic}" does not exist: it was deleted, has not been created yet, or its ` + 'name is wrong.';
     if (known.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED)
-      return `This user may not read the topic "${topic}": allow it (ACL Read on the topic).`;
-    return `The topic "${topic}" can't be read: the broker answered ${protocolErrorName(known.errorCode)}.`;
+      return `Not authorized to read topic "${topic}". Grant this user the Read ACL on the topic.`;
+    return `Cannot read topic "${topic}": the broker returned ${protocolErrorName(known.errorCode)}.`;
   }
 
-  /** Topics that can't be read, and why. */
+  /** Each subscribed topic, with the reason if it cannot be read. */
   get faults(): readonly { readonly topic: string; readonly fault: string | null }[] {
     return Array.from(this.#topics, (topic) => ({ topic, fault: this.faultOf(topic) }));
   }
 
-  /** Partitions of each topic, as last heard. A topic that does not exist has none. */
+  /** Cached partition counts; 0 for a topic that does not exist. */
   get partitionCounts(): ReadonlyMap<string, number> {
     return new Map([...this.#known].map(([topic, { leaders }]) => [topic, leaders.length]));
   }
 
-  /** The same, asked now, of topics that other members of the group may have beside ours. */
+  /** Fresh partition counts, also for topics that only other members subscribe to. */
   async countPartitions(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const known = await this.#requestOrCached([...new Set([...this.#topics, ...topics])]);
-    const silent = [...known].find(([, { errorCode }]) => !finalCodes.includes(errorCode));
-    // Partitions that are merely not known would be taken from those who have them.
-    if (silent !== undefined) {
+    const unresolved = [...known].find(([, { errorCode }]) => !finalCodes.includes(errorCode));
+    // Counting unknown partitions as missing would revoke them from their owners.
+    if (unresolved !== undefined) {
       throw new SendonceError(
-        `The partitions of "${silent[0]}" are not known: the broker answered ${protocolErrorName(silent[1].errorCode)}.`,
+        `Cannot get the partitions of topic "${unresolved[0]}": the broker returned ` + `${protocolErrorName(unresolved[1].errorCode)}.`,
         { code: 'TOPIC_UNKNOWN', retriable: true },
       );
     }
     return new Map(topics.map((topic) => [topic, known.get(topic)?.leaders.length ?? 0]));
   }
 
-  /** While no broker answers, what is known is good enough: nobody waits for partitions because others may have been added. */
+  /**
+   * Falls back to cached metadata, so that a failed request does not delay the assignment of known
+   * partitions.
+   */
   async #requestOrCached(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     try {
       this.#known = await this.#request(topics);
@@ -159,7 +168,7 @@ export class ClusterView {
   }
 }
 
-/** Answers that say how many partitions there are: none, where the topic isn't there or must not be read. */
+/** Results that settle the partition count, which is 0 for a missing or unauthorized topic. */
 const finalCodes: readonly number[] = [
   protocolErrorCodes.NONE,
   protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,

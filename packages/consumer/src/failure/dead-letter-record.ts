@@ -7,14 +7,15 @@ import { fieldOf, namedMessageOf } from '../model/thrown.ts';
 import { positionsAfter, positionsAgain, positionsBack, positionsHeader, positionsKept } from './earlier-positions.ts';
 
 /**
- * What headers that tell a message's story begin with: where it is parked, and where it waits to be tried again. They have different names, since
- * what failed in a parking topic still has to say, while it waits, from which topic it came there: its key belongs to that.
+ * Prefixes of the provenance headers in dead-letter and retry topics. They differ because a message
+ * consumed from a dead-letter topic can itself go to a retry topic, and must then name both
+ * origins: its deduplication key is scoped to the topic it was read from.
  */
 const parkedPrefix = 'parked-';
 export const delayedPrefix = 'delayed-';
-/** Enough for a person to see what it was. */
+/** Long enough to identify the error. */
 const errorTextMax = 1_000;
-/** How often a message came back from where it was parked. It stays when the message is parked again. */
+/** Counts a message's redrives. It is kept when the message is dead-lettered again. */
 const returnedTimes = 'returned-times';
 
 export interface Origin {
@@ -27,10 +28,13 @@ export interface TopicState {
   readonly topicId: string | undefined;
 }
 
-/** Where a message lies, or first lay. */
+/** A message's current or original position. */
 type Place = Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'timestamp'>;
 
-/** Where a message first lay. It says so itself when it comes from a delay topic; elsewhere whoever wrote it could say anything. */
+/**
+ * A message's original position. Headers are trusted only in a retry topic; elsewhere any producer
+ * could forge them.
+ */
 function firstPlaceOf(message: ConsumerMessage, delays: readonly DelayTopic[]): Place {
   if (!delays.some(({ topic }) => topic === message.topic)) return message;
   const origin = originIn(message, delayedPrefix);
@@ -40,14 +44,17 @@ function firstPlaceOf(message: ConsumerMessage, delays: readonly DelayTopic[]): 
   return { ...origin, offset: BigInt(offset), timestamp };
 }
 
-/** Writes a message that failed to `topic`. Resolves when that is acknowledged, or committed where there are transactions. */
+/**
+ * Writes a failed message to `topic`. Resolves once it is acknowledged, or committed if
+ * transactions are used.
+ */
 export async function moveTo(topic: string, failure: Failure, producer: ParkingProducer): Promise<void> {
   const record = movedRecord(topic, failure);
   if (failure.move === undefined) await producer.send(record);
   else await failure.move(record);
 }
 
-/** The message itself, and headers that say where it came from and why it is there. */
+/** The message with added headers for its origin and its error. */
 function movedRecord(topic: string, failure: Failure): MovedRecord {
   const { message, error, attempt, groupId, delays } = failure;
   const from = firstPlaceOf(message, delays);
@@ -73,12 +80,15 @@ function movedRecord(topic: string, failure: Failure): MovedRecord {
   return { topic, key: message.key, value: message.value, headers };
 }
 
-/** Where a parked message came from; `null` when its headers don't say. */
+/** The origin of a dead-lettered message; `null` if its headers do not name one. */
 export function originOf(message: ConsumerMessage): Origin | null {
   return originIn(message, parkedPrefix);
 }
 
-/** Where a message in a delay topic came from. Its headers have no topic id: `topicIdOf` gives the present one. */
+/**
+ * The origin of a message in a retry topic. Its headers have no topic ID, so `topicIdOf` supplies
+ * the current one.
+ */
 export function delayedFrom(
   message: ConsumerMessage,
   topicIdOf: (topic: string) => string | undefined,
@@ -108,7 +118,7 @@ function numberIn({ headers }: ConsumerMessage, name: string): number | null {
   return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
 }
 
-/** The message as it was before it was parked, but for a count of its returns and its earlier position. */
+/** The record to redrive: the original message, plus its redrive count and earlier position. */
 export function recordBack(message: ConsumerMessage, origin: Origin, { partitions, topicId }: TopicState): MovedRecord {
   const { key, value, headers } = message;
   const positions = positionsBack(
@@ -122,7 +132,7 @@ export function recordBack(message: ConsumerMessage, origin: Origin, { partition
   );
   return {
     topic: origin.topic,
-    // A topic that was made again may have fewer.
+    // A recreated topic may have fewer partitions.
     partition: origin.partition < partitions ? origin.partition : undefined,
     key,
     value,
@@ -130,7 +140,7 @@ export function recordBack(message: ConsumerMessage, origin: Origin, { partition
   };
 }
 
-/** The same message once more, behind the others of its partition. */
+/** A copy of the message for the end of its own partition. */
 export function recordAgain(message: ConsumerMessage, topicId: string | undefined): MovedRecord {
   const { topic, partition, key, value, headers } = message;
   const own = headers.filter(([name]) => name !== positionsHeader);

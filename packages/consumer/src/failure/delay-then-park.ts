@@ -8,13 +8,17 @@ import { moveTo } from './dead-letter-record.ts';
 
 export interface DelayThenParkOptions {
   /**
-   * Where a message goes after its first failure, after its second, and so on: `[{ topic: 'payments.retry-10s', afterMs: 10_000 }]`. The topics
-   * must exist, keep messages for longer than that, and belong to this group alone. The consumer reads them, too.
+   * The retry topics for a message's first failure, its second, and so on: `[{ topic:
+   * 'payments.retry-10s', afterMs: 10_000 }]`. They must exist, retain messages for longer than
+   * `afterMs`, and be used by this group only. The consumer subscribes to them.
    */
   readonly delays: readonly DelayTopic[];
-  /** Writes messages there. An idempotent one, so that each is moved once. */
+  /**
+   * Writes to the retry and dead-letter topics. Use an idempotent producer, so that each message is
+   * written once.
+   */
   readonly producer: ParkingProducer;
-  /** The topic for what failed after the last delay, too. It must exist. */
+  /** The dead-letter topic, for messages that also fail after the last delay. It must exist. */
   readonly topic: string;
 }
 
@@ -22,22 +26,23 @@ const readers: FieldReaders<DelayThenParkOptions> = {
   delays: (given, field) => {
     const delays = delayTopics(given, field);
     if (delays.length > 0) return delays;
-    throw new ConfigError(`${field} is empty: name a topic, or write retryThenPark.`, [field]);
+    throw new ConfigError(`${field} is empty. List at least one retry topic, or use retryThenPark.`, [field]);
   },
   producer: withMethods('send'),
   topic: text,
 };
 
 /**
- * Moves a message that failed to a delay topic, from which it is tried again later, and parks it after the last one; at once when it throws an
- * {@link UnprocessableError}. Its partition goes on as soon as that is acknowledged, so that later messages are handled before it: for where speed
- * counts and order doesn't.
- * @throws {ConfigError} for options that make no sense.
+ * A failure policy with retry topics ("delay") and a dead-letter topic ("park"). A failed message
+ * goes to each retry topic in turn and then to the dead-letter topic; an {@link UnprocessableError}
+ * sends it there at once. Its partition continues as soon as the write is acknowledged, so later
+ * messages overtake it: use this when throughput matters more than order.
+ * @throws {ConfigError} for invalid options.
  */
 export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
   const { delays, producer, topic } = readOptions('delayThenPark', options, readers);
   if (delays.some((delay) => delay.topic === topic)) {
-    throw new ConfigError(`Options topic and delays both name "${topic}": what is parked there would be tried again.`, [
+    throw new ConfigError(`Options topic and delays both name "${topic}", so dead-lettered messages would be ` + 'retried. Use a separate dead-letter topic.', [
       'topic',
       'delays',
     ]);
@@ -46,7 +51,7 @@ export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
     const delay = failure.error instanceof UnprocessableError ? undefined : delays[failure.attempt - 1];
     if (delay !== undefined && !failure.delays.some((read) => read.topic === delay.topic)) {
       throw new ConfigError(
-        `Nobody would read "${delay.topic}": the function in onFailure needs the property delays of delayThenPark's.`,
+        `The consumer is not subscribed to retry topic "${delay.topic}". Copy the delays ` + 'property of the delayThenPark policy to the function passed as onFailure.',
         ['onFailure'],
       );
     }

@@ -29,7 +29,10 @@ export function positionsAgain(message: ConsumerMessage, topicId: string | undef
   return headerOf(withOwnPosition(message, topicId), `;${digestOf(message)}`);
 }
 
-/** The header for a message that returns to `topic`. `parkedFrom` is for one that was parked without this header. */
+/**
+ * The header for a message that is redriven to `topic`. `parkedFrom` is for one that was
+ * dead-lettered without this header.
+ */
 export function positionsBack(message: ConsumerMessage, topic: string, parkedFrom: LogPosition | null): Headers {
   const { entries } = read(message);
   const kept = entries.slice(0, entries.findLastIndex((entry) => entry.topic === topic) + 1);

@@ -3,7 +3,10 @@ import { fieldOf } from '../model/thrown.ts';
 
 const isDuration = (value: unknown): value is number => typeof value === 'number' && value >= 0;
 
-/** What a failure policy returned, or `null` if that is no verdict. Only an explicit outcome lets a partition move past a record. */
+/**
+ * Validates what a failure policy returned; `null` if it is invalid. Only an explicit outcome lets
+ * a partition move past a record.
+ */
 export function readVerdict(returned: unknown): Verdict | null {
   const outcome = fieldOf(returned, 'outcome');
   if (outcome === 'parked' || outcome === 'skipped') return { outcome };

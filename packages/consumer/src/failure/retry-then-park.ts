@@ -14,11 +14,18 @@ import { retryBackoff } from '../time/backoff.ts';
 import { moveTo } from './dead-letter-record.ts';
 
 export interface RetryThenParkOptions extends RetryBackoff {
-  /** How often a message is tried before it is parked. Default 10: with the default pauses that takes 50 s, so that a restart of what it needs parks nothing. */
+  /**
+   * Attempts before a message is dead-lettered. With the default backoff, 10 attempts take 50 s,
+   * which outlasts a restart of a dependency.
+   * @defaultValue `10`
+   */
   readonly attempts?: number | undefined;
-  /** Writes it there. An idempotent one, so that it is parked once. */
+  /**
+   * Writes to the dead-letter topic. Use an idempotent producer, so that each message is written
+   * once.
+   */
   readonly producer: ParkingProducer;
-  /** The topic for what could not be handled. It must exist. */
+  /** The dead-letter topic. It must exist. */
   readonly topic: string;
 }
 
@@ -31,9 +38,11 @@ const readers: FieldReaders<Resolved<RetryThenParkOptions>> = {
 };
 
 /**
- * Tries a message `attempts` times in place, one that throws an {@link UnprocessableError} once, and then writes it to another topic, with
- * headers that say where it came from and why. Its partition goes on once that is acknowledged; while it isn't, it waits.
- * @throws {ConfigError} for options that make no sense.
+ * A failure policy with a dead-letter topic (DLQ; "park" means dead-letter). Tries a message
+ * `attempts` times in place, or once if it throws an {@link UnprocessableError}, then writes it to
+ * `topic` with headers for its origin and its error. The partition is blocked until that write is
+ * acknowledged.
+ * @throws {ConfigError} for invalid options.
  */
 export function retryThenPark(options: RetryThenParkOptions): FailurePolicy {
   const { attempts, producer, topic, ...backoff } = readOptions('retryThenPark', options, readers);

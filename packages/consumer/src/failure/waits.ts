@@ -3,20 +3,20 @@ import type { Failure, FailurePolicy, Verdict } from '../model/failure-policy.ts
 import type { ConsumerMessage } from '../model/message.ts';
 import { backoffMs } from '../time/backoff.ts';
 
-/** Why a message has to wait, and how often that was so. */
+/** Why a message is waiting, and how often it has had to. */
 interface Wait {
   readonly error: unknown;
   readonly count: number;
-  /** The attempt that came to nothing last. */
+  /** The last attempt that had to wait. */
   readonly attempt: number;
 }
 
-/** What is back should soon be used again. */
+/** Short, so that consumption resumes soon after an outage. */
 const longestWaitMs = 5_000;
 
 /**
- * Messages that wait for something which is no fault of theirs, nor of their handler: a database that is away, say. That counts as no try, and is
- * nothing that a failure policy may decide.
+ * Tracks messages that wait because of an outage, such as an unavailable database. A wait does not
+ * count as an attempt and never reaches the failure policy.
  */
 export class Waits {
   readonly #runtime: Runtime;
@@ -30,14 +30,15 @@ export class Waits {
     this.#waits.set(message, { error, count: this.#countOf(message) + 1, attempt });
   }
 
-  /** Which try of its handler the `attempt` is. */
+  /** The attempt number, not counting waits. */
   triesOf(message: ConsumerMessage, attempt: number): number {
     return attempt - this.#countOf(message);
   }
 
   /**
-   * A batch whose first message had to wait just now is halved down to that one, which then waits by itself: nothing is tried on the way.
-   * @throws what it waits for.
+   * If a batch's first message has just had to wait, the batch is bisected down to that message
+   * without calling the handler.
+   * @throws the error that the message is waiting on.
    */
   passOn(first: ConsumerMessage, attempt: number): void {
     const wait = this.#waits.get(first);

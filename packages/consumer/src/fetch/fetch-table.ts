@@ -1,10 +1,10 @@
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 
 /**
- * - `take`: there is something, or nothing new.
- * - `find-leader`: another broker leads the partition, or nobody does; ask for metadata.
- * - `find-offset`: the offset is not in the log.
- * - `again`: after a pause.
+ * - `take`: success, with or without records.
+ * - `find-leader`: the leader has moved or there is none; refresh metadata.
+ * - `find-offset`: the offset is out of range.
+ * - `again`: retry after a backoff.
  */
 export type FetchAction = 'take' | 'find-leader' | 'find-offset' | 'again';
 
@@ -35,11 +35,11 @@ const fetchActions: ReadonlyMap<number, FetchAction> = new Map<number, FetchActi
   [UNKNOWN_TOPIC_OR_PARTITION, 'find-leader'],
   [UNKNOWN_TOPIC_ID, 'find-leader'],
   [INCONSISTENT_TOPIC_ID, 'find-leader'],
-  // Metadata says then what is wrong, and when it is mended.
+  // Metadata then shows the cause, and when it is fixed.
   [TOPIC_AUTHORIZATION_FAILED, 'find-leader'],
 ]);
 
-/** What to do about a broker's answer for one partition. An error that nobody knows may pass. */
+/** The action for a partition's error code in a Fetch response. Unknown errors are retried. */
 export function fetchActionFor(errorCode: number): FetchAction {
   return fetchActions.get(errorCode) ?? 'again';
 }

@@ -33,23 +33,28 @@ type FetchPartitionResponse = ReturnType<
 
 type RequestOptions = Pick<ProtocolRequestOptions, 'timeoutMs' | 'connection'>;
 
-/** A request waits at the broker for records that long. */
+/** How long the broker may hold a fetch (`fetch.max.wait.ms`). */
 const longPollMs = 500;
-/** Shorter while other partitions may want to be asked for on the same connection. */
+/** Used while other partitions may need the same connection. */
 const shortPollMs = 50;
-/** Two requests to a broker: what ran dry need not wait for one that waits for others. */
+/** Two fetches per broker, so that a drained partition need not wait for another's long poll. */
 const lanesPerBroker = 2;
-/** Of all partitions together: more in one piece has left the processor's cache when it is read. */
+/**
+ * For all partitions together: a larger response has left the CPU cache by the time it is decoded.
+ */
 const responseBytesMax = 8 * 1024 * 1024;
-/** The most that is fetched ahead of one partition. More makes nothing faster. */
+/** The prefetch limit per partition. More does not raise throughput. */
 const aheadBytesMax = 8 * 1024 * 1024;
 const longestPauseMs = 1_000;
-/** From the next one on a fetch names topics by their ids, so that the log of a topic made again is not taken for the old one's. */
+/** Later versions name topics by ID, so that a recreated topic is not mistaken for the old one. */
 const lastVersionWithNames = 12;
 const newestVersion = 18;
-/** A leader that moves is nobody's concern for so long. */
+/** Errors that end sooner, as in a leader change, are not reported. */
 const graceMs = 5_000;
-/** Who owes an answer for longer may not lead any more, as a broker that is frozen. */
+/**
+ * If a response is this late, metadata is refreshed: the broker may be frozen and no longer the
+ * leader.
+ */
 const lateAfterMs = 1_000;
 /** A leader in an earlier epoch than the position is taken to be stale for so many tries. After that, the epoch is taken to be another log's. */
 const staleLeaderTries = 30;
@@ -60,8 +65,8 @@ interface BrokerState {
 }
 
 /**
- * Fetches ahead for every partition whose buffer has room, from the broker that leads it (rule H7). A partition that can't be fetched waits
- * until metadata was asked for anew, and holds up no other.
+ * Prefetches from its leader for every partition whose buffer has room (rule H7). A partition whose
+ * fetch fails waits for a metadata refresh and does not block the others.
  */
 export class Fetcher {
   readonly #transport: ProtocolTransport;
@@ -73,13 +78,13 @@ export class Fetcher {
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
   readonly #brokers = new Map<number, BrokerState>();
-  /** Partitions that failed, and how often in a row. */
+  /** Consecutive failures per partition. */
   readonly #failures = new Map<Partition, number>();
-  /** Of these it isn't known who leads them. */
+  /** Partitions whose leader is unknown. */
   readonly #needsMetadata = new Set<Partition>();
-  /** By partition, also of those that were given up: a group takes away the partitions of a topic that is deleted. */
+  /** By partition name. Includes revoked partitions, since deleting a topic revokes them. */
   readonly #topicIds = new Map<string, string>();
-  /** Counts answers that had something. */
+  /** Counts responses that contained records. */
   #fills = 0;
   #isFindingLeaders = false;
   #isScheduled = false;
@@ -104,7 +109,10 @@ export class Fetcher {
     this.#alarm = new Alarm(runtime);
   }
 
-  /** Something changed: partitions, their buffers, who leads them. Many changes of a turn are one look. */
+  /**
+   * Call when partitions, their buffers or their leaders change. Calls in one event-loop turn are
+   * coalesced.
+   */
   wake(): void {
     if (this.#isScheduled || this.#isClosed) return;
     this.#isScheduled = true;
@@ -119,7 +127,10 @@ export class Fetcher {
     this.#alarm.ring();
   }
 
-  /** A partition is fetched while it has less than that in memory, and asked for as much: so it never has more than twice that, and a batch. */
+  /**
+   * Both the buffer level below which a partition is fetched and the fetch size, so a buffer never
+   * exceeds twice this plus one batch.
+   */
   get #halfShareBytes(): number {
     const shareBytes = Math.min(aheadBytesMax, this.#options.fetchAheadBytes / this.#partitions.size);
     return Math.max(1, Math.floor(shareBytes / 2));
@@ -143,7 +154,8 @@ export class Fetcher {
       if (others === undefined) fetchable.set(leader, [partition]);
       else others.push(partition);
     }
-    // The broker fills its answer in the order in which it was asked: who got something last comes last.
+    // The broker fills its response in request order, so the most recently served partition goes
+    // last.
     for (const [brokerId, partitions] of fetchable)
       void this.#fetch(
         brokerId,
@@ -152,18 +164,19 @@ export class Fetcher {
     if (this.#needsMetadata.size > 0) void this.#findLeaders();
   }
 
-  /** An answer of a broker that leads it no more needs not be waited for. */
+  /** A pending fetch from a former leader is not waited for. */
   #isInFlight({ inFlightBroker }: Partition, leader: number): boolean {
     return inFlightBroker !== null && (inFlightBroker === leader || leader < 0);
   }
 
-  /** A topic that was made again under its name begins anew: in its log the old offsets are other messages. */
+  /** A recreated topic is read from its beginning: the old offsets mean nothing in its log. */
   #compareTopic(partition: Partition): void {
     const topicId = this.#cluster.topicIdOf(partition.topic);
     if (topicId === undefined || topicId === partition.topicId) return;
     const lastId = this.#topicIds.get(partition.name) ?? topicId;
     this.#topicIds.set(partition.name, topicId);
-    // One that was just taken begins where the group says: another member may have read the new topic meanwhile.
+    // A newly assigned partition starts at the group's offset: another member may already have read
+    // the new topic.
     if (partition.topicId === undefined) partition.topicId = topicId;
     else partition.startOver(topicId);
     if (lastId === topicId) return;
@@ -246,7 +259,7 @@ export class Fetcher {
     }
     const { last } = partition.epochs;
     if (last > leader.epoch && (this.#failures.get(partition) ?? 0) < staleLeaderTries) {
-      const reason = `The position is of leader epoch ${last}, but broker ${leader.brokerId} leads in epoch ${leader.epoch}.`;
+      const reason = `The position has leader epoch ${last}, but the leader, broker ${leader.brokerId}, is ` + `in epoch ${leader.epoch}.`;
       this.#failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
     } else partition.epochs = new LeaderEpochs(-1);
   }
@@ -304,7 +317,7 @@ export class Fetcher {
     return broker;
   }
 
-  /** Then nothing else could want that connection meanwhile, but what runs dry. */
+  /** If so, no other partition can need the connection during a long poll. */
   #isEverythingOf(brokerId: number, partitions: readonly Partition[]): boolean {
     let led = 0;
     for (const partition of this.#partitions.values()) if (this.#leaderOf(partition).brokerId === brokerId) led++;
@@ -332,7 +345,7 @@ export class Fetcher {
   }
 
   #take(partition: Partition, from: number, response: FetchPartitionResponse): void {
-    // It was given up, or set elsewhere, while the request was on its way.
+    // It was revoked, or moved by a seek, while the request was in flight.
     if (partition.state !== 'running' || partition.fetchOffset !== from) return;
     const action = fetchActionFor(response.errorCode);
     if (action === 'find-offset') {
@@ -362,7 +375,7 @@ export class Fetcher {
   }
 
   #refused(partition: Partition, errorCode: number): void {
-    const reason = this.#cluster.faultOf(partition.topic) ?? `The broker answered ${protocolErrorName(errorCode)}.`;
+    const reason = this.#cluster.faultOf(partition.topic) ?? `The broker returned ${protocolErrorName(errorCode)}.`;
     this.#failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
   }
 
@@ -372,20 +385,23 @@ export class Fetcher {
     this.#errors.failed(fetchingPlaceOf(partition), error, graceMs);
   }
 
-  /** It is asked for again after a pause, and after it was asked who leads it. */
+  /** Fetches the partition again after a backoff and a metadata refresh. */
   #postpone(partition: Partition): void {
     this.#failures.set(partition, (this.#failures.get(partition) ?? 0) + 1);
     this.#needsMetadata.add(partition);
     partition.validatedBy = null;
   }
 
-  /** After a pause that grows with the failures, so that a partition without a leader costs next to nothing. */
+  /**
+   * Refreshes metadata with exponential backoff, so that a leaderless partition costs almost
+   * nothing.
+   */
   async #findLeaders(): Promise<void> {
     if (this.#isFindingLeaders) return;
     this.#isFindingLeaders = true;
     const failures = Math.max(0, ...[...this.#needsMetadata].map((partition) => this.#failures.get(partition) ?? 0));
     await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
-    // The broker that is asked may be frozen, too. Meanwhile the leaders that are known are tried again.
+    // The broker that serves metadata may be frozen too. Meanwhile the known leaders are retried.
     if (!this.#isClosed) await within(lateAfterMs, this.#refresh(), this.#runtime);
     for (const partition of this.#needsMetadata) {
       const isLed = this.#cluster.leaderOf(partition) >= 0;
@@ -409,7 +425,7 @@ export class Fetcher {
     return this.#partitions.get(partition.name) === partition;
   }
 
-  /** What fails with it is its next owner's concern. */
+  /** A revoked partition's errors are left to its next owner. */
   #forget(partition: Partition): void {
     this.#failures.delete(partition);
     this.#needsMetadata.delete(partition);
@@ -417,7 +433,7 @@ export class Fetcher {
   }
 
   #noLeader(partition: Partition): void {
-    const reason = this.#cluster.faultOf(partition.topic) ?? `No broker leads ${partition.name}.`;
+    const reason = this.#cluster.faultOf(partition.topic) ?? `Partition ${partition.name} has no leader.`;
     this.#failed(partition, new SendonceError(reason, { code: 'NO_LEADER', retriable: true }));
   }
 }

@@ -14,7 +14,10 @@ export interface AbortedTransaction {
 
 /** In a control record's key: version, then type. */
 const abortMarker = 0;
-/** Behind the record's length, attributes, two deltas and the key's length, a byte each in a marker. */
+/**
+ * After the record's length, attributes, two deltas and key length, which take one byte each in a
+ * marker.
+ */
 const markerTypeAt = batchHeaderBytes + 5 + 2;
 
 /** Compaction may have left a marker's batch without its record. */
@@ -25,13 +28,14 @@ function endsInAbort(records: Buffer, at: number, { recordCount }: RecordBatchHe
 }
 
 /**
- * Cuts what was fetched into batches, and says which are silent: markers of transactions, and the records of those that were aborted (rule
- * H6). The last batch may be cut off by the broker: it comes again.
+ * Splits fetched bytes into batches and flags those to skip: transaction markers and aborted
+ * records (rule H6). A partial last batch is dropped and fetched again.
  *
- * `named` are the transactions that were aborted, as the answer names them. One of them lasts from its first offset to its marker.
+ * `named` is the response's list of aborted transactions. Each spans from its first offset to its
+ * marker.
  */
 export function splitBatches(records: Buffer, named: readonly AbortedTransaction[]): FetchedBatch[] {
-  // Kafka names them in the order of their first offsets. Not every broker that speaks its protocol does.
+  // Kafka sorts them by first offset, but not every compatible broker does.
   const aborted = named.toSorted((one, other) => Number(one.firstOffset - other.firstOffset));
   const batches: FetchedBatch[] = [];
   const open = new Set<bigint>();
@@ -41,7 +45,7 @@ export function splitBatches(records: Buffer, named: readonly AbortedTransaction
     const end = at + header.batchLength + batchLengthOverheadBytes;
     if (end > records.length || end <= at) break;
     const baseOffset = Number(header.baseOffset);
-    // Formats of before 2017 have other fields there. Who reads the batch says so.
+    // Message formats 0 and 1 have other fields there. The batch reader reports them.
     const nextOffset = baseOffset + (header.magic === recordBatchMagic ? header.lastOffsetDelta : 0) + 1;
     for (; nextAborted < aborted.length && aborted[nextAborted]!.firstOffset < nextOffset; nextAborted++)
       open.add(aborted[nextAborted]!.producerId);

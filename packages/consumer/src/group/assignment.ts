@@ -1,42 +1,48 @@
 import { SendonceError } from '@sendonce/producer-core/transport';
 import type { TopicPartition } from '../model/topic-partition.ts';
 
-/** A member of the group, as the one that deals the partitions sees it. */
+/** A group member, as the assignor sees it. */
 export interface Subscriber {
   readonly memberId: string;
   readonly topics: readonly string[];
-  /** What it has and would like to keep. */
+  /** Its current partitions, which a sticky assignment preserves. */
   readonly owned: readonly TopicPartition[];
-  /** The generation in which it got that; -1 where it doesn't say. */
+  /** The generation in which it got them; -1 if unknown. */
   readonly generation: number;
 }
 
 /**
- * Ways to deal partitions, the preferred one first. Kafka's own clients know `cooperative-sticky` and `range`, kafkajs `RoundRobinAssigner`: so
- * a group can pass from their members to ours while both are in it (rule H5).
+ * Supported assignors, in order of preference. Java clients know `cooperative-sticky` and `range`,
+ * and KafkaJS `RoundRobinAssigner`, so a group can migrate with a rolling restart (rule H5).
  */
 export const protocolNames = ['cooperative-sticky', 'range', 'RoundRobinAssigner'] as const;
 
-/** Whether members go on with what they have while the group is dealt anew. With the others they give up everything first. */
+/**
+ * Whether members keep their partitions during a rebalance. Eager protocols revoke everything
+ * first.
+ */
 export function isCooperative(protocol: string | null): boolean {
   return protocol === 'cooperative-sticky';
 }
 
-/** Members times partitions: more than any group has, and dealt in a second. */
+/** Limit on members × partitions: larger than any real group, and assigned within a second. */
 const largestGroup = 20_000_000;
-/** What a member costs beside that, in partitions. */
+/** The fixed cost of a member, in partitions. */
 const memberCost = 1_000;
-/** A step looks at one member, or at one topic of two. Members that read the same need half of them at most, and others may stay a little uneven. */
+/**
+ * Bounds the balancing. A step examines one member, or one topic of a pair. Identical subscriptions
+ * need at most half of these; others may stay slightly uneven.
+ */
 const evenOutSteps = 2 * largestGroup;
 
 /**
- * Nothing else happens in the process while a group is dealt, and who takes part in it is what a broker says.
+ * Assignment blocks the event loop, and its input comes from the broker, so its size is bounded.
  * @throws {SendonceError} `GROUP_TOO_LARGE`
  */
 export function checkGroupSize(members: number, partitions: number): void {
   if (members * (partitions + memberCost) <= largestGroup) return;
   throw new SendonceError(
-    `The group is too large to be dealt: it has ${members} members, for ${partitions} partitions. Spread its topics over several groups; or somebody invents members.`,
+    `Cannot assign ${partitions} partitions to ${members} members: size limit exceeded. ` + "Split the topics across groups, or check the coordinator's member list.",
     { code: 'GROUP_TOO_LARGE', retriable: true },
   );
 }
@@ -44,7 +50,7 @@ export function checkGroupSize(members: number, partitions: number): void {
 class Share {
   readonly subscriber: Subscriber;
   readonly #topics: ReadonlySet<string>;
-  /** With a number that grows, by which it is known what came last. */
+  /** `nth` records the order in which partitions were added. */
   readonly #byTopic = new Map<string, { readonly partition: TopicPartition; readonly nth: number }[]>();
   #size = 0;
   #nth = 0;
@@ -58,7 +64,7 @@ class Share {
     return this.#size;
   }
 
-  /** Of which it has partitions. */
+  /** The number of topics of which it has partitions. */
   get topicCount(): number {
     return this.#byTopic.size;
   }
@@ -79,7 +85,10 @@ class Share {
     this.#size++;
   }
 
-  /** What came last and the other one takes: it is the least likely to be anybody's by now. Returns whether there was such a partition. */
+  /**
+   * Moves the most recently added partition that `other` subscribes to, which is the least likely
+   * to be owned already. Returns whether there was one.
+   */
   giveOne(other: Share): boolean {
     let last = -1;
     let from: string | null = null;
@@ -100,7 +109,7 @@ class Share {
 
 type OwnerOf = (partition: TopicPartition) => Subscriber | undefined;
 
-/** Who has each partition now. Two may claim one, when one of them was away for a while: the later generation is right. */
+/** The current owner of each partition. If two members claim one, the later generation wins. */
 function ownersOf(subscribers: readonly Subscriber[], partitionCounts: ReadonlyMap<string, number>): OwnerOf {
   const owners = new Map(Array.from(partitionCounts, ([topic, count]) => [topic, new Array<Subscriber>(count)]));
   for (const subscriber of subscribers) {
@@ -114,7 +123,7 @@ function ownersOf(subscribers: readonly Subscriber[], partitionCounts: ReadonlyM
   return ({ topic, partition }) => owners.get(topic)?.[partition];
 }
 
-/** As evenly as can be, and with as few moves as that allows. */
+/** Balances the assignment with as few moves as possible. */
 function assignSticky(shares: readonly Share[], partitions: readonly TopicPartition[], ownerOf: OwnerOf): void {
   const byMember = new Map(shares.map((share) => [share.subscriber.memberId, share]));
   const free: TopicPartition[] = [];
@@ -132,7 +141,10 @@ function assignSticky(shares: readonly Share[], partitions: readonly TopicPartit
   for (let left = evenOutSteps, steps = 1; steps > 0 && left > 0; left -= steps) steps = moveOne(shares);
 }
 
-/** Moves a partition from a member to one that has two fewer or less. Returns how many steps that took, and 0 when there is no such pair. */
+/**
+ * Moves a partition to a member that has at least two fewer. Returns the steps taken, or 0 if there
+ * is no such pair.
+ */
 function moveOne(shares: readonly Share[]): number {
   const mostLoaded = [...shares].sort((one, other) => other.size - one.size);
   const leastLoaded = mostLoaded.toReversed();
@@ -147,7 +159,10 @@ function moveOne(shares: readonly Share[]): number {
   return 0;
 }
 
-/** Each topic by itself: its partitions in as many neighbouring pieces as it has subscribers, the first ones larger where it doesn't add up. */
+/**
+ * Range assignment: each topic is split into contiguous ranges, and the first subscribers get the
+ * remainder.
+ */
 function assignRanges(shares: readonly Share[], partitions: readonly TopicPartition[]): void {
   for (const [topic, ofTopic] of Map.groupBy(partitions, (partition) => partition.topic)) {
     const subscribed = shares.filter((share) => share.subscribesTo(topic));
@@ -162,10 +177,10 @@ function assignRanges(shares: readonly Share[], partitions: readonly TopicPartit
 }
 
 /**
- * Deals the partitions of the group's topics among its members. The same members and partitions give the same result.
+ * Assigns the group's partitions to its members, deterministically.
  *
- * Cooperatively, what one member has and another one shall get is given to nobody yet: its owner lets go of it first, and then the group is
- * dealt once more.
+ * With a cooperative protocol, a partition that changes owner stays unassigned until its owner has
+ * revoked it and a second rebalance follows.
  * @throws {SendonceError} `GROUP_TOO_LARGE`
  */
 export function assignPartitions(

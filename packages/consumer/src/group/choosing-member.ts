@@ -6,8 +6,9 @@ import { groupActionFor } from './group-errors.ts';
 import { GroupError, type GroupMember, type GroupProtocol, type MemberState } from './group-member.ts';
 
 /**
- * A member by KIP-848 where the broker has it, and by the classic protocol elsewhere (rule H5). It also joins classic members in their way: the
- * first that speaks KIP-848 would turn the group over for all of them. Once classic, it stays so.
+ * Uses KIP-848 where the broker supports it, and otherwise the classic protocol (rule H5). A group
+ * with classic members is joined as classic, since the first KIP-848 member would convert the whole
+ * group. It never switches back from classic.
  */
 export class ChoosingMember implements GroupMember {
   readonly #coordinator: Coordinator;
@@ -65,7 +66,7 @@ export class ChoosingMember implements GroupMember {
       return await this.#chosen.join(owned, loseAll);
     } catch (error) {
       if (!this.#needsClassic(error)) throw error;
-      if (owned.length > 0) loseAll('the group’s broker no longer deals partitions itself (KIP-848).');
+      if (owned.length > 0) loseAll('the coordinator no longer supports the consumer group protocol (KIP-848).');
       this.#chosen = this.#classic;
       return this.join([], loseAll);
     }
@@ -75,7 +76,7 @@ export class ChoosingMember implements GroupMember {
     try {
       return await this.#chosen.heartbeat(owned);
     } catch (error) {
-      // KIP-848 was switched off under it. The next round hears the same, and changes over.
+      // KIP-848 was disabled on the broker. The next join gets the same error and falls back.
       if (this.#needsClassic(error)) return true;
       throw error;
     }
@@ -92,8 +93,9 @@ export class ChoosingMember implements GroupMember {
   }
 
   /**
-   * DescribeGroups knows classic groups alone. Where it is refused, joining is refused too, and says why.
-   * @throws {GroupError} while the coordinator can't tell.
+   * DescribeGroups reports only classic groups. If it is denied, the join is denied too and reports
+   * why.
+   * @throws {GroupError} while the coordinator is unavailable.
    */
   async #hasClassicMembers(): Promise<boolean> {
     const { body } = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });

@@ -13,8 +13,8 @@ import {
 } from './member-messages.ts';
 
 /**
- * The group answers when every member is there. Who asks again meanwhile keeps its place, and who asks again after an answer that got lost has it
- * at once: so nobody waits for long.
+ * The coordinator responds once all members have joined. A repeated request keeps the member's
+ * place, and recovers a lost response at once, so this can be short.
  */
 const joinTimeoutMs = 10_000;
 
@@ -30,19 +30,21 @@ function isComputedFor(topics: readonly string[], { basis }: Assignment): boolea
   return before.size === topics.length && topics.every((topic) => before.has(topic));
 }
 
-/** A member of a group by the classic protocol: joins, learns or deals the partitions, says that it lives, leaves. */
+/**
+ * A group member that uses the classic protocol: JoinGroup, SyncGroup, Heartbeat and LeaveGroup.
+ */
 export class ClassicMember implements GroupMember {
   readonly groupProtocol = 'classic';
   readonly confirms = false;
   readonly #coordinator: Coordinator;
   readonly #options: MemberOptions;
-  /** Partitions of each topic, as they are now: asked when this member deals. */
+  /** Fetches current partition counts, when this member is the leader. */
   readonly #countPartitions: (topics: readonly string[]) => Promise<ReadonlyMap<string, number>>;
   #state: MemberState = 'outside';
   #memberId = '';
   #generation = -1;
   #protocol: string | null = null;
-  /** What was dealt by this member; empty where another one leads. */
+  /** The partition counts behind the current assignment; empty unless this member is the leader. */
   #assignedCounts: ReadonlyMap<string, number> = new Map();
   /** It joined as a static member without a member ID, so its next assignment may be its predecessor's. */
   #mayInherit = false;
@@ -80,31 +82,27 @@ export class ClassicMember implements GroupMember {
     return this.#memberId;
   }
 
-  /** -1: it is not in the group. */
+  /** -1 outside the group. */
   get generation(): number {
     return this.#generation;
   }
 
-  /** Whether partitions are kept while the group is dealt anew. */
+  /** Whether partitions are kept during a rebalance. */
   get keepsPartitions(): boolean {
     return isCooperative(this.#protocol);
   }
 
-  /** The partition counts by which this member dealt; empty unless it leads. */
+  /** The partition counts behind the current assignment; empty unless this member is the leader. */
   get assignedCounts(): ReadonlyMap<string, number> {
     return this.#assignedCounts;
   }
 
-  /**
-   * One round: resolves with all that this member has now. `loseAll` is called when the group turns out to deal in a way that keeps nothing,
-   * as when a member of another client joined.
-   * @throws {GroupError} when the round came to nothing.
-   */
+  /** See {@link GroupMember.join}. */
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
     this.#become('joining');
     const joined = await this.#join(owned);
     if (owned.length > 0 && !isCooperative(joined.protocolName))
-      loseAll('another client joined, with which nothing can be kept while the group is dealt anew.');
+      loseAll('another client joined, and the group switched to an eager rebalance protocol.');
     this.#become('syncing');
     this.#protocol = joined.protocolName;
     const isLeader = joined.leader === joined.memberId;
@@ -145,7 +143,8 @@ export class ClassicMember implements GroupMember {
       memberId: this.#memberId,
       groupInstanceId: this.groupInstanceId,
     });
-    // An answer about an earlier generation says nothing about this one; and who joins already knows that it has to.
+    // A response for an earlier generation is stale, and a member that is already rejoining needs
+    // no prompt.
     if (this.#state !== 'stable' || generation !== this.#generation) return false;
     if (groupActionFor(body.errorCode) === 'rejoin') return true;
     this.#check(body.errorCode, 'Heartbeat');
@@ -165,7 +164,7 @@ export class ClassicMember implements GroupMember {
     );
   }
 
-  /** The group has gone on without it. */
+  /** The member has been removed from the group. */
   lose(): void {
     if (this.#state !== 'outside') this.#become('outside');
     this.#generation = -1;
@@ -208,7 +207,7 @@ export class ClassicMember implements GroupMember {
     return joined;
   }
 
-  /** This member was chosen to deal the partitions to all. */
+  /** Computes every member's assignment, as the group leader. */
   async #assign(
     protocol: string,
     members: readonly JoinedMember[],

@@ -7,7 +7,7 @@ import { groupActionFor } from './group-errors.ts';
 import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
 
 const idBytes = 16;
-/** The epochs by which a member says that it comes, and that it goes. */
+/** The special member epochs for joining and leaving. */
 const joining = 0;
 const leaving = -1;
 const leavingTemporarily = -2;
@@ -15,7 +15,10 @@ const leavingTemporarily = -2;
 type HeartbeatResponse = ReturnType<typeof consumerGroupHeartbeat.decodeResponse>['body'];
 type Assignment = NonNullable<HeartbeatResponse['assignment']>;
 
-/** A member of a group by KIP-848: the broker deals the partitions, and every answer to a heartbeat may change what this member shall have. */
+/**
+ * A group member that uses the consumer protocol (KIP-848): the broker assigns partitions, and any
+ * heartbeat response may change the assignment.
+ */
 export class ConsumerMember implements GroupMember {
   readonly groupProtocol = 'consumer';
   readonly keepsPartitions = true;
@@ -28,11 +31,14 @@ export class ConsumerMember implements GroupMember {
   #state: MemberState = 'outside';
   #epoch = -1;
   #subscribed: readonly string[] = [];
-  /** What it shall have, as the group last said: it says so once. */
+  /** The target assignment. The coordinator sends each one only once. */
   #target: Assignment = { topicPartitions: [] };
-  /** An answer got lost that may have said so. Another round asks for all of it. */
+  /** A lost response may have carried an assignment, so the next join requests it in full. */
   #mayHaveMissed = false;
-  /** The group knows it under another epoch, and keeps its partitions and refuses it until it leaves or its session ends. */
+  /**
+   * The coordinator has another epoch for this member. It keeps its partitions and rejects it until
+   * it leaves or its session expires.
+   */
   #isEpochRefused = false;
 
   constructor(coordinator: Coordinator, options: MemberOptions, cluster: ClusterView, runtime: Runtime) {
@@ -83,20 +89,23 @@ export class ConsumerMember implements GroupMember {
   }
 
   async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
-    // The group forgives the epoch before the present one only to who says what it has.
+    // The coordinator accepts the previous epoch only if the request lists the owned partitions.
     const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
     const isChanged = await this.#send({ memberEpoch: this.#epoch, topicPartitions });
     return isChanged || this.#mayHaveMissed || this.#allowedTopics.some((topic) => !this.#subscribed.includes(topic));
   }
 
   async leave(): Promise<void> {
-    // The group may have taken it in, with partitions, though its answer has not come.
+    // The coordinator may have admitted it, with partitions, although no response has arrived.
     const mayBeMember = this.#state !== 'outside' || this.#isEpochRefused;
     this.#lose();
     if (mayBeMember) await this.#sendLeave();
   }
 
-  /** One topic without rights has the whole request refused. Where none is left, that refusal is what people should hear. */
+  /**
+   * One unauthorized topic fails the whole request. If all are unauthorized, that error should be
+   * reported.
+   */
   get #allowedTopics(): readonly string[] {
     const { topics } = this.#options;
     const allowed = topics.filter((topic) => !this.#cluster.isForbidden(topic));
@@ -111,7 +120,7 @@ export class ConsumerMember implements GroupMember {
     );
   }
 
-  /** Resolves with whether the answer changed what this member shall have. */
+  /** Resolves with whether the response changed the target assignment. */
   async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const { body } = await this.#coordinator
@@ -120,7 +129,7 @@ export class ConsumerMember implements GroupMember {
         this.#mayHaveMissed = true;
         return rethrowUnsupported(error);
       });
-    // It doesn't say which.
+    // The response does not name the topic.
     if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#cluster.refresh();
     this.#check(body);
     this.#epoch = body.memberEpoch;
@@ -133,7 +142,7 @@ export class ConsumerMember implements GroupMember {
   #check({ errorCode }: HeartbeatResponse): void {
     const action = groupActionFor(errorCode);
     if (action === 'fine') return;
-    // A coordinator that gives up waiting for its replicas may have written the change all the same.
+    // A coordinator that timed out waiting for its replicas may still have written the change.
     this.#mayHaveMissed = true;
     if (errorCode === protocolErrorCodes.FENCED_MEMBER_EPOCH) this.#isEpochRefused = true;
     if (action === 'move') this.#coordinator.forget();
@@ -154,14 +163,14 @@ export class ConsumerMember implements GroupMember {
     }));
   }
 
-  /** The group names topics by their ids. One that was just made may not be known here. */
+  /** Assignments name topics by ID, and a new topic may not be in the metadata yet. */
   async #named({ topicPartitions }: Assignment): Promise<readonly TopicPartition[]> {
     if (topicPartitions.some(({ topicId }) => this.#cluster.topicNameOf(topicId) === undefined))
       await this.#cluster.refresh();
     const named = topicPartitions.map(({ topicId, partitions }) => {
       const topic = this.#cluster.topicNameOf(topicId);
       if (topic === undefined)
-        throw new SendonceError(`The group gave a topic whose name isn't known yet (${topicId}).`, {
+        throw new SendonceError(`The assignment contains topic ID ${topicId}, which is not in the metadata yet.`, {
           code: 'TOPIC_UNKNOWN',
           retriable: true,
         });
@@ -171,7 +180,7 @@ export class ConsumerMember implements GroupMember {
   }
 }
 
-/** A broker that doesn't know the request says so before it is asked. */
+/** The transport rejects an unsupported API without sending the request. */
 function rethrowUnsupported(error: unknown): never {
   const { UNSUPPORTED_VERSION } = protocolErrorCodes;
   const isUnknown = error instanceof ProtocolError && error.errorCode === UNSUPPORTED_VERSION;

@@ -13,12 +13,12 @@ import { groupActionFor, groupErrorText } from './group-errors.ts';
 
 /** Longer than a broker waits for the replicas of a commit. */
 const requestTimeoutMs = 7_000;
-/** Any broker knows who it is. One that says nothing is frozen, and another one is asked. */
+/** Any broker can respond at once. One that does not is frozen, and another is tried. */
 const findTimeoutMs = 3_000;
-/** Who owes an answer for so long may coordinate the group no more. */
+/** If a response is this late, the consumer checks whether the coordinator has moved. */
 const lateAfterMs = 2_000;
 
-/** The broker that coordinates the group: found when it is needed, and found anew when it doesn't answer or says that it is another one. */
+/** The group coordinator: looked up on demand, and again when it does not respond or has moved. */
 export class Coordinator {
   readonly #transport: ProtocolTransport;
   readonly #groupId: string;
@@ -31,7 +31,10 @@ export class Coordinator {
     this.#runtime = runtime;
   }
 
-  /** `connection`: one that waits for other members must not hold up the rest. */
+  /**
+   * Requests that wait for other members pass their own `connection`, so that they do not block the
+   * rest.
+   */
   async request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
@@ -48,7 +51,10 @@ export class Coordinator {
     }
   }
 
-  /** For a last word, which no later request makes up for: said once more when the broker that was known is away, or coordinates no more. */
+  /**
+   * For a final request, which nothing later would repeat: retries once if the coordinator is
+   * unavailable or has moved.
+   */
   async follow(send: () => Promise<{ readonly body: { readonly errorCode: number } }>): Promise<void> {
     const response = await send().catch(() => null);
     if (response !== null && groupActionFor(response.body.errorCode) !== 'move') return;
@@ -70,7 +76,10 @@ export class Coordinator {
     return finding;
   }
 
-  /** A broker that is frozen would hold up the group until the request's time is over, long after another one has taken its place. */
+  /**
+   * Otherwise a frozen broker would block the group until the request times out, long after it was
+   * replaced.
+   */
   #unlessMoved<T>(brokerId: number, response: Promise<T>): Promise<T> {
     return new Promise((resolve, reject) => {
       let hasResponded = false;
@@ -83,7 +92,7 @@ export class Coordinator {
         }
         this.#finding = Promise.resolve(found);
         reject(
-          new SendonceError(`Broker ${brokerId} did not answer, and broker ${found} coordinates the group now.`, {
+          new SendonceError(`Broker ${brokerId} did not respond, and the group coordinator has moved to broker ` + `${found}.`, {
             code: 'COORDINATOR_MOVED',
             retriable: true,
           }),
@@ -102,11 +111,12 @@ export class Coordinator {
     const found = await lookUpCoordinator(
       this.#transport,
       { key: groupId, keyType: 0 },
-      // On a connection of its own: if that one breaks, what is still on its way to the coordinator isn't overtaken by what comes next.
+      // A separate connection: if it shared one and broke it, later requests could overtake those
+      // in flight to the coordinator.
       { timeoutMs: findTimeoutMs, connection: 'find' },
     );
     if (found.errorCode === protocolErrorCodes.NONE) return found.nodeId;
-    throw new SendonceError(`Nobody coordinates the group "${groupId}": ${groupErrorText(found.errorCode)}`, {
+    throw new SendonceError(`No coordinator is available for group "${groupId}": ${groupErrorText(found.errorCode)}`, {
       code: 'NO_COORDINATOR',
       retriable: true,
     });

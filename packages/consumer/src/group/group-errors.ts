@@ -1,13 +1,13 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/producer-core/transport';
 
 /**
- * - `fine`: done.
- * - `again`: the coordinator is not ready; ask the same one again after a pause.
- * - `move`: another broker is the coordinator now.
- * - `rejoin`: the group is being dealt anew; partitions are kept until then.
- * - `lost`: the group has gone on without this member, and its partitions are others' now.
- * - `fenced`: another process has taken this member's place, under the same `groupInstanceId`.
- * - `refused`: nothing changes by itself. It is tried again after long pauses, for somebody may change it.
+ * - `fine`: success.
+ * - `again`: the coordinator is not ready; retry after a backoff.
+ * - `move`: the coordinator has moved.
+ * - `rejoin`: a rebalance is in progress; partitions are kept meanwhile.
+ * - `lost`: the member was removed from the group and has lost its partitions.
+ * - `fenced`: another process has joined with the same `groupInstanceId`.
+ * - `refused`: needs an operator; retried with a long backoff.
  */
 export type GroupAction = 'fine' | 'again' | 'move' | 'rejoin' | 'lost' | 'fenced' | 'refused';
 
@@ -49,43 +49,43 @@ const groupActions: ReadonlyMap<number, GroupAction> = new Map<number, GroupActi
   [FENCED_INSTANCE_ID, 'fenced'],
   [FENCED_MEMBER_EPOCH, 'lost'],
   [GROUP_ID_NOT_FOUND, 'lost'],
-  // The process before this one has not said yet that it goes.
+  // The previous process with this instance ID has not left yet.
   [UNRELEASED_INSTANCE_ID, 'again'],
-  // The next heartbeat tells the present one.
+  // The next heartbeat returns the current epoch.
   [STALE_MEMBER_EPOCH, 'again'],
 ]);
 
-/** What to do about the coordinator's answer to any request of a member. */
+/** The action for an error code in any coordinator response. */
 export function groupActionFor(errorCode: number): GroupAction {
   return groupActions.get(errorCode) ?? 'refused';
 }
 
-/** What to do about answers that time does not change. */
+/** Advice for errors that retries do not fix. */
 const advice: ReadonlyMap<number, string> = new Map([
   [
     protocolErrorCodes.INCONSISTENT_GROUP_PROTOCOL,
-    'The other members of the group deal partitions in a way that this one does not know: stop them, or give this consumer a group of its own.',
+    "The group's other members use no assignor that this consumer supports. Stop them, or " + 'give this consumer its own groupId.',
   ],
   [
     protocolErrorCodes.FENCED_INSTANCE_ID,
-    'Another consumer has the same groupInstanceId and took the place of this one, which stays out. Give each its own.',
+    'Another consumer with the same groupInstanceId has fenced this one, which will not ' + 'rejoin. Give each consumer a unique groupInstanceId.',
   ],
   [
     UNSUPPORTED_VERSION,
-    "It doesn't deal partitions itself (KIP-848), as Kafka does from 4.0 on: leave out groupProtocol: 'consumer'.",
+    'The consumer group protocol (KIP-848) needs Kafka 4.0 or later: remove groupProtocol: ' + "'consumer'.",
   ],
-  [protocolErrorCodes.INVALID_GROUP_ID, 'Write another groupId.'],
+  [protocolErrorCodes.INVALID_GROUP_ID, 'Use another groupId.'],
   [
     protocolErrorCodes.INVALID_SESSION_TIMEOUT,
-    'The broker allows sessionTimeoutMs from its group.min.session.timeout.ms to its group.max.session.timeout.ms.',
+    'Set sessionTimeoutMs between the broker’s group.min.session.timeout.ms and ' + 'group.max.session.timeout.ms.',
   ],
-  [protocolErrorCodes.GROUP_AUTHORIZATION_FAILED, 'Allow this user to read in the group (ACL Read on the group).'],
-  [protocolErrorCodes.GROUP_MAX_SIZE_REACHED, 'The group has as many members as the broker allows (group.max.size).'],
+  [protocolErrorCodes.GROUP_AUTHORIZATION_FAILED, 'Grant this user the Read ACL on the group.'],
+  [protocolErrorCodes.GROUP_MAX_SIZE_REACHED, 'The group has reached the broker’s member limit (group.max.size).'],
 ]);
 
-/** What the broker answered, in words. */
+/** The error's name, with advice if there is any. */
 export function groupErrorText(errorCode: number): string {
   const name = protocolErrorName(errorCode);
   const known = advice.get(errorCode);
-  return known === undefined ? `the broker answered ${name}.` : `the broker answered ${name}. ${known}`;
+  return known === undefined ? `the broker returned ${name}.` : `the broker returned ${name}. ${known}`;
 }

@@ -3,10 +3,10 @@ import type { TopicPartition } from '../model/topic-partition.ts';
 import { type GroupAction, groupActionFor, groupErrorText } from './group-errors.ts';
 
 /**
- * - `outside`: not in the group, or no longer.
- * - `joining`: says that it is there, and waits for the others.
- * - `syncing`: waits for what the leader deals.
- * - `stable`: has its partitions.
+ * - `outside`: not in the group.
+ * - `joining`: waiting for the join to complete.
+ * - `syncing`: waiting for the leader's assignment.
+ * - `stable`: has its assignment.
  */
 export type MemberState = 'outside' | 'joining' | 'syncing' | 'stable';
 
@@ -17,13 +17,13 @@ const transitions: Readonly<Record<MemberState, readonly MemberState[]>> = {
   stable: ['joining', 'outside'],
 };
 
-/** @throws when there is no such way. */
+/** @throws for an invalid transition. */
 export function nextState(state: MemberState, next: MemberState): MemberState {
   if (transitions[state].includes(next)) return next;
-  throw new Error(`A member of a group can't become ${next}: it is ${state}.`);
+  throw new Error(`Invalid group member state transition from ${state} to ${next}.`);
 }
 
-/** Who deals the partitions: one of the members (`'classic'`), or the broker (`'consumer'`, KIP-848). */
+/** Who assigns partitions: the group leader (`'classic'`) or the broker (`'consumer'`, KIP-848). */
 export type GroupProtocol = 'classic' | 'consumer';
 
 export interface MemberOptions {
@@ -34,34 +34,34 @@ export interface MemberOptions {
   readonly rebalanceTimeoutMs: number;
 }
 
-/** A member of a group, by one protocol or the other. */
+/** Group membership, by either protocol. */
 export interface GroupMember {
   readonly groupProtocol: GroupProtocol;
   readonly groupId: string;
   readonly groupInstanceId: string | null;
   readonly memberId: string;
-  /** The generation, or the member's epoch (KIP-848). -1: it is not in the group. */
+  /** The generation, or the member epoch (KIP-848); -1 outside the group. */
   readonly generation: number;
   readonly state: MemberState;
-  /** Whether partitions are kept while the group is dealt anew. */
+  /** Whether partitions are kept during a rebalance. */
   readonly keepsPartitions: boolean;
-  /** Whether the group wants to hear what it has after each change, by another round. */
+  /** Whether each assignment change must be acknowledged by another `join`. */
   readonly confirms: boolean;
-  /** The partition counts by which this member dealt; empty unless it did. */
+  /** The partition counts behind the current assignment; empty unless this member is the leader. */
   readonly assignedCounts: ReadonlyMap<string, number>;
   /**
-   * One round: resolves with all that this member shall have now. `loseAll` is called when the group turns out to deal in a way that keeps
-   * nothing, as when a member of another client joined.
-   * @throws {GroupError} when the round came to nothing.
+   * Joins or rejoins, and resolves with the member's full assignment. Calls `loseAll` if the group
+   * has switched to an eager protocol, as when another client joins.
+   * @throws {GroupError} if the join fails.
    */
   join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]>;
-  /** Says that it lives. Resolves with whether another round is due. */
+  /** Resolves with whether the member must rejoin. */
   heartbeat(owned: readonly TopicPartition[]): Promise<boolean>;
-  /** One with a `groupInstanceId` keeps its place and its partitions for its next process, until the session's time is over. */
+  /** A static member's partitions stay reserved for its successor until the session times out. */
   leave(): Promise<void>;
 }
 
-/** The coordinator said that something else has to be done first. */
+/** An error code from the group coordinator, with the action that it calls for. */
 export class GroupError extends SendonceError {
   override readonly name = 'GroupError';
   readonly errorCode: number;

@@ -2,7 +2,7 @@ import { consumerAssignment, consumerSubscription } from '@sendonce/kafka-protoc
 import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import type { Subscriber } from './assignment.ts';
 
-/** The first version that carries a generation, which every client of today reads. */
+/** The first version with a generation. All current clients can read it. */
 const subscriptionVersion = 2;
 const assignmentVersion = 0;
 
@@ -15,7 +15,7 @@ function toTopics(partitions: readonly TopicPartition[]) {
   }));
 }
 
-/** What this member tells the one that deals. */
+/** This member's subscription, for the group leader. */
 export function encodeSubscription({ topics, owned, generation }: Omit<Subscriber, 'memberId'>): Buffer {
   // Java's clients before 3.5 look for the generation here.
   const userData = Buffer.alloc(generationBytes);
@@ -28,7 +28,7 @@ export function encodeSubscription({ topics, owned, generation }: Omit<Subscribe
   });
 }
 
-/** @throws {MalformedMessageError} for the words of another kind of client. */
+/** @throws {MalformedMessageError} if it is not a consumer subscription. */
 export function decodeSubscription(memberId: string, bytes: Uint8Array): Subscriber {
   const { topics, ownedPartitions, generationId } = consumerSubscription.decode(bytes);
   return { memberId, topics, owned: sanitizedPartitions(ownedPartitions), generation: generationId };

@@ -16,9 +16,10 @@ import { changedContext, partitionOf, withEither } from '../work/context.ts';
 import { OffsetGuard } from './offset-guard.ts';
 
 /**
- * Puts a deduplicator around a handler (rules H1, H4). A duplicate is passed over, and told. A message whose key belongs to another payload, or
- * that has none, is one that can never be processed: the failure policy parks it, or it blocks its partition. While the keys can't be looked up,
- * or another consumer has this one's, the message waits: that is no try, and nothing that a policy may decide.
+ * Wraps the handler in a deduplicator (rules H1, H4). A duplicate is skipped and reported. A
+ * message with a conflicting or missing key is a poison message: the failure policy dead-letters
+ * it, or it blocks its partition. While the store is unavailable or another consumer holds the key,
+ * the message waits, which is not an attempt and does not reach the policy.
  */
 export function withDedup(options: ResolvedOptions, cluster: ClusterView, storeWatch: StoreWatch): ResolvedOptions {
   const { dedup, handle, handleBatch, onFailure } = options;
@@ -33,7 +34,7 @@ export function withDedup(options: ResolvedOptions, cluster: ClusterView, storeW
 }
 
 class Deduplication {
-  /** Of messages whose keys can't be looked up, or belong to another consumer now. */
+  /** Messages whose keys cannot be looked up, or are claimed by another consumer. */
   readonly waits: Waits;
   readonly #dedup: MessageDeduplicator<object, object>;
   readonly #guard: OffsetGuard | null;
@@ -41,7 +42,9 @@ class Deduplication {
   readonly #groupId: string;
   readonly #observer: Observer;
   readonly #delays: readonly DelayTopic[];
-  /** Of batches that failed: what needs not be asked about again when their halves are tried. */
+  /**
+   * Finished messages of failed batches, which need no second lookup when the batch is bisected.
+   */
   readonly #passed = new WeakSet<ConsumerMessage>();
   /** Messages that failed in a handler call of their own. That call is their first attempt: halving their batch does not run the handler again. */
   readonly #failedAlone = new WeakMap<ConsumerMessage, { readonly error: unknown }>();
@@ -79,7 +82,8 @@ class Deduplication {
   }
 
   async handleBatch(messages: readonly ConsumerMessage[], given: MessageContext, handle: BatchHandler): Promise<void> {
-    // A stored offset stops at a message that is refused. It gets past those behind that one only when they are asked about again.
+    // A stored offset stops at a rejected message, and advances past later ones only if they are
+    // submitted again.
     const open = this.#guard === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
     const [first] = open;
     if (first === undefined) return;
@@ -166,7 +170,10 @@ function errorOf(outcome: Refused): unknown {
   return new UnprocessableError(messageOf(error), { code: typeof code === 'string' ? code : undefined, cause: error });
 }
 
-/** Gives a handler its claim beside what it gets without one. It is to stop when its partition is given up, and when its claim is lost. */
+/**
+ * Adds the claim to the handler's context. The signal aborts when the partition is revoked or the
+ * claim is lost.
+ */
 async function withClaim<T>(
   claim: object,
   count: number,

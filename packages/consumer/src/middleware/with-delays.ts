@@ -4,8 +4,8 @@ import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
 
 /**
- * Refuses what another group wrote to a delay topic of this one: it failed there, and may have been handled here long ago. So it is parked, with
- * the reason.
+ * Rejects messages that another group wrote to this group's retry topic: they failed there, and
+ * this group may have handled them long ago. They are dead-lettered with the reason.
  */
 export function withDelays(options: ResolvedOptions): ResolvedOptions {
   const { delays, groupId, handle, handleBatch } = options;
@@ -15,9 +15,9 @@ export function withDelays(options: ResolvedOptions): ResolvedOptions {
     if (!topics.has(topic)) return;
     const writer = headers.get(`${delayedPrefix}group`)?.toString();
     if (writer === groupId) return;
-    const who = writer === undefined ? 'nobody’s' : `the group "${writer}"’s`;
+    const who = writer === undefined ? 'an unknown group' : `group "${writer}"`;
     throw new UnprocessableError(
-      `It is ${who}, and "${topic}" holds what the group "${groupId}" tries again. Give each group delay topics of its own.`,
+      `The message was written by ${who}, but "${topic}" is a retry topic of group ` + `"${groupId}". Give each group its own retry topics.`,
       { code: 'OTHER_GROUP' },
     );
   };

@@ -9,7 +9,7 @@ import { changedContext, partitionOf } from '../work/context.ts';
 const ignored: BatchMarks['markDone'] = () => Promise.resolve();
 
 const unsupported: BatchMarks['markDone'] = () => {
-  throw new ConfigError('markDone needs a deduplicator that supports it, such as one of createDeduplicator.', [
+  throw new ConfigError('markDone needs a deduplicator that supports it, such as one from createDeduplicator.', [
     'dedup',
   ]);
 };

@@ -11,8 +11,8 @@ import type { ResolvedOptions } from '../options.ts';
 import { changedContext, partitionOf, withEither } from '../work/context.ts';
 
 /**
- * Runs handlers in transactions, which also commit how far the group got (rule X7). Partitions are worked on at the same time, and a single
- * producer has one transaction at a time: so they wait for each other there.
+ * Runs handlers in transactions that also commit the consumed offsets (rule X7). Partitions run
+ * concurrently, but a single producer has one transaction at a time, so they queue for it.
  */
 export function withTransactions(options: ResolvedOptions): ResolvedOptions {
   const { transactions, handle, handleBatch, onFailure } = options;
@@ -36,9 +36,11 @@ class InTransactions {
   readonly waits: Waits;
   readonly #transactions: TransactionRunner;
   readonly #transport: ProtocolTransport;
-  /** Of each message that was tried, or was the first of those that were: who commits its offset. */
+  /**
+   * The context of each attempted message (for a batch, its first), needed to commit its offset.
+   */
   readonly #contexts = new WeakMap<ConsumerMessage, MessageContext>();
-  /** The transaction that was begun last, where there is one at a time. */
+  /** The tail of the queue, where transactions run one at a time. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(transactions: TransactionRunner, options: ResolvedOptions) {
@@ -59,7 +61,7 @@ class InTransactions {
     let run: Promise<Run> | null = null;
     try {
       await this.run(async (tx) => {
-        // It may have waited for others, and its partition been given up meanwhile.
+        // The partition may have been revoked while this was queued.
         context.signal.throwIfAborted();
         run = runIn(tx, (signal) => handle(changedContext(context, { attempt, signal, tx })), context.signal);
         const { failure } = await run;
@@ -68,17 +70,20 @@ class InTransactions {
       });
       noteCommitted(context, messages.at(-1)!);
     } catch (error) {
-      // A handler may outlive its transaction. The next try must not run beside it.
+      // A handler may outlive its transaction, and the next attempt must not overlap it.
       const ended: Run | null = await run;
       if (!isUnknownCommitOfConsumer(error) && !isOfMessage(ended)) this.waits.add(first!, error, context.attempt);
       throw error;
     }
   }
 
-  /** Writes what a message that failed becomes elsewhere, and commits its offset with it: a process that dies leaves it in one place. */
+  /**
+   * Writes a failed message to another topic and commits its offset atomically, so that a crash
+   * cannot duplicate or lose it.
+   */
   async move(message: ConsumerMessage, record: MovedRecord): Promise<void> {
     const { topic } = record;
-    // Looked for first: while a transaction waits for its topic, the other partitions wait for it.
+    // Checked first: a transaction that waits for a missing topic blocks the other partitions.
     const cluster = new ClusterView(this.#transport, [topic]);
     await cluster.refresh();
     const fault = cluster.faultOf(topic);
@@ -128,7 +133,7 @@ interface Run {
   readonly tx: OffsetTransaction;
   /** What it threw. */
   readonly failure: { readonly error: unknown } | null;
-  /** Its transaction could not be committed any more by then. */
+  /** Its transaction had already been aborted by then. */
   readonly isLate: boolean;
 }
 
@@ -146,14 +151,15 @@ async function runIn(
   }
 }
 
-/** Codes of sends that fail for what the record is, however often they are tried. */
+/** Send errors that the record itself causes, so that retries cannot help. */
 const recordCodes: readonly unknown[] = ['CONFIG', 'RECORD_TOO_LARGE', 'UNKNOWN_PARTITION'];
-/** Of the answers that refuse a batch for good, those that are about its records. */
+/** The non-retriable broker errors that concern a batch's records. */
 const recordErrorNames: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
 
 /**
- * Whether a transaction failed because of its message, so that the failure policy decides. All else is Kafka's, and passes or needs a person:
- * a policy that parks or skips would lose one good message after the other. `null`: the handler did not begin.
+ * Whether the message caused the transaction's failure, so that the failure policy decides. Other
+ * errors are Kafka's, and are transient or need an operator: a policy would dead-letter or skip one
+ * good message after another. `run` is `null` if the handler did not start.
  */
 function isOfMessage(run: Run | null): boolean {
   if (run === null) return false;
@@ -161,7 +167,8 @@ function isOfMessage(run: Run | null): boolean {
   if (failure !== null && !isLate) return true;
   const reason: unknown = tx.signal.reason;
   const lostBy = codeOf(reason);
-  // One that waited for its records to be stored was not slow itself: they fail with that code when the transaction's time is over.
+  // A handler that was only awaiting its sends was not slow itself: they fail with this code when
+  // the transaction times out.
   const wasSlow = isLate && codeOf(failure?.error) !== 'TRANSACTION_ABORTED';
   const errorName = fieldOf(fieldOf(reason, 'cause'), 'errorName');
   const isRefused = recordCodes.includes(lostBy) || (lostBy === 'REFUSED' && recordErrorNames.includes(errorName));

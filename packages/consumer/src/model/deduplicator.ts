@@ -1,10 +1,10 @@
 import type { ConsumerMessage } from './message.ts';
 import type { TopicPartition } from './topic-partition.ts';
 
-/** What a deduplicator says became of a message, as far as a consumer has to know. */
+/** The part of a deduplicator's outcome that the consumer uses. */
 export type DedupOutcome =
   | { readonly status: 'processed' }
-  /** Its effect was done before, by the message that lies at `source`. */
+  /** Already processed, as the message at `source`. */
   | {
       readonly status: 'duplicate';
       readonly first: {
@@ -22,27 +22,38 @@ export type DedupOutcome =
       readonly error: unknown;
     };
 
-/** Where a message lies or lay. */
+/** A message's current or earlier position in a log. */
 export interface LogPosition extends TopicPartition {
   readonly offset: bigint;
   readonly topicId: string | undefined;
 }
 
-/** Where messages were read. */
+/** The partition from which messages were read. */
 export interface ReadPlace extends TopicPartition {
-  /** What tells a topic from a later one of the same name, where the cluster has ids: offsets belong to it. */
+  /**
+   * The topic ID, if the cluster has IDs. It distinguishes a recreated topic, and offsets are
+   * scoped to it.
+   */
   readonly topicId: string | undefined;
-  /** In a delay topic: which header names the topic that a message was first written to. Keys are unique in that one. */
+  /**
+   * In a retry topic: the header that names the message's original topic, to which its key is
+   * scoped.
+   */
   readonly originalTopic: { readonly header: string } | undefined;
-  /** In a delay topic: where a message was before, by the headers that every release writes. */
+  /**
+   * In a retry topic: the message's original position, from the headers that every release writes.
+   */
   originalPosition?(message: ConsumerMessage): LogPosition | null;
-  /** Where the deduplicator commits offsets: to be kept with them. */
+  /** If the deduplicator stores offsets: a reader ID to store with them. */
   readonly reader: string | undefined;
-  /** Where it commits offsets: the offset that it is known to have stored. See `checksOffsets`. */
+  /**
+   * If the deduplicator stores offsets: the offset that it is known to have stored. See
+   * `checksOffsets`.
+   */
   readonly expectedOffset?: bigint | undefined;
 }
 
-/** How far a partition's effects are done, as their own transaction has stored it. */
+/** A partition's next offset, as stored in the same database transaction as its effects. */
 export interface EffectOffset extends TopicPartition {
   readonly topicId: string | null;
   readonly nextOffset: bigint;
@@ -50,8 +61,9 @@ export interface EffectOffset extends TopicPartition {
 }
 
 /**
- * Has each business event processed once. `createDeduplicator` of `@sendonce/consumer-dedup` makes one. `Claim` is what it hands to the handler
- * of one message, and `BatchClaim` to that of many: with Postgres the client of the transaction that also holds the keys, with Redis the
+ * Processes each business event once. Create one with `createDeduplicator` from
+ * `@sendonce/consumer-dedup`. `Claim` is passed to a single-message handler and `BatchClaim` to a
+ * batch handler: with Postgres, the client of the transaction that holds the keys; with Redis, the
  * fencing tokens.
  */
 export interface MessageDeduplicator<Claim, BatchClaim> {
@@ -60,7 +72,10 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
     handler: (message: ConsumerMessage, claim: Claim) => unknown,
     at: ReadPlace,
   ): Promise<DedupOutcome>;
-  /** `handler` gets those that were not processed before. One outcome for each message, in order. */
+  /**
+   * `handler` gets the messages that were not processed before. Returns one outcome per message, in
+   * order.
+   */
   processBatch(
     messages: readonly ConsumerMessage[],
     handler: (messages: readonly ConsumerMessage[], claim: BatchClaim) => void,
@@ -73,7 +88,10 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
    * `at.expectedOffset` and their own. Otherwise the consumer calls `offsets` before each transaction. Default: false.
    */
   readonly checksOffsets?: boolean | undefined;
-  /** What its keys and offsets are stored under. Offsets that are missing under another name were not lost. */
+  /**
+   * The namespace of its keys and offsets. Offsets that are missing after a rename do not count as
+   * lost.
+   */
   readonly namespace?: string | undefined;
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
 }

@@ -1,10 +1,10 @@
 import { arrayOf, checkFields, duration, type FieldReader, text } from '@sendonce/producer-core/option-reader';
 import { ConfigError } from '@sendonce/producer-core/transport';
 
-/** A topic in which messages that failed lie until they are tried again. */
+/** A retry topic: failed messages wait in it until their next attempt. */
 export interface DelayTopic {
   readonly topic: string;
-  /** How long a message lies there, from the time it was written. */
+  /** How long a message waits, from the time it was written. */
   readonly afterMs: number;
 }
 
@@ -17,10 +17,10 @@ const delayTopic: FieldReader<DelayTopic> = (given, field) => {
   };
 };
 
-/** Each pause has a topic of its own: the messages of one come due in the order in which they lie there. */
+/** Each delay needs its own topic, so that a topic's messages become due in log order. */
 export const delayTopics: FieldReader<readonly DelayTopic[]> = (given, field) => {
-  const delays = arrayOf('topics with their pauses', delayTopic)(given, field);
+  const delays = arrayOf('retry topics with their delays', delayTopic)(given, field);
   const twice = delays.find(({ topic }, index) => delays.findIndex((each) => each.topic === topic) < index);
   if (twice === undefined) return delays;
-  throw new ConfigError(`${field} names "${twice.topic}" twice: each pause needs a topic of its own.`, [field]);
+  throw new ConfigError(`${field} lists "${twice.topic}" twice. Each delay needs its own retry topic.`, [field]);
 };

@@ -7,32 +7,46 @@ export interface Failure {
   readonly message: ConsumerMessage;
   /** What the handler threw. */
   readonly error: unknown;
-  /** How often it has been tried, this time included, and also before it was moved to a delay topic. */
+  /**
+   * The number of attempts so far, including this one and those before it moved to a retry topic.
+   */
   readonly attempt: number;
   readonly groupId: string;
   /** The id of the message's topic, where the cluster has ids. A position key includes it. */
   readonly topicId?: string | undefined;
-  /** Delay topics that the consumer reads. */
+  /** The retry topics that the consumer subscribes to. */
   readonly delays: readonly DelayTopic[];
-  /** There with the option `transactions`: writes a record elsewhere and commits the message's offset, both or neither. */
+  /**
+   * Set with the `transactions` option: atomically writes a record and commits the message's
+   * offset.
+   */
   readonly move?: ((record: MovedRecord) => Promise<void>) | undefined;
 }
 
-/** Pauses between the tries of a message, as a producer makes them between those of a batch. */
+/** Exponential backoff between a message's attempts, as in the producer. */
 export interface RetryBackoff {
-  /** The first pause. Each one after it is twice as long. Default 100. */
+  /**
+   * The first backoff, which doubles with each attempt.
+   * @defaultValue `100`
+   */
   readonly retryBackoffMs?: number | undefined;
-  /** The longest pause. Default 30,000. */
+  /**
+   * The maximum backoff.
+   * @defaultValue `30_000`
+   */
   readonly retryBackoffMaxMs?: number | undefined;
 }
 
 /**
- * What becomes of a message that failed.
- * - `retry`: it is tried again, and its partition waits for it, so that order holds. Without `afterMs`, after a pause that doubles each time from
- *   `retryBackoffMs` (100) to `retryBackoffMaxMs` (30,000), ±20 % by chance.
- * - `delayed`: it lies in a delay topic now, acknowledged, and comes again after `afterMs`; its partition goes on.
- * - `parked`: it lies somewhere else now, acknowledged; its partition goes on.
- * - `skipped`: it is passed over for good.
+ * The failure action: what a {@link FailurePolicy} decides for a failed message.
+ * - `retry`: retry in place, blocking the partition to preserve order. Without `afterMs`, the
+ *   backoff doubles from `retryBackoffMs` (100) to `retryBackoffMaxMs` (30,000), with ±20% jitter.
+ * - `delayed`: the policy has written it to a retry topic, from which it returns after `afterMs`.
+ *   The partition continues.
+ * - `parked`: the policy has written it to a dead-letter topic. The partition continues.
+ * - `skipped`: drop it permanently.
+ *
+ * Return `delayed` and `parked` only after the write is acknowledged.
  */
 export type Verdict =
   | ({ readonly outcome: 'retry'; readonly afterMs?: number | undefined } & RetryBackoff)
@@ -41,14 +55,21 @@ export type Verdict =
   | { readonly outcome: 'skipped' };
 
 /**
- * Decides about a message that failed (rule H3). While it can't, since it throws or what it returns rejects, the partition waits, and it is
- * asked again. If it returns anything but a {@link Verdict}, the record is retried and the mistake is reported as `INVALID_VERDICT`.
+ * Decides what happens to a failed message (rule H3). If it throws or rejects, the partition stays
+ * blocked and it is called again. If it returns anything but a {@link Verdict}, the message is
+ * retried and the mistake is reported as `INVALID_VERDICT`.
  */
 export interface FailurePolicy {
   (failure: Failure): Verdict | Promise<Verdict>;
-  /** Topics to which it moves messages, in the order of their failures. The consumer reads them beside its own, each message when it is due. */
+  /**
+   * The retry topics that it writes to, in attempt order. The consumer subscribes to them and
+   * handles each message when it is due.
+   */
   readonly delays?: readonly DelayTopic[] | undefined;
 }
 
-/** The default: again and again, in place. Nothing is passed over, and everybody hears of it. */
+/**
+ * The default policy: retries in place indefinitely. No message is skipped, and the blocked
+ * partition is reported.
+ */
 export const retryForever: FailurePolicy = () => ({ outcome: 'retry' });

@@ -1,6 +1,9 @@
 import type { ConsumerMessage } from './message.ts';
 
-/** Who a consumer is in its group: what a transaction needs that commits offsets for it (KIP-447). */
+/**
+ * The member's identity, which a transaction needs to commit its offsets (KIP-447). Java's
+ * `ConsumerGroupMetadata`.
+ */
 export interface GroupMetadata {
   readonly groupId: string;
   readonly memberId: string;
@@ -10,44 +13,47 @@ export interface GroupMetadata {
   readonly offsetMetadata?: string | undefined;
 }
 
-/** What a handler is told beside its message. */
+/** A handler's second argument. */
 export interface MessageContext {
   /**
-   * Aborted when the partition is given up or the consumer closes. The handler may end within `drainTimeoutMs`, and then its message is
-   * committed; what takes longer is handled again by the next owner. With the option `transactions` also aborted when the transaction can't be
-   * committed any more.
+   * Aborted when the partition is revoked or the consumer closes. If the handler finishes within
+   * `drainTimeoutMs`, its offset is committed; otherwise the next owner handles the message again.
+   * With `transactions`, also aborted when the transaction can no longer commit.
    */
   readonly signal: AbortSignal;
   /** 1 the first time, 2 for the first retry, and so on. */
   readonly attempt: number;
   /**
-   * For `tx.consumed(group, messages)` in a transaction: what was written and how far the group got are committed together. A member that has
-   * lost the partition meanwhile is refused.
+   * For `tx.consumed(group, messages)`, which commits the offsets atomically with the transaction's
+   * records. A member that has lost the partition is fenced.
    */
   readonly group: GroupMetadata;
 }
 
 /**
- * Handles one message. Its offset is committed after what it returns has resolved; what it throws is a failure (rule H3). `Claim` is what the
- * option `dedup` adds to the context.
+ * Handles one message. Its offset is committed after the returned promise resolves; a throw or
+ * rejection goes to the failure policy (rule H3). `Claim` is what the `dedup` option adds to the
+ * context.
  */
 export type MessageHandler<Claim = unknown> = (message: ConsumerMessage, context: MessageContext & Claim) => unknown;
 
-/** What `handleBatch` gets in addition. */
+/** Additional context for `handleBatch`. */
 export interface BatchMarks {
   /**
-   * Says that the effect of one of the handler's messages is done for good: if the handler throws, it does not get that message again. With a
-   * Redis deduplicator, await the promise, which never rejects, and a crash does not repeat the message either. In a Postgres or Kafka
-   * transaction this does nothing, since the effects roll back. A call after the handler has ended is ignored.
+   * Marks a message's effect as complete: if the handler then throws, it does not get that message
+   * again. With a Redis deduplicator, await the promise, which never rejects, and a crash does not
+   * repeat the message either. In a Postgres or Kafka transaction this does nothing, since the
+   * effects roll back. A call after the handler has ended is ignored.
    */
   markDone(message: ConsumerMessage): Promise<void>;
 }
 
 /**
- * Handles many messages of one partition, in order. All of them are committed after what it returns has resolved. When it throws, the batch is
- * halved until the message is found that makes it fail; so what it did before it threw should either not last, as in a transaction, or be marked with {@link BatchMarks.markDone}.
- * With the option
- * `dedup` it gets only those that were not handled before, and one with a conflicting or missing key doesn't hold back the others of its batch.
+ * Handles a batch of messages from one partition, in order. All are committed after the returned
+ * promise resolves. If it throws, the batch is bisected to isolate the failing message, so earlier
+ * effects must either roll back, as in a transaction, or be marked with
+ * {@link BatchMarks.markDone}. With `dedup` it gets only new messages, and a conflicting or missing
+ * key does not block the rest of the batch.
  */
 export type BatchHandler<Claim = unknown> = (
   messages: readonly ConsumerMessage[],

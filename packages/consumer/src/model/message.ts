@@ -1,11 +1,17 @@
-/** Headers in the order in which they were written: a list of pairs, to be passed on as it is, with a lookup by name. */
+/**
+ * Record headers in their original order: an array of pairs that a producer accepts unchanged, with
+ * lookup by name.
+ */
 export class MessageHeaders extends Array<readonly [name: string, value: Buffer | null]> {
-  /** What `map` and its like return is a plain array. */
+  /** `map`, `filter` and similar methods return plain arrays. */
   static override get [Symbol.species](): ArrayConstructor {
     return Array;
   }
 
-  /** The value of the last header of that name, which is the one that counts in Kafka. `undefined` where there is none. */
+  /**
+   * The value of the last header with this name, like Java's `lastHeader`; `undefined` if there is
+   * none.
+   */
   get(name: string): Buffer | null | undefined {
     for (let index = this.length - 1; index >= 0; index--) {
       const header = this[index]!;
@@ -15,14 +21,17 @@ export class MessageHeaders extends Array<readonly [name: string, value: Buffer 
   }
 }
 
-/** A message as handlers get it, whatever the transport (rule H6). */
+/** A consumed record, the same for every transport (rule H6). */
 export interface ConsumerMessage {
   readonly topic: string;
   readonly partition: number;
   readonly offset: bigint;
   /** Epoch of the leader that appended it; -1 where unknown. `tx.consumed` commits it with the offset, so that log truncation is detected. */
   readonly leaderEpoch?: number | undefined;
-  /** Milliseconds since 1970-01-01 UTC: the sender's, or the broker's where the topic uses LogAppendTime. */
+  /**
+   * Milliseconds since the Unix epoch: the producer's timestamp, or the broker's if the topic uses
+   * LogAppendTime.
+   */
   readonly timestamp: number;
   /**
    * With `onFailure`, `dedup` or `transactions`, each handler call gets its own copy of the bytes. Otherwise this is a view of the fetch

@@ -1,14 +1,14 @@
-/** What is written for a message that goes elsewhere, or back. */
+/** A record for a retry or dead-letter topic, or for a redrive. */
 export interface MovedRecord {
   readonly topic: string;
-  /** Absent: the producer chooses. */
+  /** If absent, the producer's partitioner chooses. */
   readonly partition?: number | undefined;
   readonly key: Buffer | null;
   readonly value: Buffer | null;
   readonly headers: readonly (readonly [name: string, value: Buffer | string | null])[];
 }
 
-/** What is needed of a producer. */
+/** The part of a producer that writes to retry and dead-letter topics. */
 export interface ParkingProducer {
   send(record: MovedRecord): Promise<unknown>;
 }

@@ -6,7 +6,7 @@ export interface TopicPartition {
   readonly partition: number;
 }
 
-/** For people, and unique: `payments-3`. */
+/** A unique, readable name: `payments-3`. */
 export function nameOf({ topic, partition }: TopicPartition): string {
   return `${topic}-${partition}`;
 }
@@ -16,14 +16,14 @@ export interface ByTopic<T> {
   readonly partitions: readonly T[];
 }
 
-/** Requests name each topic once, and its partitions under it. */
+/** Groups partitions by topic, as requests list them. */
 export function groupByTopic<T extends TopicPartition>(partitions: Iterable<T>): ByTopic<T>[] {
   return [...Map.groupBy(partitions, ({ topic }) => topic)].map(([topic, members]) => ({ topic, partitions: members }));
 }
 
 /**
- * Partitions as a broker or another member tells them, without what can't be: each once, and none that no topic has. To tell of one takes four
- * bytes, and to have one takes hundreds.
+ * Drops duplicate and out-of-range partitions from a list sent by a broker or another member. An
+ * entry costs four bytes on the wire, but hundreds in memory.
  */
 export function sanitizedPartitions(received: readonly ByTopic<number>[]): TopicPartition[] {
   const byTopic = new Map<string, Set<number>>();

@@ -7,21 +7,24 @@ type ConsumedMessage = ConsumerMessage & {
   readonly nextOffset?: bigint | undefined;
 };
 
-/** What is needed of a transaction; handlers get all of it. */
+/** The part of a transaction that the consumer uses. Handlers get the whole transaction. */
 export interface OffsetTransaction {
-  /** Aborted, with the reason, as soon as the transaction can't be committed any more. */
+  /** Aborted, with the reason, as soon as the transaction can no longer commit. */
   readonly signal: AbortSignal;
   send(record: MovedRecord): Promise<unknown>;
   consumed(group: GroupMetadata, messages: readonly ConsumedMessage[]): void;
 }
 
-/** A producer with a `transactionalId`, or a pool of them: what is needed of it. */
+/** The part of a transactional producer, or a pool of them, that the consumer uses. */
 export interface TransactionRunner<Transaction extends OffsetTransaction = OffsetTransaction> {
   /**
    * Rejects with an error whose `outcome` is `unknown` if the commit got no response. A single producer gets `background` for a
    * transaction that only commits offsets.
    */
   transaction(work: (tx: Transaction) => Promise<void>, options?: { readonly background?: boolean }): Promise<unknown>;
-  /** A single producer has it, and one transaction at a time. A pool has not, and several. */
+  /**
+   * Present on a single producer, which runs one transaction at a time. Absent on a pool, which
+   * runs several.
+   */
   readonly begin?: unknown;
 }

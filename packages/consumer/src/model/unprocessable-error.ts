@@ -2,13 +2,16 @@ import { SendonceError } from '@sendonce/producer-core/transport';
 import { fieldOf } from './thrown.ts';
 
 export interface UnprocessableErrorOptions extends ErrorOptions {
-  /** Default `UNPROCESSABLE`. */
+  /**
+   * The error's `code`.
+   * @defaultValue `'UNPROCESSABLE'`
+   */
   readonly code?: string | undefined;
 }
 
 /**
- * The message can never be handled, however often it is tried: it isn't JSON, say. A handler throws it, and `retryThenPark` parks the message
- * at once.
+ * A non-retriable error for a poison message, such as invalid JSON. If a handler throws it,
+ * `retryThenPark` and `delayThenPark` dead-letter the message at once.
  */
 export class UnprocessableError extends SendonceError {
   override readonly name = 'UnprocessableError';
@@ -18,14 +21,14 @@ export class UnprocessableError extends SendonceError {
 }
 
 /**
- * Two copies of this package can be in one process: a library with handlers brings its own. So `instanceof` goes by a mark that both put on their
- * errors, not by the class. Otherwise a hopeless message would be tried again and again.
+ * A process can load two copies of this package, so `instanceof` checks a shared symbol instead of
+ * the class. Otherwise a poison message from the other copy would be retried.
  */
 const mark = Symbol.for('@sendonce/consumer/UnprocessableError');
 Object.defineProperty(UnprocessableError.prototype, mark, { value: true });
 Object.defineProperty(UnprocessableError, Symbol.hasInstance, {
   value(this: unknown, value: unknown): boolean {
-    // A caller's own subclass inherits this function, and not the meaning of the mark.
+    // Subclasses inherit this function, but must not match every marked error.
     if (this !== UnprocessableError) return Function.prototype[Symbol.hasInstance].call(this, value);
     return fieldOf(value, mark) === true;
   },

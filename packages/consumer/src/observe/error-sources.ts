@@ -1,18 +1,21 @@
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 
-/** Where a consumer joins, says that it lives, and learns what it has. */
+/**
+ * Errors of joins and heartbeats. All these names are public, as `place` in events, and must not
+ * change.
+ */
 export const groupPlace = 'the group';
-/** Where it is asked who leads what. */
+/** Errors of metadata requests. */
 export const clusterPlace = 'the cluster';
-/** Where all that this process does takes turns. */
+/** A blocked event loop. */
 export const eventLoopPlace = 'the event loop';
 
-/** Where messages are in trouble: one fails, can't be read, or is gone. */
+/** Messages that fail, cannot be decoded or were deleted. */
 export function placeOf(partition: TopicPartition): string {
   return `partition ${nameOf(partition)}`;
 }
 
-/** Where no messages come from. */
+/** Errors of a partition's fetches. */
 export function fetchingPlaceOf(partition: TopicPartition): string {
   return `fetching from ${nameOf(partition)}`;
 }

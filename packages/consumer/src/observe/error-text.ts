@@ -3,7 +3,7 @@ import { messageOf } from '../model/thrown.ts';
 
 const reasonMax = 500;
 
-/** What an error says, as part of a sentence: a handler's may quote a whole message. */
+/** An error's message, shortened to one line: a handler's error may quote a whole record. */
 export function textOf(error: unknown): string {
   return inOneLine(messageOf(error), reasonMax);
 }

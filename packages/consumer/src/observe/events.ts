@@ -1,21 +1,23 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
 
-/** Something a person who runs the consumer should know. Nothing is passed over, and nothing stands still, without one (rule H1). */
+/** An event for operators. Every skipped message and every stall emits one (rule H1). */
 export type ConsumerEvent =
   | {
       readonly type: 'partitions-assigned';
       readonly partitions: readonly TopicPartition[];
       readonly generation: number;
-      /** By which this member got them: see the option of that name. */
+      /** The protocol in use: see the `groupProtocol` option. */
       readonly groupProtocol: 'classic' | 'consumer';
     }
-  /** Given up in order: what was handled is committed. */
+  /** Revoked gracefully: handled messages are committed. */
   | { readonly type: 'partitions-revoked'; readonly partitions: readonly TopicPartition[] }
-  /** The group went on without this member. What it handled and had not committed is handled again by others. */
+  /**
+   * The member was removed from the group. The next owners handle its uncommitted messages again.
+   */
   | { readonly type: 'partitions-lost'; readonly partitions: readonly TopicPartition[]; readonly reason: string }
-  /** The process or its event loop stood still for longer than the group waits for a sign of life. */
+  /** The process was suspended, or its event loop blocked, for longer than the session timeout. */
   | { readonly type: 'frozen'; readonly durationMs: number }
-  /** A handler threw. The message is tried again in `retryInMs`. */
+  /** A handler threw. The message is retried in `retryInMs`. */
   | ({
       readonly type: 'message-failed';
       readonly offset: bigint;
@@ -23,7 +25,7 @@ export type ConsumerEvent =
       readonly retryInMs: number;
       readonly error: unknown;
     } & TopicPartition)
-  /** The option `dedup` knows the message's key: its effect was done before, by the message at `first`. `null` is what nobody said. */
+  /** `dedup` skipped a duplicate of the message at `first`, whose unknown fields are `null`. */
   | ({
       readonly type: 'message-duplicate';
       readonly offset: bigint;
@@ -44,21 +46,24 @@ export type ConsumerEvent =
       readonly count: number;
       readonly error: unknown;
     } & TopicPartition)
-  /** The message was put aside, acknowledged by where it lies now, and its partition goes on. */
+  /** The message was written to the dead-letter topic and acknowledged. Its partition continues. */
   | ({
       readonly type: 'message-parked';
       readonly offset: bigint;
       readonly attempts: number;
       readonly error: unknown;
     } & TopicPartition)
-  /** Somebody decided that the message is passed over without having been handled. */
+  /** The failure policy skipped the message. */
   | ({
       readonly type: 'message-skipped';
       readonly offset: bigint;
       readonly attempts: number;
       readonly error: unknown;
     } & TopicPartition)
-  /** Messages that nobody handled are gone: retention removed them, or the log was cut. `from` to `to`, which is the next one that is there. */
+  /**
+   * Retention or truncation removed unhandled messages. The partition moves from offset `from` to
+   * `to`, the next available one.
+   */
   | ({ readonly type: 'messages-missed'; readonly from: bigint; readonly to: bigint } & TopicPartition)
   /**
    * The log was truncated, as by an unclean leader election (KIP-320): records that were consumed are lost, and others take their offsets. The
@@ -76,9 +81,13 @@ export type ConsumerEvent =
       readonly has: bigint | null;
       readonly rewoundTo: bigint | null;
     } & TopicPartition)
-  /** The topic was deleted and made again under its name. The partition is read from its beginning. */
+  /** The topic was deleted and recreated. The partition is read from its beginning. */
   | ({ readonly type: 'topic-recreated' } & TopicPartition)
-  /** `place` is `partition payments-3`, `the group` or `the cluster`, say. Said when it begins, and again every minute while it lasts. */
+  /**
+   * An ongoing error, emitted when it starts and every minute while it lasts; `trouble-ended`
+   * follows when it is resolved. `place` is its source, such as `partition payments-3`, `the group`
+   * or `the cluster`.
+   */
   | {
       readonly type: 'trouble';
       readonly place: string;
@@ -88,12 +97,12 @@ export type ConsumerEvent =
     }
   | { readonly type: 'trouble-ended'; readonly place: string; readonly lastedMs: number };
 
-/** Called while the consumer works: keep them short. One that throws changes nothing. */
+/** Called synchronously, so keep them short. Their errors are ignored. */
 export interface ConsumerHooks {
   onEvent?: ((event: ConsumerEvent) => void) | undefined;
 }
 
-/** Where the consumer says what a person should read. `console` fits. */
+/** Receives the consumer's log lines. `console` fits. */
 export interface ConsumerLogger {
   info(message: string): void;
   warn(message: string): void;

@@ -4,8 +4,8 @@ import type { ConsumerEvent, ConsumerHooks, ConsumerLogger } from './events.ts';
 const lineMax = 2_000;
 
 /**
- * Calls hooks and logger, and survives them. What it logs may quote messages, brokers and other members, so it stays in one line (see
- * `SECURITY.md`).
+ * Calls hooks and the logger, and ignores their errors. Log text may quote records, brokers and
+ * other members, so it is kept to one line (see `SECURITY.md`).
  */
 export class Observer {
   readonly #hooks: ConsumerHooks;
@@ -24,7 +24,7 @@ export class Observer {
     this.#guard(() => this.#logger?.info(inOneLine(message, lineMax)));
   }
 
-  /** Without a logger a warning still reaches someone: Node prints it. */
+  /** Without a logger, warnings go to `process.emitWarning`. */
   warn(message: string, code: string): void {
     const line = inOneLine(message, lineMax);
     if (this.#logger === undefined) process.emitWarning(line, { type: 'SendonceWarning', code });
@@ -36,7 +36,7 @@ export class Observer {
       const returned = call();
       if (returned instanceof Promise) returned.catch(() => {});
     } catch {
-      // A hook's failure is its own.
+      // A failing hook must not affect the consumer.
     }
   }
 }

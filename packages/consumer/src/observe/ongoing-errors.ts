@@ -2,10 +2,10 @@ import type { Runtime } from '@sendonce/producer-core/transport';
 import { messageOf } from '../model/thrown.ts';
 import type { Observer } from './observer.ts';
 
-/** Said again after so long, while it lasts. */
+/** An ongoing error is reported again at this interval. */
 const repeatAfterMs = 60_000;
 
-/** Something that fails, and has done so since its last success. */
+/** A source that has failed since its last success. */
 export interface OngoingError {
   readonly place: string;
   readonly sinceMs: number;
@@ -14,24 +14,27 @@ export interface OngoingError {
 }
 
 interface Known extends OngoingError {
-  /** What ends before is nobody's concern. */
+  /** An error that is resolved before then is not reported. */
   readonly graceEndMs: number;
   reportedAtMs: number | null;
 }
 
-/** Something that went wrong, and was over when anybody could hear of it. */
+/** A one-off problem, already over when it is reported. */
 export interface Incident {
   readonly place: string;
   readonly atMs: number;
   readonly reason: string;
 }
 
-/** Hears of each failure, and of the success that ends a series of them, and tells people at once and again while it lasts (rule H1). */
+/**
+ * Tracks failures by source until a success resolves them, and reports them at the start and
+ * periodically (rule H1).
+ */
 export class OngoingErrors {
   readonly #runtime: Runtime;
   readonly #observer: Observer;
   readonly #known = new Map<string, Known>();
-  /** The last of each place, in their order. */
+  /** The latest per source, oldest first. */
   readonly #incidents = new Map<string, Incident>();
 
   constructor(runtime: Runtime, observer: Observer) {
@@ -39,7 +42,7 @@ export class OngoingErrors {
     this.#observer = observer;
   }
 
-  /** `patienceMs`: what ends sooner is nobody's concern, such as a leader that moves. */
+  /** An error that is resolved within `graceMs`, as in a leader change, is not reported. */
   failed(place: string, error: unknown, graceMs = 0): void {
     const known = this.#known.get(place);
     const sinceMs = known?.sinceMs ?? this.#runtime.monotonicMs();
@@ -62,22 +65,22 @@ export class OngoingErrors {
     if (known.reportedAtMs === null) return;
     const lastedMs = this.#runtime.monotonicMs() - known.sinceMs;
     this.#observer.event({ type: 'trouble-ended', place, lastedMs });
-    this.#observer.info(`The trouble with ${place} is over, after ${inSeconds(lastedMs)}.`);
+    this.#observer.info(`Consumer recovered (${place}) after ${inSeconds(lastedMs)}.`);
   }
 
-  /** It can't be mended any more. Who looks only later should find it all the same. */
+  /** Logs an incident, and keeps it for `health()`. */
   happened(place: string, reason: string, code: string): void {
     this.#incidents.delete(place);
     this.#incidents.set(place, { place, atMs: this.#runtime.monotonicMs(), reason });
     this.#observer.warn(reason, code);
   }
 
-  /** Nobody will hear of it again. */
+  /** Drops an error without reporting a recovery. */
   forget(place: string): void {
     this.#known.delete(place);
   }
 
-  /** Says again what was said and lasts, also where nothing is tried meanwhile. */
+  /** Repeats the reports of ongoing errors, even if nothing is being retried. */
   remind(): void {
     for (const ongoing of this.#known.values()) if (ongoing.reportedAtMs !== null) this.#report(ongoing);
   }
@@ -96,7 +99,7 @@ export class OngoingErrors {
     return this.#known.get(place);
   }
 
-  /** Whether it has lasted for longer than anybody need not know of it. */
+  /** Whether the error has outlasted its grace period. */
   isLasting(place: string): boolean {
     const known = this.#known.get(place);
     return known !== undefined && this.#runtime.monotonicMs() >= known.graceEndMs;
@@ -108,8 +111,8 @@ export class OngoingErrors {
     if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
     ongoing.reportedAtMs = nowMs;
     this.#observer.event({ type: 'trouble', place, reason, lastsMs: nowMs - sinceMs, error });
-    const duration = nowMs > sinceMs ? ` for ${inSeconds(nowMs - sinceMs)}` : '';
-    this.#observer.warn(`There is trouble with ${place}${duration}: ${reason}`, 'SENDONCE_CONSUMER_TROUBLE');
+    const duration = nowMs > sinceMs ? `, ongoing for ${inSeconds(nowMs - sinceMs)}` : '';
+    this.#observer.warn(`Consumer error (${place}${duration}): ${reason}`, 'SENDONCE_CONSUMER_TROUBLE');
   }
 }
 

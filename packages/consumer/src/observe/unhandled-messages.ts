@@ -1,15 +1,17 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { Observer } from './observer.ts';
 
-/** However many there are, a log has room for one line a minute. */
+/** At most one log line a minute. */
 const repeatAfterMs = 60_000;
 
-/** Tells people that messages were parked or skipped: at once, and then once a minute while it goes on (rule H1). */
+/**
+ * Logs dead-lettered and skipped messages: the first at once, then at most once a minute (rule H1).
+ */
 export class UnhandledMessages {
   readonly #runtime: Runtime;
   readonly #observer: Observer;
   #reportedAtMs = Number.NEGATIVE_INFINITY;
-  #untold = 0;
+  #suppressed = 0;
 
   constructor(runtime: Runtime, observer: Observer) {
     this.#runtime = runtime;
@@ -19,12 +21,12 @@ export class UnhandledMessages {
   report(what: string, why: string): void {
     const nowMs = this.#runtime.monotonicMs();
     if (nowMs - this.#reportedAtMs < repeatAfterMs) {
-      this.#untold++;
+      this.#suppressed++;
       return;
     }
-    const others = this.#untold > 0 ? `, as ${this.#untold} others since this was last said` : '';
+    const others = this.#suppressed > 0 ? ` (${this.#suppressed} more dead-lettered or skipped since the last warning)` : '';
     this.#reportedAtMs = nowMs;
-    this.#untold = 0;
+    this.#suppressed = 0;
     this.#observer.warn(`${what}${others}: ${why}`, 'SENDONCE_PUT_ASIDE');
   }
 }

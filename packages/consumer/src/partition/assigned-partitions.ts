@@ -10,10 +10,10 @@ import type { Committer } from './committer.ts';
 import { Partition } from './partition.ts';
 
 const lastCommitMs = 2_000;
-/** While the group is dealt anew it takes no commits, for a moment. */
+/** The retry interval for commits, which are briefly rejected during a rebalance. */
 const commitAgainMs = 100;
 
-/** The partitions that this member has, each with its worker: taken, given up in order, or lost. */
+/** This member's partitions and their workers, from assignment until they are revoked or lost. */
 export class AssignedPartitions {
   /** By name. */
   readonly partitions: Map<string, Partition>;
@@ -21,10 +21,10 @@ export class AssignedPartitions {
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
   readonly #committer: Committer;
-  /** Resolves when the partition is given up and no handler runs any more. */
+  /** Resolves once the partition is revoked and its handlers have finished. */
   readonly #work: (partition: Partition) => Promise<void>;
   readonly #onChange: () => void;
-  /** Workers that have not ended, by partition: those of partitions that were lost, too. */
+  /** Running workers by partition name, including those of lost partitions. */
   readonly #working = new Map<string, Promise<void>>();
 
   constructor(
@@ -49,12 +49,13 @@ export class AssignedPartitions {
     return [...this.partitions.values()];
   }
 
-  /** `group`: who this member is now, with what it has. */
+  /** `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
     for (const each of taken) {
       const partition = new Partition(each, group, this.#runtime, this.#onChange);
       this.partitions.set(partition.name, partition);
-      // A handler that didn't end when the partition was lost may still run: no second one beside it.
+      // A handler from before the partition was lost may still be running, and a second must not
+      // overlap it.
       const before = this.#working.get(partition.name) ?? Promise.resolve();
       const working = before.then(() => this.#work(partition));
       this.#working.set(partition.name, working);
@@ -66,8 +67,8 @@ export class AssignedPartitions {
   }
 
   /**
-   * Gives partitions up in order: handlers that run hear it and may end, what ended is committed, and then the partitions are others' (rule
-   * H5). That takes `timeoutMs` at most.
+   * Revokes partitions gracefully (rule H5): signals running handlers, waits up to `timeoutMs` for
+   * them, and commits what has finished.
    */
   async release(names: readonly TopicPartition[], timeoutMs: number): Promise<void> {
     const released = names.map((each) => this.partitions.get(nameOf(each))).filter((each) => each !== undefined);
@@ -75,10 +76,10 @@ export class AssignedPartitions {
     const endMs = this.#runtime.monotonicMs() + timeoutMs;
     for (const partition of released) partition.end();
     await within(timeoutMs, Promise.all(released.map(({ name }) => this.#working.get(name))), this.#runtime);
-    // Also when handlers took all of the time: what the others did is worth a moment.
+    // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, endMs - this.#runtime.monotonicMs());
     await within(leftMs, this.#commitAll(released, this.#runtime.monotonicMs() + leftMs), this.#runtime);
-    // Some may have been lost meanwhile, or given up by somebody else who waited for them.
+    // Some may have been lost meanwhile, or revoked by a concurrent call.
     const left = released.filter((partition) => this.partitions.get(partition.name) === partition);
     if (left.length === 0) return;
     this.#drop(left);
@@ -95,7 +96,7 @@ export class AssignedPartitions {
     }
   }
 
-  /** Others have them already. What was handled and not committed is handled again by them. */
+  /** Drops all partitions without a commit: they may have been reassigned already. */
   lose(reason: string): void {
     const lost = this.list;
     if (lost.length === 0) return;
@@ -103,7 +104,7 @@ export class AssignedPartitions {
     this.#observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
     this.#errors.happened(
       groupPlace,
-      `The group gave ${lost.length} partitions of this consumer to others: ${reason} What was handled and not committed is handled again.`,
+      `The consumer lost ${lost.length} partitions: ${reason} Messages that were handled but ` + 'not committed will be redelivered.',
       'SENDONCE_PARTITIONS_LOST',
     );
   }

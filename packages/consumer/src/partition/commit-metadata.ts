@@ -15,7 +15,7 @@ export function encodeMetadata({ reading, initialCount }: CommitMetadata): strin
   return parts.filter((part) => part !== '').join('; ');
 }
 
-/** Metadata of other clients and tools says nothing. */
+/** Ignores the metadata of other clients and tools. */
 export function decodeMetadata(metadata: string | null): CommitMetadata {
   const found = /(?:^|; )sendonce partitions (\d{1,9})$/.exec(metadata ?? '');
   return {

@@ -13,7 +13,7 @@ import { encodeMetadata } from './commit-metadata.ts';
 import type { Partition } from './partition.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
-/** Who this consumer is in its group. A commit says so, and counts only as long as it is true. */
+/** The member's identity. The coordinator accepts a commit only while it is current. */
 export interface Identity {
   readonly memberId: string;
   readonly generation: number;
@@ -22,19 +22,20 @@ export interface Identity {
 }
 
 const place = 'committing';
-/** A rebalance takes a moment, and during it the group takes no commits. */
+/** Commit errors that end sooner, as in a rebalance, are not reported. */
 const graceMs = 10_000;
 /** The shortest interval between commits that repeat an offset. */
 const repeatMs = 1_000;
 /** The shortest pause after a failed commit: a transaction can fail without any I/O. */
 const retryMs = 100;
-/** Of a producer that will never begin another transaction. */
+/** Errors of a producer that will never begin another transaction. */
 const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
 /**
- * Commits how far each partition is handled (rule H2): at once when nothing was committed for `intervalMs`, and else when that is over. One
- * request at a time, so that an older one never comes after a newer one.
- * With `transactions` every commit is a transaction. With an interval of `null` it commits nothing.
+ * Commits handled offsets (rule H2): at once if nothing was committed for `intervalMs`, and
+ * otherwise when that has elapsed. One request is in flight at a time, so commits cannot be
+ * reordered. With `transactions` every commit is a transaction. With an interval of `null` it
+ * commits nothing.
  */
 export class Committer {
   readonly #coordinator: Coordinator;
@@ -75,12 +76,12 @@ export class Committer {
     this.#alarm = new Alarm(runtime);
   }
 
-  /** There may be something to commit. Called for each message, so it costs nothing while a commit is planned. */
+  /** Schedules a commit. Called for each message, so it is free while one is already scheduled. */
   schedule(): void {
     if (!this.#isScheduled && this.#intervalMs !== null) void this.#commitSoon(this.#intervalMs);
   }
 
-  /** Commits what is handled of these now. Resolves with what the group said of it. Never rejects. */
+  /** Commits these partitions now, and resolves with the action for the response. Never rejects. */
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
     if (this.#intervalMs === null) return 'fine';
     while (this.#committing !== null) await this.#committing;
@@ -101,7 +102,7 @@ export class Committer {
     return action;
   }
 
-  /** Whoever waits for the next commit goes on. */
+  /** Ends the wait for the next scheduled commit. */
   close(): void {
     this.#alarm.ring();
   }
@@ -150,7 +151,7 @@ export class Committer {
 
   async #send(partitions: readonly Partition[]): Promise<GroupAction> {
     const { memberId, generation, groupInstanceId } = this.#identity;
-    // Outside the group it would count as anybody's, as soon as no member is left.
+    // Without a generation it would be accepted as a standalone commit once the group is empty.
     if (generation < 0) return 'lost';
     const offsets = new Map(
       partitions.map((partition) => [
@@ -184,11 +185,12 @@ export class Committer {
           const partitionName = nameOf({ topic: name, partition: partitionIndex });
           const committed = offsets.get(partitionName);
           if (committed === undefined) continue;
-          // An answer that goes on about the same partition is listened to once.
+          // Repeated entries for a partition are ignored.
           offsets.delete(partitionName);
           const action = groupActionFor(errorCode);
           if (action === 'fine') {
-            // After a seek meanwhile the group has yet to hear of the new reading, also where the offset is the same.
+            // After a concurrent seek the new reading still has to be committed, even at the same
+            // offset.
             if (committed.partition.reading === committed.reading) committed.partition.committedTo = committed.to;
             continue;
           }
@@ -203,7 +205,8 @@ export class Committer {
       }
       if (worst === 'fine') this.#errors.ended(place);
       if (worst === 'fine' && this.#unacknowledgedIn !== generation) this.#unacknowledgedIn = null;
-      // While it joins, the group may be a generation ahead of what this member has heard. Only the answer to that says whether it is still in.
+      // During a rejoin the group may be a generation ahead. Only the join response shows whether
+      // the member is still in it.
       const isRebalancing = this.#identity.state !== 'stable' || this.#identity.generation !== generation;
       return worst === 'lost' && isRebalancing ? 'rejoin' : worst;
     } catch (error) {

@@ -1,11 +1,11 @@
-/** A batch as it was fetched, its records not read yet. */
+/** A fetched batch whose records are not decoded yet. */
 export interface FetchedBatch {
   readonly bytes: Buffer;
   readonly baseOffset: number;
-  /** Offset after its last record, also where compaction removed that one. */
+  /** The offset after its last record, even if compaction removed that record. */
   readonly nextOffset: number;
   /** Of the leader that appended it; -1: unknown. */
   readonly leaderEpoch: number;
-  /** Nothing in it is a message: a transaction's marker, or records of one that was aborted. */
+  /** It has no messages to deliver: it is a transaction marker, or was aborted. */
   readonly isSkipped: boolean;
 }

@@ -1,15 +1,15 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
 
-/** How far the group got in a partition, whoever has it. */
+/** The group's committed offset for a partition, whichever member owns it. */
 export interface CommittedOffset extends TopicPartition {
-  /** Offset of the next message to be handled; `null` when the group committed nothing. */
+  /** The offset of the next message to handle; `null` if the group has committed none. */
   readonly committed: bigint | null;
 }
 
-/** The same, and how far it still has to go. */
+/** A committed offset with its consumer lag. */
 export interface PartitionLag extends CommittedOffset {
-  /** Offset after the last message that can be read. */
+  /** The offset after the last readable message. */
   readonly end: bigint;
-  /** Messages between the two; all that there are when the group committed nothing. */
+  /** Offsets from `committed` to `end`; the whole log if the group has committed none. */
   readonly lag: bigint;
 }

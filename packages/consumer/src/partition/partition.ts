@@ -11,10 +11,10 @@ import type { Reading } from './reading.ts';
 import { untilDueMs } from './until-due.ts';
 
 /**
- * - `starting`: where to begin is not known yet.
+ * - `starting`: the start offset is not known yet.
  * - `running`: messages are fetched and handled.
- * - `ending`: it is given up; a handler that runs may end, and no other begins.
- * - `gone`: nothing of it may be committed any more.
+ * - `ending`: being revoked; running handlers may finish, and no new ones start.
+ * - `gone`: revoked or lost; nothing more may be committed.
  */
 export type PartitionState = 'starting' | 'running' | 'ending' | 'gone';
 
@@ -25,14 +25,20 @@ const transitions: Readonly<Record<PartitionState, readonly PartitionState[]>> =
   gone: [],
 };
 
-/** A partition that this member has: how far it is fetched, handled and committed. Offsets are numbers inside: 2^53 are enough. */
+/**
+ * An assigned partition, with its fetch, handled and committed positions. Offsets are numbers
+ * internally, since 2^53 is enough.
+ */
 export class Partition implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
   readonly name: string;
-  /** Kafka's id of the topic that its offsets belong to, where there are ids: a topic that was made again has another. */
+  /**
+   * The ID of the topic that its offsets belong to, if the cluster has IDs. A recreated topic has a
+   * new one.
+   */
   topicId: string | undefined;
-  /** Rings when its worker should look again. */
+  /** Wakes its worker. */
   readonly alarm: Alarm;
   readonly #runtime: Runtime;
   readonly #onChange: () => void;
@@ -52,24 +58,30 @@ export class Partition implements TopicPartition {
   #delayMs = 0;
   #triesBefore = 0;
   #lastHandled: ConsumerMessage | null = null;
-  /** Messages are with the application. */
+  /** The handler is processing its messages. */
   isBusy = false;
-  /** Whether the application commits its offsets in transactions; `null` until messages of it were handled. */
+  /**
+   * Whether the application commits its offsets in transactions; `null` until a message has been
+   * handled.
+   */
   isInTransactions: boolean | null = null;
-  /** False where several of its messages are handled at once: then none of them can say that all before it are done. */
+  /**
+   * False with `concurrency`, where a finished message does not imply that earlier ones have
+   * finished.
+   */
   isInOrder = true;
-  /** The consumer itself commits an offset of it. */
+  /** The consumer's own commit for it is in flight. */
   isCommitting = false;
-  /** The broker that was asked for it and has not answered yet. */
+  /** The broker to which a fetch for it is in flight. */
   inFlightBroker: number | null = null;
-  /** When it last got records, among the partitions of this member. */
+  /** Orders partitions by when they last received records. */
   filledAt = 0;
-  /** What the group has committed, as far as this member knows; -1: nothing. */
+  /** The last known committed offset; -1 if none. */
   committedTo = -1;
-  /** End of what a consumer may read, as the last answer said; -1: nobody said. */
+  /** The high watermark or last stable offset from the last fetch; -1 if unknown. */
   readableTo = -1;
   logStartOffset = -1;
-  /** Where a deduplicator commits offsets; another one each time that it begins or is set elsewhere. */
+  /** Set if a deduplicator stores offsets. Each start and seek creates a new one. */
   reading: Reading | null = null;
   /** How many partitions its topic had when the group started on it. Every commit passes it on. */
   initialCount: number | null = null;
@@ -79,7 +91,7 @@ export class Partition implements TopicPartition {
   /** While it is starting: from where the leader's log differs from what was consumed. */
   truncatedAt: Position | null = null;
 
-  /** `onChange`: others may have something to do for it now: find out where it begins, fetch, commit. */
+  /** `onChange` wakes the start-offset lookup, the fetcher and the committer. */
   constructor({ topic, partition }: TopicPartition, group: GroupMetadata, runtime: Runtime, onChange: () => void) {
     this.topic = topic;
     this.partition = partition;
@@ -94,7 +106,10 @@ export class Partition implements TopicPartition {
     return this.#state;
   }
 
-  /** Who had it when the group last said so. One that was lost keeps what it had, and whoever commits with that is refused. */
+  /**
+   * The owner's identity as last confirmed. A lost partition keeps the old one, so that commits
+   * with it are fenced.
+   */
   get group(): GroupMetadata {
     const { initialCount } = this;
     if (initialCount === null) return this.#group;
@@ -105,34 +120,34 @@ export class Partition implements TopicPartition {
     this.#group = group;
   }
 
-  /** Tells handlers that the partition is given up. */
+  /** Aborted when the partition is revoked. */
   get signal(): AbortSignal {
     return this.#end.signal;
   }
 
-  /** By the application, or since it isn't sure that the partition is still this member's. */
+  /** Paused by the application, or held because its ownership is in doubt. */
   get isPaused(): boolean {
     return this.#isPaused || this.#isHeld;
   }
 
-  /** Grows whenever its worker should look before it handles the next message. */
+  /** Incremented whenever the worker must recheck the state before the next message. */
   get changes(): number {
     return this.#changes;
   }
 
-  /** Grows whenever messages that were taken are not to be handled any more: it was set elsewhere, or given up. */
+  /** Incremented by each seek and revocation, which invalidate the messages already read. */
   get interruptions(): number {
     return this.#interruptions;
   }
 
-  /** What its group committed is about a topic that is gone. */
+  /** The group's committed offset belongs to a deleted topic of the same name. */
   get isOfNewTopic(): boolean {
     return this.#isOfNewTopic;
   }
 
   /**
-   * Whether messages that were taken at these `interruptions` still say how far it is handled: also those that end when it is given up, and none
-   * from before it was set elsewhere.
+   * Whether messages read at this `interruptions` count may still advance the position: yes during
+   * a revocation, but not after a seek.
    */
   isCountedBy(interruptions: number): boolean {
     return this.#interruptions === interruptions + (this.#state === 'ending' ? 1 : 0);
@@ -142,7 +157,7 @@ export class Partition implements TopicPartition {
     return this.#state === 'starting' || this.#state === 'running';
   }
 
-  /** Messages of it are with the application, or could be. */
+  /** It has messages in progress, or ready to be handled. */
   get hasWork(): boolean {
     if (this.#state === 'starting') return false;
     return this.#readTo > this.handledTo || (this.#bufferedBytes > 0 && !this.isWaiting);
@@ -152,25 +167,27 @@ export class Partition implements TopicPartition {
     return this.#bufferedBytes;
   }
 
-  /** Messages before that were read, or lie before its beginning. */
+  /** Earlier offsets have been decoded, or precede the start position. */
   get readTo(): number {
     return this.#readTo;
   }
 
-  /** Offset from which is fetched next. */
+  /** The offset of the next fetch. */
   get fetchOffset(): number {
     return this.#fetchOffset;
   }
 
-  /** Offset after the last message whose outcome is known, and that of all before it: what may be committed (rule H2). */
+  /** The committable offset: every message before it has an outcome (rule H2). */
   get handledTo(): number {
     if (this.#lastHandled !== null) this.handled(Number(this.#lastHandled.offset) + 1);
     return this.#handledTo;
   }
 
   /**
-   * Whether there is something to commit. Where it began is, too: a member that begins at the end and dies before its first message would
-   * otherwise begin at a later end. Not while a transaction may commit more: written after it, an older offset would turn the group back.
+   * Whether there is an offset to commit. The start position counts: a member that starts at the
+   * log end and crashes before its first message would otherwise restart at a later end. False
+   * while a transaction may commit more, since an older offset written after it would rewind the
+   * group.
    */
   get isDirty(): boolean {
     return this.isCommittable && this.handledTo !== this.committedTo;
@@ -178,25 +195,32 @@ export class Partition implements TopicPartition {
 
   get isCommittable(): boolean {
     if (this.#state === 'gone' || (this.isBusy && this.isInTransactions)) return false;
-    // -1: the group is to say how far it is. Committed, it would make the group forget its place.
+    // -1 means that the position has to be read from the group. Committing it would erase the
+    // group's offset.
     return this.handledTo >= 0;
   }
 
-  /** A transaction from before it was set elsewhere may have committed its own offset since: whatever was committed is to be written again. */
+  /**
+   * Forces another commit: a transaction from before a seek may have committed its own offset
+   * since.
+   */
   commitAgain(): void {
     if (this.#state === 'gone') return;
     this.committedTo = -1;
     this.#onChange();
   }
 
-  /** Whether messages have to wait for a commit, for the same reason. */
+  /**
+   * Whether messages must wait for an in-flight commit, which could overwrite their transaction's
+   * offset.
+   */
   get isHeldByCommit(): boolean {
     return this.isCommitting && this.isInTransactions !== false;
   }
 
-  // ---- its life
+  // ---- Lifecycle
 
-  /** Begins at `offset`, or goes on there. */
+  /** Starts or resumes at `offset`. */
   startAt(offset: number, leaderEpoch: number): void {
     this.#become('running');
     this.epochs = new LeaderEpochs(leaderEpoch);
@@ -209,14 +233,14 @@ export class Partition implements TopicPartition {
     this.#interrupt();
   }
 
-  /** Where to go on has to be found out. What was fetched and not handled is forgotten. */
+  /** Discards buffered records and waits for a new start offset. */
   restart(): void {
     if (this.#state === 'starting') return;
     this.#become('starting');
     this.#interrupt();
   }
 
-  /** Its topic was deleted and made again: nothing that is known of it holds. */
+  /** Discards all state, because the topic was deleted and recreated. */
   startOver(topicId: string): void {
     this.topicId = topicId;
     this.reading = null;
@@ -227,7 +251,10 @@ export class Partition implements TopicPartition {
     else this.restart();
   }
 
-  /** It isn't known how far a transaction brought the group: the group is asked, by the next owner where the partition is given up. */
+  /**
+   * After a transaction with an unknown outcome, the position is read from the group's committed
+   * offset (by the next owner, if the partition is being revoked).
+   */
   resetToCommitted(): void {
     this.handled(-1);
     if (this.#state === 'running') this.restart();
@@ -243,7 +270,10 @@ export class Partition implements TopicPartition {
     this.#change();
   }
 
-  /** The group may have given it to another member: no other message is begun until the group has said. */
+  /**
+   * The partition may have been reassigned: no new message starts until the coordinator confirms
+   * the membership.
+   */
   hold(): void {
     this.#isHeld = true;
     this.#change();
@@ -255,23 +285,23 @@ export class Partition implements TopicPartition {
     this.#change();
   }
 
-  /** Handlers hear it, and may end. */
+  /** Begins the revocation and signals running handlers. */
   end(): void {
     if (!this.isWorkedOn) return;
     this.#become('ending');
     this.#interrupt();
-    this.#end.abort(new SendonceError(`${this.name} is given up.`, { code: 'PARTITION_REVOKED' }));
+    this.#end.abort(new SendonceError(`Partition ${this.name} was revoked.`, { code: 'PARTITION_REVOKED' }));
   }
 
-  /** Nothing of it counts any more. */
+  /** Completes the revocation: nothing more is committed. */
   leave(): void {
     this.end();
     if (this.#state === 'ending') this.#become('gone');
   }
 
-  // ---- its messages
+  // ---- Messages
 
-  /** Takes what was fetched from `fetchOffset` on. */
+  /** Buffers batches fetched from `fetchOffset`. */
   add(batches: readonly FetchedBatch[]): void {
     for (const batch of batches) {
       this.#batches.push(batch);
@@ -282,18 +312,21 @@ export class Partition implements TopicPartition {
     if (batches.length > 0) this.alarm.ring();
   }
 
-  /** It is of a delay topic: its messages have been tried that often, and are tried again when they have lain there for `delayMs`. */
+  /**
+   * Marks it as a retry topic's partition: its messages have had `triesBefore` attempts, and are
+   * due `delayMs` after they were written.
+   */
   delay(delayMs: number, triesBefore: number): void {
     this.#delayMs = delayMs;
     this.#triesBefore = triesBefore;
   }
 
-  /** How often each of its messages was tried before it came here. */
+  /** The attempts that each of its messages had before it reached this topic. */
   get triesBefore(): number {
     return this.#triesBefore;
   }
 
-  /** How long until its next batch may be handled; infinite where something else has to happen first. */
+  /** The time until its next batch is due; infinite if it is paused or has none. */
   get dueInMs(): number {
     const [batch] = this.#batches;
     if (this.isPaused || batch === undefined) return Number.POSITIVE_INFINITY;
@@ -305,34 +338,36 @@ export class Partition implements TopicPartition {
     return !this.isBusy && dueInMs > 0 && dueInMs < Number.POSITIVE_INFINITY;
   }
 
-  /** The next batch to be handled, if there is one and it may be. */
+  /** The next batch, if one is due. */
   get next(): FetchedBatch | undefined {
     return this.dueInMs > 0 ? undefined : this.#batches[0];
   }
 
-  /** `next` is in other hands now. */
+  /** Removes `next` from the buffer. */
   dropNext(): void {
     this.#bufferedBytes -= this.#batches.shift()?.bytes.length ?? 0;
   }
 
-  /** Messages before `offset` are in other hands now. */
+  /** Records that the messages before `offset` have been decoded. */
   read(offset: number): void {
     this.#readTo = offset;
   }
 
-  /** What was taken can't be read: it is fetched again, for it may have been damaged on its way. */
+  /** Fetches an unreadable batch again, since it may have been corrupted in transit. */
   refetch(offset: number): void {
     this.#forget();
     this.#fetchOffset = offset;
   }
 
-  /** Everything before `offset` has its outcome. */
+  /** Records that every message before `offset` has an outcome. */
   handled(offset: number): void {
     this.#handledTo = offset;
     this.#lastHandled = null;
   }
 
-  /** As {@link handled}, once a message: what that means for offsets is worked out when somebody asks. */
+  /**
+   * Like {@link handled}, for the per-message path: the offset is converted only when it is read.
+   */
   handledMessage(message: ConsumerMessage): void {
     this.#lastHandled = message;
   }
@@ -356,7 +391,7 @@ export class Partition implements TopicPartition {
 
   #become(next: PartitionState): void {
     if (!transitions[this.#state].includes(next))
-      throw new Error(`${this.name} can't become ${next}: it is ${this.#state}.`);
+      throw new Error(`Invalid state transition of ${this.name} from ${this.#state} to ${next}.`);
     this.#state = next;
   }
 }

@@ -29,14 +29,15 @@ export interface Creation {
   readonly namespace: string;
 }
 
-/** A reading as the group's commit names it. */
+/** A reading as recorded in the group's commit metadata. */
 export interface CommittedReading extends StoredState {
   readonly id: string;
 }
 
 /**
- * One member's way through a partition, from where it began and without a leap. Where a deduplicator commits offsets, its database and the
- * group's commit both name it: two offsets of one reading have no message between them that lacks its outcome.
+ * One member's contiguous pass through a partition, from a start or seek. If a deduplicator stores
+ * offsets, both its database and the group's commit record the reading: every message between two
+ * offsets of one reading has an outcome.
  */
 export interface Reading extends CommittedReading {
   readonly ordinal: number;
@@ -51,7 +52,10 @@ export interface InheritedState extends StoredState {
   readonly ordinal: number;
 }
 
-/** The place of a reading among those of its partition, from its id or a stored `reader`. 0 where an earlier release made it. */
+/**
+ * A reading's position among those of its partition, from its id or a stored `reader`. 0 if an
+ * earlier release created it.
+ */
 export function ordinalOf(idOrReader: string | null): number {
   return Number(/^[a-z\d]+_(\d{1,15})\b/.exec(idOrReader ?? '')?.[1] ?? 0);
 }
@@ -140,7 +144,7 @@ export function metadataOf(reading: CommittedReading | null): string {
 const metadataPattern =
   /^sendonce reading (\w+) stored (\d{1,16})(?: created (\d{1,16}) (\d{1,16}) (\w+))?(?: back (\d{1,16}) (\d{1,16}) (\d{1,16}) (\d{1,16}))?$/;
 
-/** `null` where somebody else committed: a tool that resets the group, or another client. */
+/** `null` if a reset tool or another client made the commit. */
 export function readingIn(metadata: string | null): CommittedReading | null {
   const found = metadataPattern.exec(metadata ?? '');
   if (found === null) return null;

@@ -64,11 +64,17 @@ async function allEnded(lookups: readonly Promise<void>[]): Promise<void> {
 const place = 'finding out where partitions begin';
 const graceMs = 5_000;
 const longestPauseMs = 5_000;
-/** A leader that takes longer may be frozen, and another one lead by now. It gets more time when it is asked again, up to the second. */
+/**
+ * A slower leader may be frozen and already replaced. The timeout doubles with each retry, up to
+ * the maximum.
+ */
 const initialTimeoutMs = 5_000;
 const maxTimeoutMs = 30_000;
 
-/** Finds out where partitions begin: after what the group committed or a deduplicator stored, or where the consumer was told to begin. */
+/**
+ * Resolves start offsets: from the group's commit, the deduplicator's stored offset, or the `from`
+ * option.
+ */
 export class StartFinder {
   readonly #transport: ProtocolTransport;
   readonly #coordinator: Coordinator;
@@ -80,7 +86,7 @@ export class StartFinder {
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
   #isFinding = false;
-  /** Asked about, and not begun. */
+  /** Partitions whose last lookup failed. */
   #failing: ReadonlySet<Partition> = new Set();
   #timeoutMs = initialTimeoutMs;
   #isClosed = false;
@@ -106,7 +112,7 @@ export class StartFinder {
     this.#alarm = new Alarm(runtime);
   }
 
-  /** Works until every partition has begun. */
+  /** Runs until every partition has started. */
   async locate(): Promise<void> {
     if (this.#isFinding) {
       if (this.#isAnyNew) this.#alarm.ring();
@@ -139,11 +145,11 @@ export class StartFinder {
     this.#startAt(partition, { offset, leaderEpoch: -1 });
   }
 
-  /** Whatever was wrong with its messages was about others. */
+  /** Also resolves the partition's ongoing error, which concerned the old position. */
   #startAt(partition: Partition, position: Position, stored: InheritedState | null = partition.reading): void {
     if (this.#options.dedup?.commitsOffsets) {
       partition.reading = newReading(position.offset, stored, this.#runtime);
-      // The group has to name the new reading, also where its offset stays.
+      // The new reading has to be committed, even at the same offset.
       partition.committedTo = -1;
     }
     partition.startAt(position.offset, position.leaderEpoch);
@@ -168,12 +174,12 @@ export class StartFinder {
     return [...this.#partitions.values()].filter(({ state }) => state === 'starting');
   }
 
-  /** Whether one waits that was not asked about yet: it need not wait for the others. */
+  /** Whether a partition awaits its first lookup, which need not wait for the others' backoff. */
   get #isAnyNew(): boolean {
     return this.#starting.some((partition) => !this.#failing.has(partition));
   }
 
-  /** Resolves with what went wrong, if anything did: some may have begun all the same. */
+  /** Resolves with the first error, if any. Some partitions may have started regardless. */
   async #find(starting: readonly Partition[]): Promise<unknown> {
     const removed = starting.filter(({ handledTo }) => handledTo >= 0);
     const ofNewTopics = starting.filter(({ isOfNewTopic }) => isOfNewTopic);
@@ -188,10 +194,13 @@ export class StartFinder {
     const unresolved = this.#starting.filter((each) => starting.includes(each) && !this.#hasOngoingError(each));
     if (unresolved.length === 0) return null;
     const names = unresolved.map(({ name }) => name).join(', ');
-    return new SendonceError(`No leader says where ${names} begins.`, { code: 'OFFSETS_UNKNOWN', retriable: true });
+    return new SendonceError(`Cannot find the start offset of ${names}: no leader returned one.`, { code: 'OFFSETS_UNKNOWN', retriable: true });
   }
 
-  /** Each topic at each broker by itself: one that doesn't answer, or may not be read, holds up no other. */
+  /**
+   * One request per broker and topic, so that an unresponsive broker or unauthorized topic blocks
+   * no other.
+   */
   #ofEachLeader(
     partitions: readonly Partition[],
     find: (led: readonly Partition[]) => Promise<void>,
@@ -221,7 +230,7 @@ export class StartFinder {
   async #beginWithStore(partitions: readonly Partition[], committed: ReadonlyMap<string, GroupOffset>): Promise<void> {
     const offsets = await this.#storedOffsets(partitions);
     if (offsets === null) return;
-    // By an id that is out of date, the offsets of a deleted topic would count for its successor.
+    // With a stale topic ID, a deleted topic's offsets would be applied to the recreated one.
     await this.#cluster.refresh();
     const present = offsets.filter(({ topic, topicId }) => topicId === (this.#cluster.topicIdOf(topic) ?? null));
     const stored = new Map(present.map((each) => [nameOf(each), each]));
@@ -240,7 +249,10 @@ export class StartFinder {
     await allEnded(this.#ofEachLeader(partitions, begin));
   }
 
-  /** Starts a partition after what the group and the database have. False if neither says where. */
+  /**
+   * Starts a partition from the group's and the database's offsets. False if neither gives a
+   * position.
+   */
   #resume(
     partition: Partition,
     ofGroup: GroupOffset | undefined,
@@ -277,15 +289,18 @@ export class StartFinder {
     return { offset: ofGroup?.offset ?? 0, atMs, namespace: namespaceTag(this.#options.dedup!.namespace) };
   }
 
-  /** `null` where the database doesn't say. The partitions wait then: begun at the group's offsets, they would cover up what it has lost. */
+  /**
+   * `null` if the database is unavailable. The partitions then wait: starting at the group's
+   * offsets would hide any loss.
+   */
   async #storedOffsets(partitions: readonly Partition[]): Promise<readonly EffectOffset[] | null> {
     try {
       const query = this.#options.dedup!.offsets!([...new Set(partitions.map(({ topic }) => topic))]);
       const hasResponded = await within(this.#timeoutMs, Promise.allSettled([query]), this.#runtime);
-      if (!hasResponded) throw new Error(`no answer came within ${this.#timeoutMs} ms`);
+      if (!hasResponded) throw new Error(`no response within ${this.#timeoutMs} ms`);
       return await query;
     } catch (cause) {
-      const what = `The offsets in the database of dedup can't be read: ${textOf(cause)}`;
+      const what = `Cannot read the offsets stored in the dedup database: ${textOf(cause)}`;
       const error = new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
       for (const each of partitions) if (each.state === 'starting') this.#errors.failed(placeOf(each), error);
       return null;
@@ -305,7 +320,7 @@ export class StartFinder {
       from === null
         ? 'If it has lost effects, reset the group’s offset'
         : `The partition is read again from offset ${from}`;
-    const what = `The database of dedup had offset ${had} of ${name}, and has ${has ?? 'none'} now. ${action}.`;
+    const what = `The dedup database had offset ${had} for ${name}, and now has ${has ?? 'none'}. ` + `${action}.`;
     this.#errors.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
   }
 
@@ -354,7 +369,7 @@ export class StartFinder {
     return positionsAt(this.#transport, this.#cluster, partitions, position, this.#options.isolation, this.#timeoutMs);
   }
 
-  /** Their next offsets are not in the log. */
+  /** Repositions partitions whose next offset is not in the log. */
   async #goOn(partitions: readonly Partition[]): Promise<void> {
     const { onRemovedMessages } = this.#options;
     const find = (position: StartPosition) => this.#positionsAt(partitions, position);
@@ -369,9 +384,9 @@ export class StartFinder {
       const isTruncated = to < from || partition.truncatedAt !== null;
       const what = isTruncated
         ? `The log of ${partition.name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
-        : `Messages of ${partition.name} from offset ${from} on are gone, and nobody has handled them; the next one that is there is ${to}.`;
+        : `Messages of ${partition.name} from offset ${from} were deleted before they were ` + `handled; the next available offset is ${to}.`;
       if (to !== from && onRemovedMessages === 'block') {
-        const advice = 'Decide where to go on with seek().';
+        const advice = 'Call seek() to choose where to continue.';
         this.#errors.failed(placeOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
         continue;
       }

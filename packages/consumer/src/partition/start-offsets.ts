@@ -12,23 +12,23 @@ import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partit
 import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
 
-/** The oldest message that is there, the next one that comes, or the first that is not older than a time. */
+/** The oldest message, the next message to be produced, or the first message at or after a time. */
 export type StartPosition = 'earliest' | 'latest' | Date;
 
-/** What a group has committed of a partition. */
+/** A group's committed offset for a partition. */
 export interface GroupOffset extends TopicPartition, Position, CommitMetadata {}
 
 const requestTimeoutMs = 30_000;
 
-/** Kafka's numbers for places in a log that are not times. */
+/** ListOffsets uses -1 for the log end and -2 for its start. */
 function timestampOf(position: StartPosition): bigint {
   if (position === 'latest') return -1n;
   return position === 'earliest' ? -2n : BigInt(position.getTime());
 }
 
 /**
- * Asks the group how far it got: the offset of the next message of each partition, by name. Those of which it committed nothing are missing.
- * `'all'` does not wait for open transactions, which other members may have at any time.
+ * Fetches the group's committed offsets by partition name, omitting partitions without one. `'all'`
+ * does not wait for open transactions, which other members may have at any time.
  */
 export async function committedOffsets(
   coordinator: Coordinator,
@@ -44,7 +44,7 @@ export async function committedOffsets(
         }));
   const { version, body } = await coordinator.request(
     offsetFetch,
-    // A transaction that is about to commit offsets has to be waited for, or its messages would come twice.
+    // Waits for pending transactional commits, whose messages would otherwise be redelivered.
     { groupId, topics, groups: [{ groupId, topics }], requireStable: topics !== null },
     { versions: { min: 2, max: 9 } },
   );
@@ -54,7 +54,7 @@ export async function committedOffsets(
     const action = groupActionFor(errorCode);
     if (action === 'fine') return;
     if (action === 'move') coordinator.forget();
-    throw new SendonceError(`The group's offsets can't be read: ${groupErrorText(errorCode)}`, {
+    throw new SendonceError(`Cannot fetch the group's committed offsets: ${groupErrorText(errorCode)}`, {
       code: 'OFFSETS_UNKNOWN',
       retriable: true,
     });
@@ -76,7 +76,10 @@ export async function committedOffsets(
   return found;
 }
 
-/** Asks the leaders where a position is in each partition. Those that did not say are missing: another broker may lead them now. */
+/**
+ * Resolves a position in each partition with ListOffsets. Omits partitions that returned none, as
+ * after a leader change.
+ */
 export async function positionsAt(
   transport: ProtocolTransport,
   cluster: ClusterView,
@@ -109,7 +112,7 @@ export async function positionsAt(
           found.set(nameOf(partition), { offset: Number(offset), leaderEpoch });
         else if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED)
           throw new SendonceError(
-            `${nameOf(partition)} can't be read: the broker answered ${protocolErrorName(errorCode)}.`,
+            `Cannot read ${nameOf(partition)}: the broker returned ` + `${protocolErrorName(errorCode)}.`,
             { code: 'OFFSETS_UNKNOWN' },
           );
       }
@@ -121,7 +124,7 @@ export async function positionsAt(
   const isTime = position instanceof Date;
   const beyond = isTime ? partitions.filter((partition) => found.get(nameOf(partition))?.offset === -1) : [];
   if (beyond.length === 0) return found;
-  // Nothing is as new as that yet: what comes next is.
+  // No record is that recent yet, so these start at the log end.
   const ends = await positionsAt(transport, cluster, beyond, 'latest', isolation, timeoutMs);
   for (const partition of beyond) found.delete(nameOf(partition));
   return new Map([...found, ...ends]);

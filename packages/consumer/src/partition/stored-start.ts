@@ -2,7 +2,10 @@ import type { EffectOffset } from '../model/deduplicator.ts';
 import { type CommittedReading, isOfGroup, ordinalOf, type Reading, readerOf } from './reading.ts';
 import type { GroupOffset } from './start-offsets.ts';
 
-/** Where a partition goes on of which the database has an offset. `end` is that of its log. `null`: as if nothing were known of it. */
+/**
+ * Where a partition with a stored offset resumes; `end` is its log end. `null` means that no
+ * position is known.
+ */
 export function storedStart(
   stored: EffectOffset,
   committed: GroupOffset | undefined,
@@ -10,16 +13,18 @@ export function storedStart(
   groupId: string,
 ): number | null {
   const storedTo = Number(stored.nextOffset);
-  // Otherwise the log was cut, and what lies before that offset now may be new.
+  // Otherwise the log was truncated, and records before that offset may be new.
   const isInLog = storedTo <= end;
-  // Kafka forgets a group's offsets with their topic, too: only an id shows that this is still the same one.
+  // Kafka deletes a group's offsets with their topic, so only an ID shows that this is still the
+  // same topic.
   if (committed === undefined)
     return isInLog && stored.topicId !== null && isOfGroup(stored, groupId) ? storedTo : null;
   const { offset, reading } = committed;
   if (reading === null) return offset;
   const lost = lostFrom(stored, reading, reading.storedTo, groupId);
   if (lost !== null) return Math.min(lost, offset);
-  // The group is further where the last messages were put aside: they have no transaction.
+  // The group is ahead if the last messages were dead-lettered or skipped, which involves no
+  // database transaction.
   return isInLog && stored.reader === readerOf(reading, groupId) ? Math.max(storedTo, offset) : offset;
 }
 

@@ -4,12 +4,13 @@ const growth = 2;
 const shrink = 0.9;
 
 /**
- * How long a broker's answer is waited for. One that got lost, or a broker that is frozen, should cost a moment and not half a minute. One that
- * is slow, or far away, gets twice what it last needed, so that it isn't asked for the same again and again.
+ * A request timeout that adapts to the broker. It starts short, so that a lost response or a frozen
+ * broker costs little. A slow or distant broker gets twice its last response time, so that the same
+ * request does not time out repeatedly.
  */
 export class AdaptiveTimeout {
   #ms = shortestMs;
-  /** Answers that did not come in time, since the last one that came. */
+  /** Timeouts since the last response. */
   #missing = 0;
 
   get ms(): number {
@@ -17,16 +18,16 @@ export class AdaptiveTimeout {
   }
 
   succeeded(afterMs: number): void {
-    // The first answer after some that did not come tells whether they were lost, or the broker is slow.
+    // The first response after timeouts shows whether they were lost responses or a slow broker.
     const learnedMs = this.#missing > 0 ? 0 : shrink * this.#ms;
     this.#ms = Math.min(longestMs, Math.max(shortestMs, growth * afterMs, learnedMs));
     this.#missing = 0;
   }
 
-  /** One that was refused at once says nothing of how slow a broker is. */
+  /** A failure before the timeout says nothing about the broker's speed. */
   failed(afterMs: number): void {
     if (afterMs < this.#ms) return;
-    // A single answer gets lost now and then. When the next one doesn't come, either, the broker may need more time.
+    // One response may simply be lost. A second timeout suggests that the broker needs more time.
     if (++this.#missing > 1) this.#ms = Math.min(longestMs, growth * this.#ms);
   }
 }

@@ -1,8 +1,8 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 
 /**
- * Wakes who waits for something to change. Who is woken looks again: `while (!isSo()) await alarm.wait()` misses nothing, since nothing can
- * change between the look and the wait.
+ * A condition variable. `while (!condition()) await alarm.wait()` misses no wake-up, since nothing
+ * runs between the check and the wait.
  */
 export class Alarm {
   readonly #runtime: Runtime;
@@ -12,7 +12,7 @@ export class Alarm {
     this.#runtime = runtime;
   }
 
-  /** Until it rings, and for so long at most. */
+  /** Resolves on the next `ring`, or after `longestMs`. */
   wait(longestMs = Number.POSITIVE_INFINITY): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {

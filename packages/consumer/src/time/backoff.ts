@@ -1,9 +1,12 @@
 import { backoffMs as pauseMs, type Runtime } from '@sendonce/producer-core/transport';
 
-/** Between the tries of a message, unless somebody says otherwise. */
+/** The default backoff between a message's attempts. */
 export const retryBackoff = { firstMs: 100, longestMs: 30_000 };
 
-/** Pause after so many failures in a row, as a producer makes it: doubles up to `longestMs`, ±20 % by chance. */
+/**
+ * Exponential backoff, as in the producer: doubles with each consecutive failure up to `longestMs`,
+ * with ±20% jitter.
+ */
 export function backoffMs(
   failures: number,
   longestMs: number,

@@ -1,14 +1,14 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 
 const turnMs = 10;
-/** Asking the clock costs more than a small message does. */
+/** Reading the clock costs more than handling a small message. */
 const maxCallsPerClockRead = 64;
-/** When so much has passed between two looks at the clock, it is looked at every time. */
+/** If this much time passes between two clock reads, the clock is read after every message. */
 const slowMs = 1;
 
 /**
- * Lets the event loop breathe while messages are handled that nobody has to wait for. Promises alone never let it: heartbeats and requests
- * would stand still as long as there is something in memory (rule H5).
+ * Yields to the event loop while handlers finish without I/O. Promises alone never yield, so
+ * heartbeats and requests would stall for as long as records are buffered (rule H5).
  */
 export class TimeSlicer {
   readonly #runtime: Runtime;
@@ -22,7 +22,7 @@ export class TimeSlicer {
     this.#runtime = runtime;
   }
 
-  /** Asked after each message. */
+  /** Whether the time slice is used up. Called after each message. */
   isOver(): boolean {
     if (this.#next !== null) return true;
     if (++this.#calls < this.#callsPerClockRead) return false;
@@ -34,7 +34,7 @@ export class TimeSlicer {
     return nowMs - this.#startedAtMs >= turnMs;
   }
 
-  /** Resolves in the event loop's next turn, for all who wait. */
+  /** Resolves in the next event-loop turn, for all waiters. */
   next(): Promise<void> {
     this.#next ??= new Promise((resolve) =>
       this.#runtime.endOfTurn(() => {

@@ -11,11 +11,14 @@ export interface MessagesOfOptions
     ConsumerOptions,
     'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'dedup' | 'transactions' | 'onFailure'
   > {
-  /** End after the last message that was there when the loop began, instead of waiting for more. Default false. */
+  /**
+   * Ends after the last message that existed when the loop began, instead of waiting for more.
+   * @defaultValue `false`
+   */
   readonly untilEnd?: boolean | undefined;
 }
 
-/** A message that the loop has not got yet, or works on. */
+/** A message that the loop has not finished yet. */
 interface Offered {
   readonly message: ConsumerMessage;
   readonly handled: () => void;
@@ -24,8 +27,9 @@ interface Offered {
 const checkEveryMs = 100;
 
 /**
- * Messages one by one, for scripts: `for await (const message of messagesOf({ … }))`. A message counts as handled when the loop asks for the
- * next one. Leaving the loop closes the consumer; the message at which it was left comes again.
+ * Iterates over messages, for scripts: `for await (const message of messagesOf({ … }))`. A message
+ * counts as handled when the loop requests the next one. Leaving the loop closes the consumer, and
+ * the current message is redelivered.
  */
 export async function* messagesOf({
   untilEnd = false,

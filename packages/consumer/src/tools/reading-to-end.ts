@@ -2,11 +2,11 @@ import type { ConsumerHealth } from '../health.ts';
 import { nameOf } from '../model/topic-partition.ts';
 
 /**
- * Whether a consumer has handled everything that lies before these ends, by partition. One that has no partition hasn't: the group is being dealt
- * anew, or others have them all, and it gets what they leave.
+ * Whether a consumer has reached these end offsets. False while it has no partitions: a rebalance
+ * is in progress, or other members own them all and it may inherit what they leave.
  */
 export function hasReached(ends: ReadonlyMap<string, number>, { partitions }: ConsumerHealth): boolean {
-  // A partition that was added since has nothing that is meant.
+  // A partition that was added since has nothing to wait for.
   const isReached = partitions.every(
     (each) => each.offset !== null && Number(each.offset) >= (ends.get(nameOf(each)) ?? 0),
   );

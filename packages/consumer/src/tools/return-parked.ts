@@ -29,7 +29,7 @@ import { offsetsAt } from '../partition/start-offsets.ts';
 import { Alarm } from '../time/alarm.ts';
 import { hasReached } from './reading-to-end.ts';
 
-/** What is needed of a producer: one that was created with a `transactionalId` has it. */
+/** The part of a transactional producer that `returnParked` uses. */
 export interface ReturningProducer {
   transaction(
     work: (tx: {
@@ -41,28 +41,36 @@ export interface ReturningProducer {
 
 /** Options of `returnParked`. */
 export interface ReturnParkedOptions extends Pick<ConsumerOptions, 'transport' | 'logger' | 'runtime'> {
-  /** Sends the messages back, in transactions. Give it the same transactional id each time. It isn't closed. */
+  /**
+   * Redrives the messages in transactions. Use the same `transactionalId` for every run. It is not
+   * closed.
+   */
   readonly producer: ReturningProducer;
-  /** Where `retryThenPark` put them. */
+  /** The dead-letter topic. */
   readonly topic: string;
   /**
-   * Whether a message goes back now: by its header `parked-error-code`, say. The others stay parked, and are offered again the next time.
-   * May be asked twice about a message. Default: all go back.
+   * Chooses the messages to redrive, for example by their `parked-error-code` header. The others
+   * stay in the dead-letter topic and are offered again in the next run. May be called twice for a
+   * message.
+   * @defaultValue all messages
    */
   readonly select?: ((message: ConsumerMessage) => boolean | Promise<boolean>) | undefined;
-  /** Remembers how far the topic was gone through. Default: the topic's name and `.return`. */
+  /**
+   * The consumer group that records the progress.
+   * @defaultValue the topic's name followed by `.return`
+   */
   readonly groupId?: string | undefined;
-  /** Ends it early. What is not committed by then stays parked. */
+  /** Stops the run early. Messages that are not committed by then stay in the dead-letter topic. */
   readonly signal?: AbortSignal | undefined;
 }
 
-/** What became of the messages that were parked. */
+/** The result of a redrive. */
 export interface ReturnedCounts {
-  /** Are back in their topics. */
+  /** Messages written back to their original topics. */
   readonly returned: number;
-  /** Stay parked, since `select` said so. */
+  /** Messages left in the dead-letter topic by `select`. */
   readonly left: number;
-  /** Stay parked, since their headers don't say where they came from, or that topic is gone. */
+  /** Messages left because their headers name no origin, or that topic no longer exists. */
   readonly withoutOrigin: number;
 }
 
@@ -75,8 +83,8 @@ const readers: FieldReaders<Given> = {
     if (typeof (given as Partial<ReturningProducer> | undefined)?.transaction === 'function')
       return given as ReturningProducer;
     const advice =
-      'Write createProducer({ transport, transactionalId }): with another one, messages could be returned twice.';
-    throw new ConfigError(`${field} must have transactions. ${advice}`, [field]);
+      'Use createProducer({ transport, transactionalId }); otherwise messages could be ' + 'redriven twice.';
+    throw new ConfigError(`${field} must be transactional. ${advice}`, [field]);
   },
   topic: text,
   select: withDefault(() => true, callback('(message) => boolean')),
@@ -87,20 +95,24 @@ const readers: FieldReaders<Given> = {
 };
 
 const checkEveryMs = 100;
-/** For what passes by itself and doesn't say so, as when another run joins the group. */
+/** For transient errors that are not marked retriable, as when another run joins the group. */
 const attempts = 3;
-/** Who starts it again after a crash waits that long until the group has forgotten the one that died. */
+/** A run that follows a crash waits this long for the crashed member's session to expire. */
 const sessionTimeoutMs = 10_000;
 
 /**
- * Sends parked messages back to the topics and partitions that they came from, in order, with their own keys, values and headers, and the headers
- * `returned-times` and `sendonce-positions`. Ends with the last message that was parked when it began; the next run goes on there.
+ * Redrives a dead-letter topic: writes its messages back to their original topics and partitions,
+ * in order, with their keys, values and headers, plus the headers `returned-times` and
+ * `sendonce-positions`. Stops at the end offsets that it found at the start; the next run continues
+ * there.
  *
- * Each batch is one transaction with the group's offsets: whatever dies, a message is returned once for whoever reads committed messages.
- * Connects and closes `transport`.
- * @throws {ConfigError} for options that make no sense.
- * @throws {SendonceError} `TOPIC_UNKNOWN` when there is no such topic, `NOT_RETURNED` when a message is refused: what was parked before it is back.
- * @throws {TransactionError} with the outcome `unknown` when no answer came to a commit. The next run finds out, and goes on.
+ * Each batch is one transaction with the group's offsets, so `read_committed` consumers see each
+ * message once, even after a crash. Connects and closes `transport`.
+ * @throws {ConfigError} for invalid options.
+ * @throws {SendonceError} `TOPIC_UNKNOWN` if the topic does not exist, or `NOT_RETURNED` if a
+ * message is rejected; earlier messages have then been redriven.
+ * @throws {TransactionError} with the outcome `unknown` if a commit got no response. The next run
+ * resolves it and continues.
  */
 export async function returnParked(options: ReturnParkedOptions): Promise<ReturnedCounts> {
   const given = readOptions<Given>('returnParked', options, readers);
@@ -122,7 +134,7 @@ export async function returnParked(options: ReturnParkedOptions): Promise<Return
   }
 }
 
-/** Where each partition ends now. */
+/** The current end offset of each partition. */
 async function endsOf(transport: ProtocolTransport, topic: string): Promise<ReadonlyMap<string, number>> {
   const cluster = new ClusterView(transport, [topic]);
   await cluster.refresh();
@@ -131,23 +143,23 @@ async function endsOf(transport: ProtocolTransport, topic: string): Promise<Read
   const count = cluster.partitionCounts.get(topic) ?? 0;
   const partitions = Array.from({ length: count }, (_, partition) => ({ topic, partition }));
   const ends = await offsetsAt(transport, cluster, partitions, 'latest', 'read_committed');
-  const silent = partitions.find((partition) => !ends.has(nameOf(partition)));
-  if (silent === undefined) return ends;
-  throw new SendonceError(`It isn't known where ${nameOf(silent)} ends: its leader did not say. Try again.`, {
+  const unresolved = partitions.find((partition) => !ends.has(nameOf(partition)));
+  if (unresolved === undefined) return ends;
+  throw new SendonceError(`Cannot find the end offset of ${nameOf(unresolved)}: its leader returned none. Try again.`, {
     code: 'OFFSETS_UNKNOWN',
     retriable: true,
   });
 }
 
-/** One walk through the parking topic. */
+/** One pass through the dead-letter topic. */
 class Redrive {
-  /** By partition: what was parked when it began lies before. */
+  /** The end offsets at the start of the run, by partition name. */
   readonly #ends: ReadonlyMap<string, number>;
   readonly #given: Given;
   readonly #alarm: Alarm;
   readonly #stopped = Promise.withResolvers<never>();
   #isStopped = false;
-  /** The producer has one transaction at a time, and partitions come beside each other. */
+  /** Partitions run concurrently, but the producer has one transaction at a time. */
   #last: Promise<unknown> = Promise.resolve();
   #counts: ReturnedCounts = { returned: 0, left: 0, withoutOrigin: 0 };
 
@@ -158,13 +170,16 @@ class Redrive {
     this.#stopped.promise.catch(() => {});
   }
 
-  /** Nothing else is begun, and a transaction that isn't being committed is aborted. */
+  /** Starts nothing more, and aborts a transaction that is not yet committing. */
   stop(reason: unknown): void {
     this.#isStopped = true;
     this.#stopped.reject(reason);
   }
 
-  /** Resolves when it is through, and rejects with why it was stopped; no transaction is open any more then. */
+  /**
+   * Resolves at the end offsets, or rejects with the reason for `stop`. No transaction is open
+   * afterwards.
+   */
   async end(): Promise<ReturnedCounts> {
     const { transport, topic, groupId = `${topic}.return`, logger, runtime } = this.#given;
     const options = resolveOptions({
@@ -177,7 +192,7 @@ class Redrive {
       handleBatch: (messages, context) => this.#handle(messages, context),
       onFailure: (failure) => this.#judge(failure),
     });
-    // Its own commits, which come later, would turn back those of the transactions.
+    // The consumer's own commits could arrive later and overwrite those of the transactions.
     const consumer = new Consumer(options, { commits: false });
     try {
       while (!hasReached(this.#ends, consumer.health()))
@@ -197,12 +212,12 @@ class Redrive {
     await returning;
   }
 
-  /** A batch that fails is halved by the consumer until the message is found that is the reason. */
+  /** The consumer bisects a failed batch to isolate the failing message. */
   #judge({ message, error, attempt }: Failure): Verdict {
     const isPassing = error instanceof SendonceError && error.retriable;
     if (isPassing || attempt < attempts) return { outcome: 'retry' };
-    const what = `The message at offset ${message.offset} of ${nameOf(message)} can't be returned: ${textOf(error)}`;
-    const advice = 'Mend that, or pass the message over with select.';
+    const what = `Cannot redrive the message at offset ${message.offset} of ${nameOf(message)}: ` + `${textOf(error)}`;
+    const advice = 'Fix the cause, or exclude the message with select.';
     const refusal = new SendonceError(`${what} ${advice}`, { code: 'NOT_RETURNED', cause: error });
     this.stop(outcomeOf(error) === undefined ? refusal : error);
     return { outcome: 'retry' };
@@ -211,7 +226,7 @@ class Redrive {
   async #return(parked: readonly ConsumerMessage[], group: GroupMetadata): Promise<void> {
     if (this.#isStopped) return;
     const { records, counts } = await Promise.race([this.#plan(parked), this.#stopped.promise]);
-    /** What a record failed with says more of its message than the transaction's error does. */
+    /** A record's own error is more specific than the transaction's. */
     let refusal: unknown = null;
     try {
       await this.#given.producer.transaction(async (tx) => {
@@ -223,7 +238,7 @@ class Redrive {
         await Promise.race([sent, this.#stopped.promise]);
       });
     } catch (error) {
-      // Done again, it might be done twice.
+      // A retry could duplicate the records.
       if (outcomeOf(error) === 'unknown') this.stop(error);
       throw refusal ?? error;
     }
@@ -235,7 +250,10 @@ class Redrive {
     };
   }
 
-  /** What is to be written for each message: in its own topic, or here once more, so that the group can go on behind it. */
+  /**
+   * Each message goes to its original topic, or to the end of this one so that the group can move
+   * past it.
+   */
   async #plan(parked: readonly ConsumerMessage[]): Promise<{ records: MovedRecord[]; counts: ReturnedCounts }> {
     const topics = await this.#topicsOf(parked);
     const counts = { returned: 0, left: 0, withoutOrigin: 0 };
@@ -264,7 +282,7 @@ class Redrive {
     }
   }
 
-  /** The parking topic and those that the messages came from. Those that are gone are missing. */
+  /** The dead-letter topic and the original topics, omitting deleted ones. */
   async #topicsOf(parked: readonly ConsumerMessage[]): Promise<ReadonlyMap<string, TopicState>> {
     const topics = new Set(parked.map((message) => originOf(message)?.topic).filter((topic) => topic !== undefined));
     topics.add(this.#given.topic);
@@ -274,12 +292,12 @@ class Redrive {
   }
 }
 
-/** What became of a transaction: only its own errors say that, which have nothing to do with any one message. */
+/** Only a transaction's own errors have an `outcome`, and they concern no particular message. */
 function outcomeOf(error: unknown): unknown {
   return (error as { readonly outcome?: unknown } | null | undefined)?.outcome;
 }
 
-/** No topic, or a name that none can have. */
+/** The topic does not exist, or its name is invalid. */
 const goneCodes: readonly number[] = [
   protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
   protocolErrorCodes.INVALID_TOPIC_EXCEPTION,

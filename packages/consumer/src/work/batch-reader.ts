@@ -17,7 +17,7 @@ import type { Partition } from '../partition/partition.ts';
 const codecNames: readonly (CodecName | undefined)[] = [undefined, 'gzip', 'snappy', 'lz4', 'zstd'];
 const codecMask = 0b111;
 
-/** Shared by all messages without any. */
+/** Shared by all messages without headers. */
 const noHeaders = Object.freeze(new MessageHeaders()) as MessageHeaders;
 
 function listOf(pairs: readonly (readonly [string, Buffer | null])[]): MessageHeaders {
@@ -26,7 +26,7 @@ function listOf(pairs: readonly (readonly [string, Buffer | null])[]): MessageHe
   return headers;
 }
 
-/** Makes messages of batches. A codec is loaded when a batch first needs it. */
+/** Decodes batches into messages. Codecs are loaded on first use. */
 export class BatchReader {
   readonly #codecs: CompressionCodec[];
   readonly maxDecompressedBytes: number;
@@ -49,8 +49,8 @@ export class BatchReader {
   }
 
   /**
-   * Begins to read a batch, from where its partition was read to.
-   * @throws {RecordBatchError} when the bytes are not what was written.
+   * Opens a batch at the partition's read position.
+   * @throws {RecordBatchError} if the batch is corrupt.
    */
   open({ bytes, baseOffset: first, leaderEpoch }: FetchedBatch, { topic, partition, readTo }: Partition): OpenBatch {
     const header = readBatchHeader(bytes);
@@ -59,7 +59,7 @@ export class BatchReader {
         'UNSUPPORTED_MAGIC',
         'magic',
         headerAt.magic,
-        `magic ${header.magic}, a format of before 2017`,
+        `magic ${header.magic}, a message format older than Kafka 0.11`,
       );
     }
     const crc = crc32c(bytes.subarray(headerAt.attributes)) >>> 0;
@@ -79,12 +79,12 @@ export class BatchReader {
     });
     const limits = { codecs: this.#codecs, maxDecompressedBytes: this.maxDecompressedBytes };
     const records = new RecordReader(bytes, header, limits, toMessage);
-    // A batch is fetched whole also when a consumer begins in its middle.
+    // The broker returns whole batches, even if the position is in the middle of one.
     return new OpenBatch(records, first < readTo ? readTo : null);
   }
 }
 
-/** A batch of which some messages have been read, and others not yet. */
+/** A partly decoded batch. */
 export class OpenBatch {
   readonly #records: RecordReader<ConsumerMessage>;
   readonly #from: number | null;

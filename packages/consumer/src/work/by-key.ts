@@ -5,25 +5,25 @@ import { contextOf } from './context.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import { type Handling, messagesPerPiece } from './handling.ts';
 
-/** A message that was begun, or waits for an earlier one of its key. */
+/** A message that has started, or is queued behind an earlier one with its key. */
 interface Begun {
   readonly message: ConsumerMessage;
   readonly key: string | null;
-  /** The partition's interruptions when it was taken. */
+  /** The partition's interruption count when it was read. */
   readonly interruptions: number;
-  /** Where the log goes on behind it. */
+  /** The offset to commit once it is done. */
   nextOffset: number;
-  /** What is free again when it and all before it are done. */
+  /** The memory that is released once it and all earlier messages are done. */
   memoryBytes: number;
   isDone: boolean;
 }
 
-/** How far the newest message may be ahead of the oldest that is not done, for each handler that may run. */
+/** How far the newest message may be ahead of the oldest unfinished one, per concurrent handler. */
 const aheadPerHandler = 32;
 
 /**
- * Several messages of a partition at once, and those of one key one after the other (rule H2). What is committed is what lies before the
- * oldest that is not done; when that one takes too long, the others wait for it.
+ * Handles a partition's messages concurrently, keeping each key in order (rule H2). The committed
+ * offset stops at the oldest unfinished message; if that one takes too long, the others wait.
  */
 export class ByKey implements Handling {
   readonly wanted = messagesPerPiece;
@@ -34,15 +34,15 @@ export class ByKey implements Handling {
   readonly #maxMemoryBytes: number;
   readonly #onHandled: () => void;
   readonly #firstAttempt: MessageContext;
-  /** Taken and not committable yet, in the order of the log. */
+  /** Messages that are not committable yet, in log order. */
   #open: Begun[] = [];
   #openBytes = 0;
-  /** Of each key that has a message running or ready, those that wait for it. */
+  /** For each key with a running or ready message, the messages queued behind it. */
   readonly #waiting = new Map<string, Begun[]>();
-  /** Could run, and there are too many. */
+  /** Waiting only for a free handler slot. */
   readonly #ready: Begun[] = [];
   #running = 0;
-  /** The furthest message that was begun. */
+  /** The offset after the furthest message that has started. */
   #begunTo = -1;
 
   constructor(
@@ -68,7 +68,7 @@ export class ByKey implements Handling {
     const { interruptions } = partition;
     if (this.#open.length > 0 && this.#open[0]!.interruptions !== interruptions) await this.end();
     for (const message of messages) {
-      // One that failed long ago must not let the others run ahead without end.
+      // A message that keeps failing must not let the others run ahead without bound.
       while (partition.interruptions === interruptions && (partition.isPaused || this.#isFull))
         await partition.alarm.wait();
       if (partition.interruptions !== interruptions) return;
@@ -90,7 +90,7 @@ export class ByKey implements Handling {
         this.#runReady();
       }
     }
-    // Behind the last message the log may have nothing for a while: markers of transactions, or what compaction removed.
+    // Transaction markers or compaction may leave a gap after the last message.
     const last = this.#open.at(-1);
     if (last === undefined) {
       partition.handled(nextOffset);
@@ -138,7 +138,7 @@ export class ByKey implements Handling {
       }
     }
     this.#running--;
-    // What comes behind a message that was given up must not overtake it.
+    // Later messages with the key must not overtake an abandoned one.
     if (key !== null && begun.isDone) this.#passOn(key);
     else if (key !== null) this.#waiting.delete(key);
     if (begun.isDone) this.#advance(interruptions);
@@ -147,8 +147,8 @@ export class ByKey implements Handling {
   }
 
   /**
-   * Whether to begin it still. When the partition is given up, those that lie before one that was begun are, too: else that one could not be
-   * committed, and would be handled again.
+   * Whether to start it. During a revocation, messages before one that has started still run:
+   * otherwise that one could not be committed and would be redelivered.
    */
   #isWanted({ interruptions, nextOffset }: Begun): boolean {
     const partition = this.#partition;

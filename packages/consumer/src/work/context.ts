@@ -2,7 +2,10 @@ import { ConfigError } from '@sendonce/producer-core/transport';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import type { Partition } from '../partition/partition.ts';
 
-/** The same for all messages of a partition that are tried for the first time. The group's generation changes meanwhile. */
+/**
+ * Shared by the first attempts of a partition's messages. `group` is a getter because the
+ * generation changes.
+ */
 class PartitionContext implements MessageContext {
   readonly signal: AbortSignal;
   readonly attempt: number;
@@ -18,11 +21,11 @@ class PartitionContext implements MessageContext {
     return #partition in context ? context.#partition : undefined;
   }
 
-  /** Only a transaction needs it, which then commits the offsets. */
+  /** Only transactions need it, so reading it marks the partition as committed by transactions. */
   get group(): GroupMetadata {
     if (!this.#partition.isInOrder) {
       throw new ConfigError(
-        'With concurrency a handler can’t commit offsets in a transaction: earlier messages may still be worked on, and would be passed over. Write handleBatch, or leave out concurrency.',
+        'With concurrency, a handler cannot commit offsets in a transaction: earlier ' + 'messages that are still in progress would be skipped. Use handleBatch, or remove ' + 'concurrency.',
         ['concurrency'],
       );
     }
@@ -40,20 +43,20 @@ export function partitionOf(context: MessageContext): Partition | undefined {
   return PartitionContext.partitionOf(context);
 }
 
-/** The group is looked up when a handler asks for it, and not before: whoever asks commits the offsets in a transaction. */
+/** `group` stays lazy, because reading it marks the partition as committed by transactions. */
 export function changedContext(context: MessageContext, changes: object): MessageContext {
   const { signal, attempt } = context;
   const copy = { signal, attempt, ...changes };
   return Object.defineProperty(copy, 'group', { get: () => context.group }) as typeof copy & MessageContext;
 }
 
-/** Runs what is to stop when one of two signals is aborted. */
+/** Runs `run` with a signal that aborts when either of the two does. */
 export async function withEither<T>(
   one: AbortSignal,
   other: AbortSignal,
   run: (signal: AbortSignal) => T | Promise<T>,
 ): Promise<T> {
-  // AbortSignal.any would keep what it makes for as long as the partition's signal lives.
+  // AbortSignal.any would retain each derived signal for as long as the partition's signal lives.
   const either = new AbortController();
   const ended = new AbortController();
   for (const each of [one, other]) {

@@ -15,8 +15,8 @@ import { InOrder } from './in-order.ts';
 import { Worker } from './worker.ts';
 
 /**
- * What is done with each partition, as the options say. It resolves when the partition is given up and no handler runs any more.
- * `onRoom`: there is room for more to be fetched.
+ * Builds the function that works on a partition until it is revoked and its handlers have finished.
+ * `onRoom` is called when buffer space is freed.
  */
 export function createWork(
   options: ResolvedOptions,

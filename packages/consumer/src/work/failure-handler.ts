@@ -28,14 +28,17 @@ export interface FailureHandlerDependencies {
   readonly unhandled: UnhandledMessages;
 }
 
-/** Whoever parks a message is heard of when it takes longer. */
+/** A failure policy that takes longer is reported. */
 const slowVerdictMs = 5_000;
 
-/** Sees to it that a message that failed gets its outcome all the same, and that people hear of it meanwhile (rules H1, H3). */
+/**
+ * Applies the failure policy to a failed message until it has an outcome, and reports it meanwhile
+ * (rules H1, H3).
+ */
 export class FailureHandler {
   readonly #partition: Partition;
   readonly #dependencies: FailureHandlerDependencies;
-  /** Messages that are in trouble now. */
+  /** The number of messages that are currently failing. */
   #failingCount = 0;
 
   constructor(partition: Partition, dependencies: FailureHandlerDependencies) {
@@ -44,8 +47,9 @@ export class FailureHandler {
   }
 
   /**
-   * Tries a message again until it has its outcome. `firstError` is what the first try threw, `retry` another try, and `interruptions` the
-   * partition's when the message was taken. Resolves with false when the partition was interrupted before, and that outcome counts no more.
+   * Retries a message until it has an outcome. `firstError` is from the first attempt, and
+   * `interruptions` is the partition's count when the message was read. Resolves with false if an
+   * interruption made the outcome irrelevant.
    */
   async settle(
     message: ConsumerMessage,
@@ -54,17 +58,20 @@ export class FailureHandler {
     retry: (context: MessageContext) => unknown,
   ): Promise<boolean> {
     const partition = this.#partition;
-    // What a handler throws because it was told to stop is no failure, and where the partition was set elsewhere it concerns nobody.
+    // An error after a revocation or seek is not a failure: the handler was signalled to stop.
     if (this.#isInterrupted(interruptions, firstError)) return false;
     this.#failingCount++;
     const isSettled = await this.#settle(message, firstError, interruptions, retry);
-    // Where the partition was set elsewhere, the message concerns nobody any more. One that is given up is its next owner's trouble.
+    // A seek resolves the error. A revocation does not: it passes to the next owner.
     const isOver = isSettled || partition.isWorkedOn;
     if (--this.#failingCount === 0 && isOver) this.#dependencies.errors.ended(placeOf(partition));
     return isSettled;
   }
 
-  /** Says that something of the partition can't be worked on, and waits. False when the partition was interrupted since `interruptions`. */
+  /**
+   * Reports that the partition is blocked, and backs off. False if it was interrupted since
+   * `interruptions`.
+   */
   async block(what: string, code: string, cause: unknown, failures: number, interruptions: number): Promise<boolean> {
     if (this.#partition.interruptions !== interruptions) return false;
     this.#failed(what, code, cause);
@@ -94,7 +101,8 @@ export class FailureHandler {
     for (let failures = 1; ; failures++) {
       const attempt = triesBefore + failures;
       if (this.isOutcomeUnknown(error)) {
-        // Tried again, its effect might be there twice. If the transaction was committed, the group's offset says so.
+        // A retry could duplicate the effect. The group's offset shows whether the transaction
+        // committed.
         this.#partition.resetToCommitted();
         return false;
       }
@@ -103,7 +111,7 @@ export class FailureHandler {
       const valid = readVerdict(result.returned);
       const verdict = valid ?? { outcome: 'retry' };
       if (verdict.outcome !== 'retry') {
-        // One that was put elsewhere in time, though its partition is given up, needs not be put there again.
+        // A message that was moved during a revocation still counts, and need not be moved again.
         if (!this.#partition.isCountedBy(interruptions)) return false;
         if (verdict.outcome === 'delayed') {
           const retryInMs = verdict.afterMs;
@@ -111,8 +119,9 @@ export class FailureHandler {
           return true;
         }
         const type = verdict.outcome === 'parked' ? 'message-parked' : 'message-skipped';
+        const action = verdict.outcome === 'parked' ? 'dead-lettered' : 'skipped';
         observer.event({ type, topic, partition, offset, attempts: attempt, error });
-        unhandled.report(`The message at offset ${offset} of ${nameOf(message)} was ${verdict.outcome}`, textOf(error));
+        unhandled.report(`The message at offset ${offset} of ${nameOf(message)} was ${action}`, textOf(error));
         return true;
       }
       if (this.#partition.interruptions !== interruptions) return false;
@@ -134,7 +143,10 @@ export class FailureHandler {
     }
   }
 
-  /** A partition that is given up must not be committed as it was before a transaction that may have succeeded. */
+  /**
+   * A partition that is being revoked must not commit its position from before a transaction that
+   * may have succeeded.
+   */
   #isInterrupted(interruptions: number, error: unknown): boolean {
     const partition = this.#partition;
     if (partition.interruptions === interruptions) return false;
@@ -142,32 +154,35 @@ export class FailureHandler {
     return true;
   }
 
-  /** Asks until there is a verdict: a parking topic may be missing for a while. `null` when the partition was interrupted before. */
+  /**
+   * Calls the policy until it returns, since a dead-letter topic may be missing for a while. `null`
+   * if the partition was interrupted first.
+   */
   async #runPolicy(failure: Failure, interruptions: number): Promise<{ readonly returned: unknown } | null> {
     for (let failures = 1; ; failures++) {
       try {
         const verdict = this.#dependencies.onFailure(failure);
-        // Later on people know already, and why.
+        // On later calls the cause has already been reported.
         return { returned: await (failures === 1 ? this.#reportIfSlow(verdict, failure) : verdict) };
       } catch (error) {
         if (this.isOutcomeUnknown(error)) {
-          // It may have been put elsewhere. The group's offset says so.
+          // The message may have been moved. The group's offset shows whether it was.
           if (!this.#isInterrupted(interruptions, error)) this.#partition.resetToCommitted();
           return null;
         }
-        const what = `The message at offset ${failure.message.offset} failed (${textOf(failure.error)}), and onFailure did, too: ${textOf(error)}`;
+        const what = `The message at offset ${failure.message.offset} failed (${textOf(failure.error)}), ` + `and onFailure also failed: ${textOf(error)}`;
         if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions))) return null;
       }
     }
   }
 
-  /** A producer tries for a minute or two before it says that a topic is missing, or takes nothing. */
+  /** A producer retries for a minute or two before it reports a missing or unavailable topic. */
   async #reportIfSlow(verdict: Verdict | Promise<Verdict>, { message, error }: Failure): Promise<Verdict> {
     const { runtime } = this.#dependencies;
     const timer = runtime.schedule(slowVerdictMs, () => {
-      // One that is given up is its next owner's trouble.
+      // A revoked partition's errors are left to its next owner.
       if (!this.#partition.isWorkedOn) return;
-      const what = `The message at offset ${message.offset} failed (${textOf(error)}), and is not parked yet: onFailure has not ended. Does the topic exist to which it writes, and take messages?`;
+      const what = `The message at offset ${message.offset} failed (${textOf(error)}) and is not ` + 'dead-lettered yet: onFailure has not returned. Check that the topic it writes to ' + 'exists and accepts writes.';
       this.#failed(what, 'NOT_PARKED', error);
     });
     try {
@@ -181,7 +196,7 @@ export class FailureHandler {
     this.#dependencies.errors.failed(placeOf(this.#partition), new SendonceError(what, { code, cause }));
   }
 
-  /** False when the partition was interrupted: what was to be done then is out of date. */
+  /** False if the partition was interrupted meanwhile. */
   async #pause(ms: number, interruptions: number): Promise<boolean> {
     const { alarm } = this.#partition;
     const { runtime } = this.#dependencies;
@@ -195,5 +210,5 @@ export class FailureHandler {
 }
 
 function invalidVerdictText(returned: unknown): string {
-  return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is no verdict. Return { outcome: 'retry' }, optionally with afterMs as a number, or { outcome: 'parked' } or { outcome: 'skipped' }.`;
+  return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is not a ` + "valid Verdict. Return { outcome: 'retry' }, optionally with afterMs as a number, or { " + "outcome: 'parked' } or { outcome: 'skipped' }.";
 }

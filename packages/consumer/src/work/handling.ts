@@ -1,20 +1,20 @@
 import type { ConsumerMessage } from '../model/message.ts';
 
 /**
- * Enough that a piece costs little, and few enough that a hundred partitions at once stay in the processor's cache: there 16 were a fifth
- * faster than 64.
+ * Large enough to amortize the overhead, and small enough that a hundred partitions fit the CPU
+ * cache: 16 measured a fifth faster than 64.
  */
 export const messagesPerPiece = 16;
 
-/** A way to hand a partition's messages to the application. */
+/** A strategy for delivering a partition's messages to the handler. */
 export interface Handling {
-  /** The most that it wants at once. Fewer where no more are there. */
+  /** The maximum number of messages per `take`. */
   readonly wanted: number;
   /**
-   * Takes messages in order; `nextOffset` is where the log goes on after them. Resolves when more may be read. What is left over when the
-   * partition is interrupted is dropped. `memoryBytes` were unpacked for them.
+   * Takes messages in order, and resolves when more may be read. An interruption drops the rest.
+   * `nextOffset` is the offset after them, and `memoryBytes` their decompressed size.
    */
   take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void>;
-  /** Resolves when no handler runs any more. */
+  /** Resolves once all handlers have finished. */
   end(): Promise<void>;
 }

@@ -6,7 +6,7 @@ import { contextOf } from './context.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
 
-/** Many messages in one call, in the order of the log. */
+/** Delivers messages in batches, in log order. */
 export class InBatches implements Handling {
   readonly wanted: number;
   readonly #partition: Partition;
@@ -44,12 +44,12 @@ export class InBatches implements Handling {
   }
 
   async end(): Promise<void> {
-    // Nothing runs beside take().
+    // No handler outlives take().
   }
 
   /**
-   * A batch that fails is halved until the message is found that makes it fail, so that the others get through, and that one is tried again
-   * or parked by itself. Not when it may have been committed: the group is asked then.
+   * Bisects a failed batch, so that the other messages succeed and the failing one is retried or
+   * dead-lettered alone. If the batch may have been committed, the group's offset decides instead.
    */
   async #work(messages: readonly ConsumerMessage[], interruptions: number): Promise<boolean> {
     const partition = this.#partition;

@@ -6,7 +6,7 @@ import { contextOf } from './context.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import { type Handling, messagesPerPiece } from './handling.ts';
 
-/** One message after the other (rule H2). */
+/** Delivers one message at a time, in log order (rule H2). */
 export class InOrder implements Handling {
   readonly wanted = messagesPerPiece;
   readonly #partition: Partition;
@@ -37,7 +37,8 @@ export class InOrder implements Handling {
     const slicer = this.#slicer;
     const { interruptions } = partition;
     let { changes } = partition;
-    // No iterator and no closure in here: across an await each is an allocation a message, together a tenth of its time.
+    // No iterator or closure here: across an await each is an allocation per message, together a
+    // tenth of its time.
     for (let index = 0; index < messages.length; index++) {
       const message = messages[index]!;
       if (partition.changes !== changes) {
@@ -57,7 +58,7 @@ export class InOrder implements Handling {
         );
         if (!isSettled) return;
       }
-      // One that ended in time, though its partition is given up, needs not be handled again.
+      // A message that finished during a revocation still counts, and need not be redelivered.
       if (partition.isCountedBy(interruptions)) partition.handledMessage(message);
       this.#onHandled();
       if (slicer.isOver()) await slicer.next();
@@ -68,6 +69,6 @@ export class InOrder implements Handling {
   }
 
   async end(): Promise<void> {
-    // Nothing runs beside take().
+    // No handler outlives take().
   }
 }

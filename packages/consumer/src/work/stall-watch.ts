@@ -5,7 +5,7 @@ import type { Partition } from '../partition/partition.ts';
 import { Alarm } from '../time/alarm.ts';
 
 const checkEveryMs = 10_000;
-/** A handler that takes longer may have lost its way. */
+/** A handler that takes longer is reported as stalled. */
 const stalledAfterMs = 60_000;
 const stallCode = 'HANDLER_SILENT';
 
@@ -15,8 +15,9 @@ interface Seen {
 }
 
 /**
- * Notices partitions that stand still though there is something to handle: a handler doesn't return. That costs nothing while they do, for it only
- * looks now and then how far each partition got. Also reminds people of whatever else lasts (rule H1).
+ * Detects partitions that make no progress because a handler does not return. It samples positions
+ * periodically, so it adds no cost per message. Also repeats the reports of other ongoing errors
+ * (rule H1).
  */
 export class StallWatch {
   readonly #runtime: Runtime;
@@ -64,13 +65,14 @@ export class StallWatch {
   #evaluate(partition: Partition, stillMs: number): void {
     const place = placeOf(partition);
     const known = this.#errors.find(place);
-    // Whoever else tells of trouble there knows better: a message is tried again, or can't be parked.
+    // Another error of the partition is more specific, such as a retry or a failed dead-letter
+    // write.
     if (known !== undefined && !isStall(known.error)) return;
     if (stillMs < stalledAfterMs) {
       if (known !== undefined) this.#errors.ended(place);
       return;
     }
-    const what = `A handler has not returned for ${Math.round(stillMs / 1_000)} s, and the partition waits for it at offset ${partition.handledTo}.`;
+    const what = `A handler has not returned for ${Math.round(stillMs / 1_000)} s, blocking the partition ` + `at offset ${partition.handledTo}.`;
     this.#errors.failed(place, new SendonceError(what, { code: stallCode }));
   }
 }

@@ -8,7 +8,7 @@ import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
 
-/** After a commit that messages wait for has failed. */
+/** The backoff after a failed commit that messages are waiting for. */
 const commitPauseMs = 1_000;
 
 interface Read {
@@ -22,19 +22,22 @@ interface Unreadable {
   readonly error: unknown;
 }
 
-/** A batch that is read piece by piece. */
+/** A batch that is decoded incrementally. */
 interface Begun {
   readonly batch: FetchedBatch;
-  /** `null`: there is no message in it. */
+  /** `null` if it has no messages to deliver. */
   readonly open: OpenBatch | null;
 }
 
 function adviceOn(error: unknown): string {
   const isTooLarge = (error as Partial<RecordBatchError> | null)?.code === 'DECOMPRESSED_TOO_LARGE';
-  return isTooLarge ? '. Raise maxDecompressedBytes, or go on behind them with seek().' : '';
+  return isTooLarge ? '. Raise maxDecompressedBytes, or skip these offsets with seek().' : '';
 }
 
-/** Works on one partition: reads what was fetched, and has it handled, until the partition is given up. */
+/**
+ * Decodes one partition's fetched batches and delivers their messages, until the partition is
+ * revoked.
+ */
 export class Worker {
   readonly #partition: Partition;
   readonly #reader: BatchReader;
@@ -42,10 +45,10 @@ export class Worker {
   readonly #failureHandler: FailureHandler;
   readonly #committer: Committer;
   readonly #onRoom: () => void;
-  /** The partition's, when what follows was read. */
+  /** The partition's interruption count when the fields below were set. */
   #interruptions = -1;
   #begun: Begun | null = null;
-  /** What came behind messages that could still be read. */
+  /** A decoding error that is deferred until the messages before it are handled. */
   #unreadable: Unreadable | null = null;
 
   constructor(
@@ -64,7 +67,7 @@ export class Worker {
     this.#onRoom = onRoom;
   }
 
-  /** Resolves when the partition is given up and no handler runs any more. Never rejects. */
+  /** Resolves once the partition is revoked and its handlers have finished. Never rejects. */
   async run(): Promise<void> {
     const partition = this.#partition;
     let failures = 0;
@@ -81,7 +84,8 @@ export class Worker {
       }
       const { interruptions } = partition;
       const error = this.#begun === null ? await this.#prepare(batch) : null;
-      // Once a transaction works on it, where it began can't be committed: were that one to fail, a successor would begin at a later end.
+      // The start position cannot be committed once a transaction is open. If that transaction
+      // failed, a successor would start at a later log end.
       if (
         partition.isInTransactions &&
         partition.committedTo < 0 &&
@@ -96,7 +100,7 @@ export class Worker {
       const read = error === null ? this.#read() : { batch, error };
       if ('error' in read) {
         const { baseOffset, nextOffset } = read.batch;
-        const what = `Offsets ${baseOffset} to ${nextOffset - 1} can't be read: ${textOf(read.error)}${adviceOn(read.error)}`;
+        const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ` + `${textOf(read.error)}${adviceOn(read.error)}`;
         this.#begun = null;
         const goesOn = await this.#failureHandler.block(what, 'UNREADABLE', read.error, ++failures, interruptions);
         if (goesOn) partition.refetch(baseOffset);
@@ -114,12 +118,14 @@ export class Worker {
     await this.#handling.end();
   }
 
-  /** What is read next, if it may be handled now: also the rest of a batch has to wait while the partition is paused. */
+  /**
+   * The batch to read next, if one is due. A pause also holds back the rest of a partly read batch.
+   */
   get #next(): FetchedBatch | undefined {
     return this.#partition.isPaused ? undefined : (this.#begun?.batch ?? this.#partition.next);
   }
 
-  /** Loads the batch's codec when it is the first of its kind. */
+  /** Loads the batch's codec on first use. */
   async #prepare(batch: FetchedBatch): Promise<unknown> {
     const missing = batch.isSkipped ? null : this.#reader.missingCodec(batch);
     if (missing === null) return null;
@@ -131,7 +137,10 @@ export class Worker {
     }
   }
 
-  /** Reads as many messages as are wanted, of one batch or of several, and no more: what is made of them is many times as large as they are. */
+  /**
+   * Decodes only as many messages as are wanted, from one batch or several: decoded messages take
+   * many times their wire size.
+   */
   #read(): Read | Unreadable {
     const partition = this.#partition;
     const { wanted } = this.#handling;
@@ -157,7 +166,7 @@ export class Worker {
         const { open } = this.#begun;
         const more = open?.read(wanted - messages.length) ?? [];
         memoryBytes += (open?.memoryBytes ?? 0) - countedBytes;
-        // Small batches are many: a list made anew for each would cost more than they do.
+        // With many small batches, a new array for each would dominate the cost.
         if (messages.length === 0) messages = more;
         else for (const message of more) messages.push(message);
         const isAtEnd = open?.isAtEnd ?? true;
@@ -167,7 +176,7 @@ export class Worker {
         if (isAtEnd) this.#begun = null;
       } catch (error) {
         if (nextOffset < 0) return { batch, error };
-        // Those before it are handled first.
+        // The messages before it are handled first.
         this.#unreadable = { batch, error };
         break;
       }
