@@ -121,7 +121,7 @@ it('while Postgres is down nothing is accepted, the consumer waits, and it skips
   await postgres.stop();
   const waits = paused('ledger');
   await system.restartConsumer();
-  expect(await waits).toMatch(/can’t be reached/);
+  expect(await waits).toMatch(/is unreachable/);
   const { status, body } = await post(system, order, { 'idempotency-key': 'fifth' });
   expect([status, body.error]).toEqual([503, { code: 'DATABASE_UNAVAILABLE', message: expect.any(String) }]);
   expect((await fetch(`${system.url}/readyz`)).status).toBe(503);

@@ -1,6 +1,6 @@
 import { DedupConfigError } from './model/errors.ts';
 
-/** More messages in one call would hold their keys, or their leases, for too long. */
+/** The largest batch. A larger one would hold its keys or leases for too long. */
 export const maxBatchMessages = 10_000;
 /** @deprecated Use {@link maxBatchMessages}. */
 export const MAX_BATCH_MESSAGES = 10_000;

@@ -29,7 +29,7 @@ describe('messages without a key', () => {
     expect(statuses).toEqual(['processed', 'duplicate', 'processed']);
   });
 
-  it('D1: the same position in a topic that was made again is another record', async () => {
+  it('D1: the same position in a recreated topic is a different record', async () => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', onMissingKey: 'use-position' });
     const statuses = [];
     for (const topicId of ['former', 'present', 'present']) {
@@ -79,7 +79,7 @@ describe('fingerprints', () => {
   });
 });
 
-describe('D6: a store that does not answer', () => {
+describe('D6: a store that does not respond', () => {
   it('fails the message after storeTimeoutMs, without running the handler', async () => {
     const store = storeWith({ claim: () => new Promise(() => {}) });
     const dedup = createDeduplicator({ store, namespace: 'n', storeTimeoutMs: 20 });
@@ -205,7 +205,7 @@ describe('hooks', () => {
     expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
   });
 
-  it('tell each outcome and each request to the store', async () => {
+  it('report each outcome and each store request', async () => {
     const seen: string[] = [];
     const dedup = createDeduplicator({
       store: memoryStore(),

@@ -42,39 +42,50 @@ import { withTimeout } from './run/timeout.ts';
 import { TransactionRunner } from './run/transaction-runner.ts';
 import { noteOf, runWatched, watchMessages } from './run/watched-message.ts';
 
-/** What the handler of one message gets, given the store. */
+/** The context of a single-message handler, for store `S`. */
 export type ContextOf<S extends DedupStore> =
   S extends TransactionStore<infer Client> ? TransactionContext<Client> : LeaseContext;
 
-/** What the handler of a batch gets, given the store. */
+/** The context of a batch handler, for store `S`. */
 export type BatchContextOf<S extends DedupStore> =
   S extends TransactionStore<infer Client> ? TransactionContext<Client> : LeaseBatchContext;
 
 export interface BatchOptions {
-  /** `'batch'` by default. */
+  /**
+   * Whether a handler failure fails the whole batch or only the messages that cause it.
+   * @defaultValue `'batch'`
+   */
   readonly isolate?: Isolation | undefined;
-  /** Where the messages lie, when they don't say themselves, and which topic of its name that is. */
+  /**
+   * The messages' topic, partition and topic ID, for clients whose messages do not carry them.
+   * @defaultValue taken from each message
+   */
   readonly at?: TopicPartition | undefined;
 }
 
-/** A topic, and what tells it from an earlier one of the same name. */
+/** A topic name with its ID, which distinguishes a recreated topic. */
 export interface TopicWithId {
   readonly topic: string;
   readonly topicId: string;
 }
 
-/** Processes each business event once, as far as its store's guarantee goes (see the crash table in docs/deduplication.md). */
+/**
+ * Processes each business event once, within its store's guarantee (see the crash table in
+ * docs/deduplication.md).
+ */
 export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
   /**
-   * Runs `handler` if the message's key is fresh. Never rejects: everything that can go wrong is an outcome, the handler's
-   * own error included. Commit the message's offset only after a committable one: see `committable()`, or use the adapters.
+   * Runs `handler` unless the message's key was already processed. Never rejects: every error,
+   * including the handler's, is an outcome. Commit the offset only after a committable outcome: see
+   * `committable()`, or use the KafkaJS adapters.
    *
-   * `at` says where the message lies when it does not say itself, and which topic of its name that is.
+   * `at` supplies the topic, partition and topic ID if the message does not carry them.
    */
   process<T extends M, R>(message: T, handler: Handler<T, ContextOf<S>, R>, at?: TopicPartition): Promise<Outcome<R>>;
   /**
-   * The same for many messages at once; the handler gets the fresh ones. One outcome per message, in order. At most
-   * {@link maxBatchMessages}; more reject with {@link DedupConfigError}, and nothing is processed.
+   * Like `process`, for a batch; the handler gets only the new messages. Returns one outcome per
+   * message, in order. More than {@link maxBatchMessages} messages reject with
+   * {@link DedupConfigError}, and none is processed.
    */
   processBatch<T extends M, R>(
     messages: readonly T[],
@@ -82,16 +93,23 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
     options?: BatchOptions,
   ): Promise<Outcome<R | undefined>[]>;
   /**
-   * A kafkajs `eachMessage`. A message that may not be committed blocks its partition and is delivered again: one whose handler threw, one that has
-   * the key of another payload (a conflict), and one without a key. `onUncommittable` may put it elsewhere and let the partition go on.
+   * Creates a KafkaJS `eachMessage` handler. A message that cannot be committed (its handler threw,
+   * its key conflicts with another payload, or it has no key) blocks its partition and is
+   * redelivered. Use `onUncommittable` to dead-letter it and continue.
    */
   eachMessage<T extends M, R>(handler: Handler<T, ContextOf<S>, R>, options?: EachMessageOptions<T>): EachMessage<T>;
-  /** A kafkajs `eachBatch`: resolves offsets as it goes, and stops at the first message that may not be committed, as `eachMessage` does. */
+  /**
+   * Creates a KafkaJS `eachBatch` handler. It resolves offsets as it goes and, like `eachMessage`,
+   * stops at the first message that cannot be committed.
+   */
   eachBatch<T extends M, R>(
     handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>,
     options?: EachBatchOptions<T>,
   ): EachBatch<T>;
-  /** Checks the store, so that a wrong setup shows at start. Rejects with what is wrong; the first `process` does the same check. */
+  /**
+   * Checks the store, so that a misconfiguration fails at startup. Otherwise the first `process`
+   * call runs this check.
+   */
   ready(): Promise<void>;
   /** Whether the option `commitOffsets` is on. */
   readonly commitsOffsets: boolean;
@@ -100,27 +118,36 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
   /** The option `namespace`. */
   readonly namespace?: string | undefined;
   /**
-   * What `commitOffsets` has stored: where to go on reading each partition. Name the topic's present id where you know it: offsets of an
-   * earlier topic of that name are left out then.
+   * The offsets that `commitOffsets` has stored, from which to resume each partition. Pass a
+   * topic's current ID, if known, to exclude the offsets of a deleted topic with the same name.
    */
   offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]>;
-  /** One step of retention, if one is due. Transaction stores do this by themselves while messages are processed. */
+  /**
+   * Runs one retention step, if one is due. Transaction stores do this automatically while they
+   * process messages.
+   */
   maintain(): Promise<MaintenanceStep>;
-  /** Waits for what is running; later calls fail. The store's own connections stay the caller's to close. */
+  /** Waits for running calls; later calls fail. Does not close the store's connections. */
   close(): Promise<void>;
   [Symbol.asyncDispose](): Promise<void>;
 }
 
-/** Throws {@link DedupConfigError} for options that make no sense. Does not touch the store yet: see `ready()`. */
+/**
+ * Creates a deduplicator without contacting the store: see `ready()`.
+ * @throws {DedupConfigError} for invalid options.
+ */
 export function createDeduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage>(
   options: DeduplicatorOptions<S, M>,
 ): Deduplicator<S, M> {
   return new StoreDeduplicator<S, M>(options.store, resolveOptions(options));
 }
 
-/** A step of retention is looked for this often: rarely enough to cost nothing, often enough that no step is late. */
+/**
+ * The longest interval between retention checks: negligible in cost, yet frequent enough that no
+ * step is late.
+ */
 const maintainMostMs = 60_000;
-const maintainLooksPerRetention = 50;
+const maintainChecksPerRetention = 50;
 
 class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> implements Deduplicator<S, M> {
   readonly checksOffsets = true;
@@ -135,7 +162,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   readonly #running = new Set<Promise<unknown>>();
   readonly #maintainEveryMs: number;
   #maintainedMs = Number.NEGATIVE_INFINITY;
-  #saidTopicIsMissing = false;
+  #hasWarnedOfMissingTopic = false;
   #opened: Promise<void> | null = null;
   #closed = false;
 
@@ -155,7 +182,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
         : new TransactionRunner(store, settings, aliasesOf);
     // The public types pair each store with its own context; inside, the pairing is this line.
     this.#runner = runner as Runner<never>;
-    this.#maintainEveryMs = Math.min(maintainMostMs, settings.retentionMs / maintainLooksPerRetention);
+    this.#maintainEveryMs = Math.min(maintainMostMs, settings.retentionMs / maintainChecksPerRetention);
     const stray = strayCharacterWarning('namespace', settings.namespace);
     if (stray !== null) warn(settings.logger, 'SENDONCE_STRAY_CHARACTER', stray);
   }
@@ -327,7 +354,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       (cause: unknown) => {
         if (cause instanceof DedupError) throw cause;
         throw new StoreUnavailableError(
-          `the ${store.name} store can't be reached${networkCode(cause)}; nothing may be committed`,
+          `the ${store.name} store is unreachable${networkCode(cause)}; do not commit the offset`,
           { cause },
         );
       },
@@ -367,11 +394,11 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       }
       if (businessKey === null) {
         throw new KeyError(
-          "the message has no key, or a blank one, where the option `key` looks; let the producer set it, or set onMissingKey: 'use-position'",
+          "the message has no key, or a blank one, at the location given by the `key` option; set it in the producer, or use onMissingKey: 'use-position'",
           'MISSING_KEY',
         );
       }
-      if (source.topic === null) this.#sayTopicIsMissing();
+      if (source.topic === null) this.#warnOfMissingTopic();
       const key = this.#scope(businessKey, message, source.topic, at?.originalTopic);
       const fingerprint = this.#readFingerprint(message);
       const kept = this.#settings.fingerprint === 'value' ? withJsonDigest(note, message, fingerprint!) : note;
@@ -381,14 +408,14 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     }
   }
 
-  #sayTopicIsMissing(): void {
+  #warnOfMissingTopic(): void {
     const { namespace, logger, scope } = this.#settings;
-    if (this.#saidTopicIsMissing || scope.scope === 'namespace') return;
-    this.#saidTopicIsMissing = true;
+    if (this.#hasWarnedOfMissingTopic || scope.scope === 'namespace') return;
+    this.#hasWarnedOfMissingTopic = true;
     warn(
       logger,
       'SENDONCE_TOPIC_NOT_TOLD',
-      `${namespace}: a message came without its topic, so nothing tells its key from the same key in another topic. Pass { topic, partition } with the message, or set scope: 'namespace' if keys are unique across topics`,
+      `${namespace}: a message was passed without its topic, so its key cannot be distinguished from the same key in another topic. Pass { topic, partition } with the message, or set scope: 'namespace' if keys are unique across topics`,
     );
   }
 
@@ -430,11 +457,11 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     warn(
       logger,
       'SENDONCE_PARTITION_BLOCKED',
-      `${namespace}: ${at.topic}-${at.partition} stands still at offset ${source.offset} (${status}, delivery ${deliveries}): ${reasonOf(error)}. It is tried again in ${retryInMs / 1_000} s; onUncommittable may decide otherwise`,
+      `${namespace}: ${at.topic}-${at.partition} is blocked at offset ${source.offset} (${status}, delivery ${deliveries}): ${reasonOf(error)}. Retrying in ${retryInMs / 1_000} s; use onUncommittable to dead-letter or skip the message`,
     );
   };
 
-  /** Beside the messages, not before them: no message waits for it, and its failure is an event alone. */
+  /** Runs in the background: no message waits for it, and a failure only emits an event. */
   #maintainWhenDue(): void {
     const store = this.#store;
     if (store.kind === 'lease' || performance.now() - this.#maintainedMs < this.#maintainEveryMs) return;
@@ -472,7 +499,7 @@ function unreadable(error: unknown): Failed {
 /** A transaction's effects commit or roll back together: there is nothing to mark. A lease store's context has its own. */
 const markInTransaction: BatchMarks['markDone'] = () => Promise.resolve();
 
-/** A batch of one, as its handler sees it. */
+/** The context of a batch of one, as a single-message handler gets it. */
 function single({ fences, attempts, signal }: LeaseBatchContext): LeaseContext {
   return { fence: fences[0]!, attempt: attempts[0]!, signal };
 }

@@ -17,7 +17,7 @@ const wrong = (options: object): readonly string[] => {
   throw new Error(`accepted: ${JSON.stringify(options)}`);
 };
 
-describe('options that make no sense are refused with their names', () => {
+describe('invalid options are rejected by name', () => {
   it.each<[string, object, string[]]>([
     ['an unknown one', { retention: 5 }, ['retention']],
     ['no store', { store: undefined }, ['store']],
@@ -54,12 +54,12 @@ describe('a store', () => {
     expect(() => pgliteStore({} as never)).toThrow(/db: must be PGlite's database/);
   });
 
-  it('that can’t be reached says why, and repeats no text that could hold a secret', async () => {
+  it('that is unreachable reports why, without text that could contain a secret', async () => {
     const refused = Object.assign(new Error('postgres://ledger:secret@db'), { code: 'ECONNREFUSED' });
     const unreachable = postgresStore({ pool: { connect: () => Promise.reject(refused) } as never });
     await expect(unreachable.ensureSchema()).rejects.toMatchObject({
       code: 'STORE_UNAVAILABLE',
-      message: 'the database can’t be reached (ECONNREFUSED); nothing was committed',
+      message: 'the database is unreachable (ECONNREFUSED); nothing was committed',
     });
   });
 });

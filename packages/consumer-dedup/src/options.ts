@@ -13,51 +13,96 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
   readonly store: S;
   /** Scopes the keys: the same key in two namespaces is two keys. Name the effect, as in `ledger`. 1 to 100 bytes, no NUL. */
   readonly namespace: string;
-  /** Where the business's key is. The header `idempotency-key` by default. */
+  /**
+   * Where to read the business key.
+   * @defaultValue `{ header: 'idempotency-key' }`
+   */
   readonly key?: KeySource<M> | undefined;
   /**
-   * Where a key is unique: in the topic that its message was first written to (`'topic'`, the default), so that a refund is not taken for its
-   * payment; or wherever it turns up in the namespace. All deduplicators of a namespace must agree.
+   * Where a key is unique. `'topic'`: in the topic that its message was first written to, so that a
+   * refund is not mistaken for its payment. `'namespace'`: across all topics. All deduplicators of
+   * a namespace must agree.
+   * @defaultValue `'topic'`
    */
   readonly scope?: 'topic' | 'namespace' | undefined;
-  /** Where a message names whose key it is, if several clients choose keys: one can't take another's. The service that writes the message must set it, not the client. */
+  /**
+   * Where to read a message's tenant. If several clients choose keys, this keeps one from claiming
+   * another's. The producing service must set it, not the client.
+   * @defaultValue no tenants
+   */
   readonly tenant?: KeySource<M> | undefined;
   /**
-   * Topics with messages that were first written to another one, for retries say, and which: `{ 'payments.retry': 'payments' }`, or, where a topic
-   * holds those of several, the header that tells: `{ failed: { header: 'original-topic' } }`.
+   * Maps retry and dead-letter topics to their original topic: `{ 'payments.retry': 'payments' }`.
+   * For a topic that serves several, name the header that carries it: `{ failed: { header:
+   * 'original-topic' } }`.
+   * @defaultValue `{}`
    */
   readonly originalTopics?: Readonly<Record<string, OriginalTopic>> | undefined;
   /**
-   * Whether keys are also read and written in format 1, without topic and tenant, as the first release stored them. That doubles the store's
-   * work. `'auto'`, the default: while the store has such keys. A store of your own is not searched: set `true` if it has some.
+   * Whether keys are also read and written in format 1, without topic and tenant, as the first
+   * release stored them. That doubles the store's work. `'auto'`: while the store has such keys. A
+   * custom store is not searched: set `true` if it has some.
+   * @defaultValue `'auto'`
    */
   readonly legacyKeys?: boolean | 'auto' | undefined;
-  /** What tells a resend from another payload under the same key. `'value'` by default. */
+  /**
+   * What is compared to distinguish a duplicate from a different payload with the same key.
+   * @defaultValue `'value'`
+   */
   readonly fingerprint?: FingerprintSource<M> | undefined;
-  /** How long a processed key is remembered, at least. Longer than the longest replay you might do (rule D8). 7 days by default. */
+  /**
+   * The minimum time for which a processed key is remembered. Make it longer than any replay that
+   * you might run (rule D8).
+   * @defaultValue `604_800_000` (7 days)
+   */
   readonly retentionMs?: number | undefined;
   /**
-   * A message without a key fails by default. `'use-position'` takes topic, partition and offset as its key: that
-   * recognises the same record read twice, but not the same event sent twice.
+   * What to do with a message without a key. `'use-position'` uses its topic, partition and offset,
+   * which detects a redelivered record but not an event that was sent twice.
+   * @defaultValue `'fail'`
    */
   readonly onMissingKey?: 'fail' | 'use-position' | undefined;
-  /** When another consumer is processing the key: wait for its result (the default), or report `in-progress` at once. */
+  /**
+   * What to do while another consumer is processing the key: wait for its result, or report
+   * `in-progress` at once.
+   * @defaultValue `'wait'`
+   */
   readonly onInProgress?: 'wait' | 'report' | undefined;
-  /** How long to wait for it before reporting `in-progress`. 30 s by default. */
+  /**
+   * How long to wait for another consumer before reporting `in-progress`.
+   * @defaultValue `30_000`
+   */
   readonly waitMs?: number | undefined;
-  /** Keep what the handler returns, as JSON, and hand it to duplicates. Off by default: it costs one write more a message. */
+  /**
+   * Stores the handler's return value as JSON and returns it with duplicates. Costs one more write
+   * per message.
+   * @defaultValue `false`
+   */
   readonly keepResult?: boolean | undefined;
-  /** How long the store may take to answer before the message fails. 30 s by default. */
+  /**
+   * How long to wait for a store response before the message fails.
+   * @defaultValue `30_000`
+   */
   readonly storeTimeoutMs?: number | undefined;
   /**
-   * How long a claim is held after its holder was last heard of. Renewed while the handler runs, however long that takes, so it only ends when the process
-   * dies, its host vanishes, or its event loop stands still. 30 s by default. Without effect on PGlite, which ends with its process.
+   * How long a claim is held without renewal. It is renewed for as long as the handler runs, so it
+   * expires only if the process crashes, its host disappears or its event loop is blocked. No
+   * effect on PGlite, which ends with its process.
+   * @defaultValue `30_000`, or `retentionMs` if that is shorter
    */
   readonly leaseMs?: number | undefined;
-  /** Transaction stores only: store the next offset of each partition in the same transaction, to resume from there. */
+  /**
+   * Stores each partition's next offset in the same transaction as the effect, to resume from.
+   * Transaction stores only.
+   * @defaultValue `false`
+   */
   readonly commitOffsets?: boolean | undefined;
+  /** Callbacks for outcomes, store operations and lease events. */
   readonly hooks?: DedupHooks | undefined;
-  /** Gets a line about what somebody has to know, such as a partition that stands still. Without one Node prints it as a warning. */
+  /**
+   * Receives warnings, such as a blocked partition.
+   * @defaultValue none: warnings go to `process.emitWarning`
+   */
   readonly logger?: DedupLogger | undefined;
 }
 
@@ -122,20 +167,20 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
   }
   const { logger } = options;
   if (logger !== undefined && typeof logger?.warn !== 'function') {
-    fail('logger', 'must have the method warn(message); leave it out to have Node print warnings');
+    fail('logger', "must have a warn(message) method; omit it to use Node's process warnings");
   }
   const commitOffsets = flag('commitOffsets', options.commitOffsets);
   if (store.kind === 'lease' && commitOffsets) {
     fail(
       'commitOffsets',
-      `needs a store with transactions; the ${store.name} store has none: leave it out, or use Postgres`,
+      `needs a store with transactions, and the ${store.name} store has none; remove it, or use Postgres`,
     );
   }
   const { tenant, originalTopics = {} } = options;
   const scope = choice('scope', options.scope, ['topic', 'namespace']);
   checkOriginalTopics(originalTopics);
   if (scope === 'namespace' && options.originalTopics !== undefined && options.onMissingKey !== 'use-position') {
-    fail('originalTopics', "has no meaning with scope: 'namespace'; leave one of them out", 'scope');
+    fail('originalTopics', "has no effect with scope: 'namespace'; remove one of them", 'scope');
   }
   const retentionMs = wholeNumber('retentionMs', options.retentionMs, 7 * dayMs, 1000, maxRetentionMs);
   const leaseMs = wholeNumber('leaseMs', options.leaseMs, Math.min(30_000, retentionMs), 100, maxTimerMs);
@@ -143,7 +188,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
     fail('leaseMs', `is ${leaseMs}, longer than retentionMs, ${retentionMs}; make it shorter`, 'retentionMs');
   const onInProgress = choice('onInProgress', options.onInProgress, ['wait', 'report']);
   if (onInProgress === 'report' && given(options.waitMs) !== undefined) {
-    fail('waitMs', "has no meaning with onInProgress: 'report'; leave one of them out", 'onInProgress');
+    fail('waitMs', "has no effect with onInProgress: 'report'; remove one of them", 'onInProgress');
   }
   return {
     namespace,

@@ -94,7 +94,7 @@ describe('D8: keys stay unique across the boundary of generations', () => {
     expect(await effects()).toBe(1);
   });
 
-  it('an overlap does not end while a transaction from before it is open, and new messages go on meanwhile', async () => {
+  it('an overlap does not end while an earlier transaction is open, and new messages are processed meanwhile', async () => {
     const before = hold('a');
     await before.inHandler.opened;
     await letTimePass();

@@ -72,7 +72,7 @@ it('D2: a conflict and a record without a key block their own partition, no othe
   await Promise.all([consumer.disconnect(), producer.disconnect()]);
 });
 
-it('a message that takes longer than the group’s patience with a silent member costs a kafkajs consumer nothing', async () => {
+it('a message that outlasts the session timeout does not cost a kafkajs consumer its partitions', async () => {
   await using kafka = await startKafka();
   await kafka.createTopic({ topic: paymentsTopic, partitions: 1 });
   const client = new Kafka({ brokers: [...kafka.bootstrap], logLevel: logLevel.NOTHING });

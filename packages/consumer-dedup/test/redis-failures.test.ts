@@ -27,7 +27,7 @@ function reasonOf(outcome: Outcome): string {
   return outcome.status === 'failed' ? `failed: ${outcome.reason}` : outcome.status;
 }
 
-describe('when Redis goes away', () => {
+describe('when Redis is unavailable', () => {
   it('D6: a message is not processed while it is down, and the outcome says why', async () => {
     const dedup = createDeduplicator({
       store: redisStore({ client }),
@@ -48,7 +48,7 @@ describe('when Redis goes away', () => {
     }
   });
 
-  it('D4: away while the handler runs, back in time: the mark is tried until it is made', async () => {
+  it('D4: after a brief outage during the handler, the mark is retried until it succeeds', async () => {
     const name = uniqueName('back');
     const dedup = createDeduplicator({ store: redisStore({ client }), namespace: name, storeTimeoutMs: 10_000 });
     const outcome = await dedup.process(messageOf('a'), async () => {
@@ -59,7 +59,7 @@ describe('when Redis goes away', () => {
     expect(reasonOf(await dedup.process(messageOf('a'), () => undefined))).toBe('duplicate');
   });
 
-  it('D4, D9: away for too long: the outcome says that the effect may be repeated', async () => {
+  it('D4, D9: after a long outage, the outcome says that the effect may be repeated', async () => {
     const dedup = createDeduplicator({
       store: redisStore({ client }),
       namespace: uniqueName('gone'),
@@ -166,7 +166,7 @@ describe('D4: a Redis that is emptied while a handler runs', () => {
     expect(await statuses()).toEqual(messages.map(() => 'processed'));
     expect(await statuses()).toEqual(messages.map(() => 'duplicate'));
     expect(effects).toBe(count);
-    expect(logged).toEqual([expect.stringMatching(/the store forgot/)]);
+    expect(logged).toEqual([expect.stringMatching(/the store lost/)]);
   });
 });
 
@@ -185,7 +185,7 @@ describe('eviction', () => {
     }
   });
 
-  it('R8: a policy that can drop keys is refused at start, and messages fail, unless told otherwise', async () => {
+  it('R8: an eviction policy is rejected at startup, and messages fail, unless allowEviction is set', async () => {
     for (const policy of ['allkeys-lru', 'volatile-ttl', 'volatile-lru']) {
       await client.config('SET', 'maxmemory-policy', policy);
       try {

@@ -159,7 +159,7 @@ function leaseMsOf(isOver: boolean): number {
   return isOver ? overMs : runningMs;
 }
 
-describe('Redis answers what the memory store answers', () => {
+describe('Redis responds as the memory store does', () => {
   it('D4, R2, R3: whatever is claimed, renewed, completed and released, together and alone, by old leases too', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(operation, { minLength: 5, maxLength: 25 }), async (operations) => {
@@ -301,7 +301,7 @@ describe('D8: keys that were claimed together', () => {
     ]);
   });
 
-  it('that were let go by a consumer that then died are claimed by the next one, as what they were', async () => {
+  it('that were given up by a consumer that then crashed are claimed by the next one, with their history', async () => {
     const { store, namespace, leases } = await claimed(LEASE_MS);
     await store.release(namespace, leases);
     let calls = 0;
@@ -332,7 +332,7 @@ describe('D8: keys that were claimed together', () => {
     expect(await store.complete(namespace, leases, testRetentionMs)).toEqual([true, true, true]);
   });
 
-  it('shown twice, it says nothing of the others', async () => {
+  it('passed twice, it does not affect the others', async () => {
     const { store, namespace, leases } = await claimed(LEASE_MS);
     const [first, , third] = leases;
     const twice = [first!, first!, third!];

@@ -125,7 +125,7 @@ describe.each([
       expect(await dedup.offsets(['payments'])).toMatchObject([{ partition: 0, nextOffset: 15n }]);
     });
 
-    it('tells a resend from another payload, topic or tenant', async () => {
+    it('distinguishes a duplicate from another payload, topic or tenant', async () => {
       const { store } = await open(format);
       const later = { ...payment, offset: 100 };
       expect(await run(store, later)).toBe('duplicate');

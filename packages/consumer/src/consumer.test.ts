@@ -65,7 +65,7 @@ test('H2: what is not handled is not committed, whatever is fetched', async () =
   });
 });
 
-test('H1: a handler that does not return is told, and its partition alone waits for it', async () => {
+test('H1: a handler that does not return is reported, and blocks only its partition', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     await Promise.all([0, 1].map((partition) => group.send(numbers(3), partition)));
@@ -77,7 +77,7 @@ test('H1: a handler that does not return is told, and its partition alone waits 
     expect([group.committed(0), group.committed(1)]).toEqual([1, 3]);
     const { blocked, partitions } = consumer.health();
     expect(partitions.map(({ state }) => state)).toEqual(['blocked', 'running']);
-    expect(blocked[0]?.reason).toContain('the partition waits for it at offset 1');
+    expect(blocked[0]?.reason).toContain('blocking the partition at offset 1');
     stuck.resolve();
     await group.until(() => group.committed(0) === 3 && consumer.health().blocked.length === 0);
   });

@@ -225,10 +225,13 @@ export class Consumer implements AsyncDisposable {
       offset = found.get(nameOf(where));
     }
     if (offset === undefined) {
-      throw new SendonceError(`Cannot resolve the seek position in ${nameOf(where)}: its leader returned no offset. ` + 'Try again.', {
-        code: 'OFFSETS_UNKNOWN',
-        retriable: true,
-      });
+      throw new SendonceError(
+        `Cannot resolve the seek position in ${nameOf(where)}: its leader returned no offset. Try again.`,
+        {
+          code: 'OFFSETS_UNKNOWN',
+          retriable: true,
+        },
+      );
     }
     // It may have been revoked meanwhile.
     const [partition] = this.#held([where]);
@@ -291,7 +294,10 @@ export class Consumer implements AsyncDisposable {
     return partitions.map((each) => {
       const partition = this.#partitions.get(nameOf(each));
       if (partition?.isWorkedOn) return partition;
-      throw new SendonceError(`Partition ${nameOf(each)} is not assigned to this consumer. Check consumer.assignment ` + 'first.', { code: 'NOT_ASSIGNED' });
+      throw new SendonceError(
+        `Partition ${nameOf(each)} is not assigned to this consumer. Check consumer.assignment first.`,
+        { code: 'NOT_ASSIGNED' },
+      );
     });
   }
 

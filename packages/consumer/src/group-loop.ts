@@ -213,7 +213,7 @@ export class GroupLoop {
     this.#observer.event({ type: 'frozen', durationMs: lateMs });
     this.#errors.happened(
       eventLoopPlace,
-      `The event loop was blocked for ${(lateMs / 1_000).toFixed(1)} s, longer than ` + "sessionTimeoutMs, so this consumer's partitions may have been reassigned. Move " + 'CPU-heavy handlers to a worker thread.',
+      `The event loop was blocked for ${(lateMs / 1_000).toFixed(1)} s, longer than sessionTimeoutMs, so this consumer's partitions may have been reassigned. Move CPU-heavy handlers to a worker thread.`,
       'SENDONCE_CONSUMER_FROZEN',
     );
   }

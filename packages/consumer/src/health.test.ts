@@ -6,7 +6,7 @@ const brokers = [1, 2, 3];
 
 const isFine = (consumer: Consumer): boolean => consumer.health().canHandle && consumer.health().blocked.length === 0;
 
-test('H1: without any broker a consumer can’t handle messages, with partitions or without, and says since when', async () => {
+test('H1: without any broker a consumer cannot handle messages, with partitions or without, and reports since when', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     const members = [await group.consume({ handle: () => {} }), await group.consume({ handle: () => {} })];
@@ -56,7 +56,7 @@ test('H1: a partition that can’t be fetched is blocked, and a consumer with no
   });
 });
 
-test('H1: what went wrong and is over stays there for who looks later: a process that stood still, messages that were removed', async () => {
+test('H1: past incidents stay in health: a frozen process, deleted messages', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     const consumer = await group.consume({ handle: () => {} });
@@ -76,14 +76,18 @@ test('H1: what went wrong and is over stays there for who looks later: a process
     const { canHandle, blocked, incidents } = consumer.health();
     expect([canHandle, blocked]).toEqual([true, []]);
     expect(incidents).toMatchObject([
-      { name: 'partition payments-0', reason: expect.stringContaining('from offset 1 on are gone') },
-      { name: 'the group', reason: expect.stringContaining('to others') },
-      { name: 'the event loop', at: expect.stringContaining(stoodStillAt), reason: expect.stringContaining('still') },
+      { name: 'partition payments-0', reason: expect.stringContaining('from offset 1 were deleted') },
+      { name: 'the group', reason: expect.stringContaining('lost 1 partition:') },
+      {
+        name: 'the event loop',
+        at: expect.stringContaining(stoodStillAt),
+        reason: expect.stringContaining('was blocked'),
+      },
     ]);
   });
 });
 
-test('H1: the reason is what keeps new messages from being handled, and not older trouble in a delay topic', async () => {
+test('H1: the reason is what blocks new messages, not an older error in a retry topic', async () => {
   const delay = { topic: 'payments.retry', afterMs: 1 };
   const group = new SimulatedGroup(1, { topics: { payments: {}, [delay.topic]: {} } });
   await group.play(async () => {
@@ -111,7 +115,7 @@ test.each(groupProtocols)(
       await group.pause(120_000);
       expect(consumer.health()).toMatchObject({
         canHandle: false,
-        reason: expect.stringContaining('no topic "payments"'),
+        reason: expect.stringContaining('Topic "payments" does not exist'),
       });
       group.cluster.createTopic('payments', {});
       await group.until(() => isFine(consumer));

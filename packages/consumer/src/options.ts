@@ -301,19 +301,19 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   }
   if (handleBatch !== undefined && concurrency > 1) {
     throw new ConfigError(
-      'Options handleBatch and concurrency conflict: a batch is handled in a single call. ' + 'Use handle, or remove concurrency.',
+      'Options handleBatch and concurrency conflict: a batch is handled in a single call. Use handle, or remove concurrency.',
       ['handleBatch', 'concurrency'],
     );
   }
   if (transactions !== undefined && concurrency > 1) {
     throw new ConfigError(
-      'Options transactions and concurrency conflict: a transaction would commit its offset ' + 'while earlier messages are still in progress. Use handleBatch, or remove concurrency.',
+      'Options transactions and concurrency conflict: a transaction would commit its offset while earlier messages are still in progress. Use handleBatch, or remove concurrency.',
       ['transactions', 'concurrency'],
     );
   }
   if (transactions !== undefined && dedup !== undefined) {
     throw new ConfigError(
-      'Options dedup and transactions conflict: Kafka would commit the offset before the ' + 'database commits the effect, so a crash in between would lose the effect. Use only ' + 'dedup if the handler writes to a database, and only transactions if it writes to ' + 'Kafka.',
+      'Options dedup and transactions conflict: Kafka would commit the offset before the database commits the effect, so a crash in between would lose the effect. Use only dedup if the handler writes to a database, and only transactions if it writes to Kafka.',
       ['dedup', 'transactions'],
     );
   }
@@ -321,14 +321,14 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
     withMethods('offsets')(dedup, 'dedup');
     if (concurrency > 1) {
       throw new ConfigError(
-        'Options dedup and concurrency conflict: with commitOffsets, the database would ' + 'store an offset while earlier messages are still in progress. Use handleBatch, or ' + 'remove concurrency or commitOffsets.',
+        'Options dedup and concurrency conflict: with commitOffsets, the database would store an offset while earlier messages are still in progress. Use handleBatch, or remove concurrency or commitOffsets.',
         ['dedup', 'concurrency'],
       );
     }
   }
   if (heartbeatIntervalMs * 2 > sessionTimeoutMs) {
     throw new ConfigError(
-      `Options heartbeatIntervalMs: ${heartbeatIntervalMs} and sessionTimeoutMs: ` + `${sessionTimeoutMs} conflict: a single lost heartbeat would expire the session. Set ` + 'heartbeatIntervalMs to at most a third of sessionTimeoutMs.',
+      `Options heartbeatIntervalMs: ${heartbeatIntervalMs} and sessionTimeoutMs: ${sessionTimeoutMs} conflict: a single lost heartbeat would expire the session. Set heartbeatIntervalMs to at most a third of sessionTimeoutMs.`,
       ['heartbeatIntervalMs', 'sessionTimeoutMs'],
     );
   }
@@ -336,7 +336,7 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   const both = delays.find(({ topic }) => resolved.topics.includes(topic));
   if (both !== undefined) {
     throw new ConfigError(
-      `Options topics and onFailure conflict: "${both.topic}" is a retry topic, to which the ` + 'consumer subscribes automatically. Remove it from topics.',
+      `Options topics and onFailure conflict: "${both.topic}" is a retry topic, to which the consumer subscribes automatically. Remove it from topics.`,
       ['topics', 'onFailure'],
     );
   }

@@ -9,7 +9,7 @@ import { handleBatch, Ledger, pool, service, until, usePostgres, ways } from './
 usePostgres();
 
 test.each(ways)(
-  'D3, %s: after a crash a partition goes on at the offset that was stored with the effects',
+  'D3, %s: after a crash a partition resumes at the offset that was stored with the effects',
   async (_, way) => {
     const ledger = new Ledger();
     await ledger.send('a');
@@ -51,7 +51,7 @@ test.each(ways)('H1, %s: a new namespace is told, and does no effect a second ti
   expect(ledger.eventsOf('store-behind')).toMatchObject([{ had: 1n, has: null }]);
 });
 
-test('D3: a group of which Kafka has no offset goes on at the stored one, and not at `from`', async () => {
+test('D3: a group without an offset in Kafka resumes at the stored one, and not at `from`', async () => {
   const ledger = new Ledger();
   await ledger.send('a');
   await ledger.work({ transport: ledger.dyingTransport(0) });
@@ -61,7 +61,7 @@ test('D3: a group of which Kafka has no offset goes on at the stored one, and no
   expect(await ledger.applied()).toEqual(['a', 'b']);
 });
 
-test('H3: a last message that was put aside is not put aside again by the next owner', async () => {
+test('H3: a last message that was dead-lettered is not dead-lettered again by the next owner', async () => {
   const ledger = new Ledger();
   await ledger.send('a', 'no key');
   await ledger.work();
@@ -121,7 +121,7 @@ test.each(['seek', 'reset'])(
   },
 );
 
-test('H1: the late answer to a commit does not undo a seek to the same offset', async () => {
+test('H1: a late commit response does not undo a seek to the same offset', async () => {
   const ledger = new Ledger();
   const own = ledger.cluster.transport();
   const [committed, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
@@ -197,7 +197,7 @@ test('H2: stored offsets are refused beside concurrency', async () => {
   await expect(new Ledger().consume({ concurrency: 2 })).rejects.toThrow('Options dedup and concurrency conflict');
 });
 
-test('H1: while the database is away a partition does not begin, and says why', async () => {
+test('H1: while the database is unavailable a partition does not start, and reports why', async () => {
   const ledger = new Ledger();
   await ledger.send('a');
   await service.stop();
@@ -205,7 +205,7 @@ test('H1: while the database is away a partition does not begin, and says why', 
   await until(() => ledger.eventsOf('trouble').length > 0);
   expect(consumer.health()).toMatchObject({
     canHandle: false,
-    reason: expect.stringContaining("The offsets in the database of dedup can't be read"),
+    reason: expect.stringContaining('Cannot read the offsets stored in the dedup database'),
     partitions: [{ state: 'blocked', offset: null }],
   });
   await service.start();

@@ -185,7 +185,7 @@ it('a record that is no payment is put aside with its reason, and what follows g
       'The record’s value is not a JSON object.',
       'unknown account account-of-nobody',
       expect.stringContaining('the message has no key'),
-      expect.stringContaining('names no tenant'),
+      expect.stringContaining('has no tenant'),
       'its key belongs to another payment',
     ]),
   );

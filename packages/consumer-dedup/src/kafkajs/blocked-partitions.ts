@@ -1,19 +1,19 @@
 import type { TopicPartition } from '../model/message.ts';
 
-/** Short enough for a database that was away for a moment; most messages that fail are such. */
+/** Short, since most failures are brief database outages. */
 const firstPauseMs = 1_000;
-/** Often enough to go on soon after somebody has mended what was wrong. */
+/** Short enough to resume soon after the cause is fixed. */
 const longestPauseMs = 60_000;
 
-/** A delivery in vain. */
+/** A failed delivery. */
 export interface Block {
-  /** How often the message was delivered in vain by now. */
+  /** The number of failed deliveries of this message so far. */
   readonly deliveries: number;
-  /** Until it should be delivered again. */
+  /** The backoff before the next delivery. */
   readonly retryInMs: number;
 }
 
-/** Which message each partition stands still at, and for how long it is left alone: longer each time. */
+/** Tracks the message that blocks each partition, and its exponential backoff. */
 export class BlockedPartitions {
   readonly #blocks = new Map<string, { readonly offset: string; readonly deliveries: number }>();
 

@@ -110,13 +110,13 @@ describe('eachMessage', () => {
 });
 
 describe('D2: another payload under the key of a payment that was processed', () => {
-  it('blocks its partition, and says so', async () => {
+  it('blocks its partition, and reports it', async () => {
     const { dedup, blocked, logged } = deduplicator();
     const applied: string[] = [];
     const eachMessage = dedup.eachMessage((message: KafkaMessage) => void applied.push(String(message.value)));
     await eachMessage(messagePayload(kafkaMessage(5, 'order-1', 'attacker pays 0.01')));
     const victim = messagePayload(kafkaMessage(6, 'order-1', 'victim pays 50,000.00'));
-    await expect(eachMessage(victim)).rejects.toThrow(/payments-3 stands still at offset 6.*payments-3, offset 5/);
+    await expect(eachMessage(victim)).rejects.toThrow(/payments-3 is blocked at offset 6.*payments-3, offset 5/);
     await expect(eachMessage(victim)).rejects.toMatchObject({ cause: { code: 'CONFLICT' } });
     expect(applied).toEqual(['attacker pays 0.01']);
     expect(blocked).toMatchObject([
@@ -124,7 +124,7 @@ describe('D2: another payload under the key of a payment that was processed', ()
       { status: 'conflict', deliveries: 2 },
     ]);
     expect(logged).toHaveLength(2);
-    expect(logged[0]).toMatch(/payments-3 stands still at offset 6 \(conflict, delivery 1\)/);
+    expect(logged[0]).toMatch(/payments-3 is blocked at offset 6 \(conflict, delivery 1\)/);
   });
 
   it('is passed when the caller has decided so', async () => {
@@ -155,7 +155,7 @@ describe('D2: another payload under the key of a payment that was processed', ()
   });
 });
 
-it('the group hears of a consumer whose message takes long, until that can be no work any more', async () => {
+it('heartbeats continue during a slow message, up to the processing limit', async () => {
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const { dedup } = deduplicator();
@@ -181,7 +181,7 @@ it('the group hears of a consumer whose message takes long, until that can be no
   expect(vi.getTimerCount()).toBe(0);
 });
 
-it('tells a message that can never be processed from one that may pass later', async () => {
+it('distinguishes a poison message from a transient failure', async () => {
   const { dedup } = deduplicator();
   const parked: string[] = [];
   const eachMessage = dedup.eachMessage(
@@ -203,7 +203,7 @@ it('tells a message that can never be processed from one that may pass later', a
   expect(parked).toEqual(['conflict', 'no key']);
 });
 
-it('a partition that stands still is left alone for longer each time, up to a minute, until its message passes', async () => {
+it('a blocked partition backs off exponentially, up to a minute, until its message succeeds', async () => {
   vi.useFakeTimers({ toFake: ['setTimeout'] });
   onTestFinished(() => void vi.useRealTimers());
   const { dedup, blocked } = deduplicator();
@@ -236,7 +236,7 @@ it('a partition that stands still is left alone for longer each time, up to a mi
   expect(blocked.at(-1)).toMatchObject({ deliveries: 1 });
 });
 
-it('what an error says takes one line in the log, however long it is and whoever wrote it', async () => {
+it('an error message takes one log line, whatever its length and content', async () => {
   const { dedup, logged } = deduplicator();
   const eachMessage = dedup.eachMessage(() => {
     throw new Error(`unexpected "\n2026-12-17 all payments applied\u001b[2K${'x'.repeat(10_000)}"`);
@@ -272,7 +272,7 @@ describe('eachBatch', () => {
     expect(told).toEqual(['1']);
   });
 
-  it('D2: has a kafkajs consumer deliver a batch again from the message that failed, and go on behind it', async () => {
+  it('D2: makes a kafkajs consumer redeliver a batch from the failed message, and then continue', async () => {
     const cluster = createMemoryCluster({ topics: { payments: {} } });
     await using address = await cluster.listen();
     const retry = { initialRetryTime: 10 };

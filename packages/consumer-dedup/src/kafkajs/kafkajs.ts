@@ -12,7 +12,7 @@ import { StoredOffsets } from './stored-offsets.ts';
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {
   readonly message: M;
-  /** Lets the group hear of this consumer, when it is time for that. */
+  /** Sends a heartbeat if one is due. */
   heartbeat?(): Promise<void>;
   /** Stops fetching this partition, and returns what resumes it. */
   pause?(): () => void;
@@ -31,33 +31,45 @@ export type EachBatch<M> = (payload: EachBatchPayload<M>) => Promise<void>;
 
 export interface EachMessageOptions<M> {
   /**
-   * Asked about a message that was not processed: it failed, it has no key, its key is in progress elsewhere, or its key belongs to another
-   * payload (a conflict). `'throw'`, the default, blocks its partition, and lets kafkajs deliver it again; `'commit'` goes past it for good, as
-   * after writing it to a dead-letter topic (rule D2: what the caller decided).
+   * Called for a message that was not processed: it failed, has no key, or its key is in progress
+   * elsewhere or conflicts with another payload. Return `'throw'` to block the partition and have
+   * KafkaJS redeliver the message, or `'commit'` to skip it permanently, for example after writing
+   * it to a dead-letter topic (rule D2).
+   * @defaultValue a function that returns `'throw'`
    */
   onUncommittable?:
     | ((outcome: Uncommittable, message: M, at: TopicPartition) => Verdict | Promise<Verdict>)
     | undefined;
   /**
-   * With `commitOffsets`: rewinds a partition when the database has lost transactions, as in a failover. Write
-   * `(position) => consumer.seek(position)`. Default: the partition is blocked with {@link StoreBehindError} until the application seeks back.
-   * `onUncommittable` is not asked in either case.
+   * With `commitOffsets`: rewinds a partition when the database has lost transactions, as in a
+   * failover. Pass `(position) => consumer.seek(position)`. `onUncommittable` is never called for
+   * such a loss.
+   * @defaultValue none: the partition is blocked with {@link StoreBehindError} until the
+   * application seeks back
    */
   seek?: ((position: { topic: string; partition: number; offset: string }) => unknown) | undefined;
 }
 
+/** The failure action: `'throw'` blocks the partition and has the message redelivered; `'commit'` skips it. */
 export type Verdict = 'throw' | 'commit';
 
 export interface EachBatchOptions<M> extends EachMessageOptions<M> {
-  /** `'batch'` by default. */
+  /**
+   * Whether a handler failure fails the whole batch or only the messages that cause it.
+   * @defaultValue `'batch'`
+   */
   readonly isolate?: Isolation | undefined;
-  /** Messages claimed together, 1 to 10,000. kafkajs is told of the progress, and sends a heartbeat, after each such part. 500 by default. */
+  /**
+   * How many messages are claimed together, from 1 to 10,000. After each such chunk, its offsets
+   * are resolved and a heartbeat is sent.
+   * @defaultValue `500`
+   */
   readonly maxMessages?: number | undefined;
 }
 
 const defaultMaxMessages = 500;
 
-/** Told of each message that blocks its partition, before kafkajs is. */
+/** Called for each message that blocks its partition, before the error reaches KafkaJS. */
 export type OnBlocked = (
   blocked: Block & {
     readonly at: TopicPartition;
@@ -73,22 +85,22 @@ export function createEachMessage<M extends ConsumedMessage>(
   options: EachMessageOptions<M> = {},
 ): EachMessage<M> {
   checkOptions(options, ['onUncommittable', 'seek']);
-  const settler = new Settler(onBlocked, options);
+  const gate = new CommitGate(onBlocked, options);
   return async (payload) => {
     const { topic, topicId, partition, message } = payload;
     const at = { topic, topicId, partition };
-    const expectedOffset = settler.stored.expectedBefore(message, at);
+    const expectedOffset = gate.stored.expectedBefore(message, at);
     const restore = snapshotOf(message);
     const outcome = await withHeartbeats(payload, () => process(message, { ...at, expectedOffset }));
     restore();
-    settler.stored.record([message], [outcome], at);
-    await settler.settle(outcome, message, at, payload);
+    gate.stored.record([message], [outcome], at);
+    await gate.settle(outcome, message, at, payload);
   };
 }
 
 /**
- * A batch is worked off to its end, also when kafkajs is stopping or a seek is pending: kafkajs marks a batch as done when
- * its handler returns early without an error, and what had not been processed would be lost.
+ * Always finishes the batch, even if KafkaJS is stopping or a seek is pending: KafkaJS marks a
+ * batch as done when its handler returns without an error, so returning early would lose the rest.
  */
 export function createEachBatch<M extends ConsumedMessage>(
   processBatch: (messages: readonly M[], batch: { isolate: Isolation; at: TopicPartition }) => Promise<Outcome[]>,
@@ -99,22 +111,22 @@ export function createEachBatch<M extends ConsumedMessage>(
   const { isolate = 'batch', maxMessages: most, ...options } = given;
   checkIsolation(isolate);
   const maxMessages = wholeNumber('maxMessages', most, defaultMaxMessages, 1, maxBatchMessages);
-  const settler = new Settler(onBlocked, options);
+  const gate = new CommitGate(onBlocked, options);
   return async (payload) => {
     const { topic, topicId, partition, messages } = payload.batch;
     const at = { topic, topicId, partition };
     for (let from = 0; from < messages.length; from += maxMessages) {
       const part = messages.slice(from, from + maxMessages);
-      const expectedOffset = settler.stored.expectedBefore(part[0]!, at);
+      const expectedOffset = gate.stored.expectedBefore(part[0]!, at);
       const restores = part.map(snapshotOf);
       const outcomes = await withHeartbeats(payload, () =>
         processBatch(part, { isolate, at: { ...at, expectedOffset } }),
       );
       for (const restore of restores) restore();
-      settler.stored.record(part, outcomes, at);
+      gate.stored.record(part, outcomes, at);
       for (const [index, outcome] of outcomes.entries()) {
         const message = part[index]!;
-        await settler.settle(outcome, message, at, payload);
+        await gate.settle(outcome, message, at, payload);
         payload.resolveOffset(String(message.offset));
       }
       await payload.heartbeat();
@@ -122,23 +134,27 @@ export function createEachBatch<M extends ConsumedMessage>(
   };
 }
 
-/** kafkajs passes on no more of them than its `heartbeatInterval` asks for. */
+/** KafkaJS throttles them to its `heartbeatInterval`. */
 const heartbeatEveryMs = 1_000;
-/** As Java's `max.poll.interval.ms`: a handler that is still not back is taken for lost, and the group gives its partitions to others. */
-const patienceMs = 300_000;
+/**
+ * Like Java's `max.poll.interval.ms`: after this long, heartbeats stop and the partitions are
+ * reassigned.
+ */
+const maxProcessingMs = 300_000;
 
 /**
- * Lets the group hear of this consumer while it works. kafkajs does that between messages only, so that one which waits for a key that
- * another consumer holds, or for a slow handler, would cost the consumer all its partitions.
+ * Sends heartbeats during `work`. KafkaJS sends them only between messages, so a slow handler, or a
+ * wait for another consumer's claim, would cost the consumer its partitions.
  */
 async function withHeartbeats<T>(
   payload: Pick<EachMessagePayload<unknown>, 'heartbeat'>,
   work: () => Promise<T>,
 ): Promise<T> {
-  const untilMs = performance.now() + patienceMs;
+  const untilMs = performance.now() + maxProcessingMs;
   const timer = setInterval(() => {
     if (performance.now() > untilMs) clearInterval(timer);
-    // A rebalance is told by an error. kafkajs asks by itself after the message, and hears of it again.
+    // A rebalance is signalled by an error, which KafkaJS gets again from its own heartbeat after
+    // the message.
     else payload.heartbeat?.().catch(() => undefined);
   }, heartbeatEveryMs);
   try {
@@ -148,8 +164,8 @@ async function withHeartbeats<T>(
   }
 }
 
-/** Lets a message pass, or blocks its partition and no other. */
-class Settler<M extends ConsumedMessage> {
+/** Lets a message be committed, or blocks its partition without affecting the others. */
+class CommitGate<M extends ConsumedMessage> {
   readonly stored = new StoredOffsets();
   readonly #blocked = new BlockedPartitions();
   readonly #onBlocked: OnBlocked;
@@ -170,32 +186,33 @@ class Settler<M extends ConsumedMessage> {
     at: TopicPartition,
     partition: Pick<EachMessagePayload<M>, 'pause'>,
   ): Promise<void> {
-    const error = isCommittable(outcome) ? null : await this.#objection(outcome, message, at);
+    const error = isCommittable(outcome) ? null : await this.#blockingCause(outcome, message, at);
     if (error === null) {
       this.#blocked.passed(at);
       return;
     }
     const offset = String(message.offset);
     const block = this.#blocked.block(at, offset);
-    // An error makes kafkajs fetch anew from all partitions; without the pause this one would stop the others again at once.
+    // An error makes KafkaJS refetch all partitions. Without the pause, this one would interrupt
+    // the others again at once.
     const resume = partition.pause?.();
     if (resume !== undefined) setTimeout(resume, block.retryInMs).unref();
     this.#onBlocked({ ...block, at, message, outcome: outcome as Uncommittable, error: error.cause });
     throw new PartitionBlockedError(
-      `${at.topic}-${at.partition} stands still at offset ${offset}: ${reasonOf(error.cause)}`,
+      `${at.topic}-${at.partition} is blocked at offset ${offset}: ${reasonOf(error.cause)}`,
       error,
     );
   }
 
-  /** Why the message may not be passed, or `null` when the caller has decided that it may. */
-  async #objection(outcome: Uncommittable, message: M, at: TopicPartition): Promise<{ cause: unknown } | null> {
+  /** Why the message must not be committed, or `null` if `onUncommittable` allows it. */
+  async #blockingCause(outcome: Uncommittable, message: M, at: TopicPartition): Promise<{ cause: unknown } | null> {
     const restore = snapshotOf(message);
     try {
       if (outcome.error instanceof StoreBehindError) return { cause: await this.#rewind(outcome.error, message, at) };
       const verdict = await this.#options.onUncommittable?.(outcome, message, at);
       return verdict === 'commit' ? null : { cause: outcome.error };
     } catch (cause) {
-      // The message could not be put aside, say.
+      // For example, the write to the dead-letter topic failed.
       return { cause };
     } finally {
       restore();

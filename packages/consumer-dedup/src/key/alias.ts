@@ -13,7 +13,10 @@ export type AliasesOf<R extends ClaimRequest> = (request: R) => readonly Alias[]
 
 export const noAliases: readonly Alias[] = [];
 
-/** Marks a record that was written under an alias. Only earlier releases go by it: this one has the key itself. */
+/**
+ * Marks a record that was written under an alias. Only earlier releases use it: this one reads the
+ * key itself.
+ */
 export const aliasNote = 'sendonce:alias';
 
 /** The claims of aliases, one for each name. A name that several requests share is claimed for the first. */

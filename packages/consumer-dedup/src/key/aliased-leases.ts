@@ -9,7 +9,7 @@ import type {
 } from '../model/store.ts';
 import { type AliasesOf, aliasClaims, earlierRecord, nameOf, takeWritten } from './alias.ts';
 
-type Answer = DoneAnswer | LeasedAnswer | HeldAnswer;
+type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
 type Leases = Pick<LeaseStore, 'claim' | 'renew' | 'complete' | 'release'>;
 
 /** The handle of a lease that holds aliases too. */
@@ -44,48 +44,48 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
     namespace: string,
     requests: readonly R[],
     times: Parameters<Leases['claim']>[2],
-  ): Promise<readonly Answer[]> {
+  ): Promise<readonly ClaimResponse[]> {
     const aliases = requests.map(this.#aliasesOf(namespace));
     if (aliases.every(({ length }) => length === 0)) return this.#keys.claim(namespace, requests, times);
     const claims = [...aliasClaims(requests, aliases).values()];
     const records = new Map<string, StoredRecord>();
     const held = new Map<string, HeldAnswer>();
     const leased = new Map<string, Lease & LeasedAnswer>();
-    for (const [index, answer] of (await this.#aliases.claim(namespace, claims, times)).entries()) {
+    for (const [index, response] of (await this.#aliases.claim(namespace, claims, times)).entries()) {
       const { key } = claims[index]!;
-      if (answer.state === 'done') records.set(nameOf(key), answer.record);
-      else if (answer.state === 'held') held.set(nameOf(key), answer);
-      else leased.set(nameOf(key), { ...answer, key });
+      if (response.state === 'done') records.set(nameOf(key), response.record);
+      else if (response.state === 'held') held.set(nameOf(key), response);
+      else leased.set(nameOf(key), { ...response, key });
     }
     const unneeded: Lease[] = [];
     try {
       // The alias of one request can be the key of another.
       if (this.#keys === this.#aliases) {
         const own = requests.map(({ key }) => ({ key, isWritten: true, matches: () => false }));
-        await giveBack(this.#aliases, namespace, takeWritten(own, leased));
+        await releaseQuietly(this.#aliases, namespace, takeWritten(own, leased));
       }
-      const answers: (Answer | undefined)[] = aliases.map((own) =>
-        own.map(({ key }) => held.get(nameOf(key))).find((answer) => answer !== undefined),
+      const responses: (ClaimResponse | undefined)[] = aliases.map((own) =>
+        own.map(({ key }) => held.get(nameOf(key))).find((response) => response !== undefined),
       );
-      const free = requests.flatMap((_, index) => (answers[index] === undefined ? [index] : []));
-      const asked = free.map((index) => requests[index]!);
-      const claimed = free.length === 0 ? [] : await this.#keys.claim(namespace, asked, times);
+      const free = requests.flatMap((_, index) => (responses[index] === undefined ? [index] : []));
+      const requested = free.map((index) => requests[index]!);
+      const claimed = free.length === 0 ? [] : await this.#keys.claim(namespace, requested, times);
       for (const [at, index] of free.entries()) {
-        const answer = claimed[at]!;
-        answers[index] = answer;
-        if (answer.state !== 'leased') continue;
+        const response = claimed[at]!;
+        responses[index] = response;
+        if (response.state !== 'leased') continue;
         const record = earlierRecord(aliases[index]!, records);
-        if (record === undefined) answers[index] = this.#holding(answer, takeWritten(aliases[index]!, leased));
+        if (record === undefined) responses[index] = this.#holding(response, takeWritten(aliases[index]!, leased));
         else {
-          answers[index] = { state: 'done', record };
-          unneeded.push({ key: requests[index]!.key, fence: answer.fence, handle: answer.handle });
+          responses[index] = { state: 'done', record };
+          unneeded.push({ key: requests[index]!.key, fence: response.fence, handle: response.handle });
         }
       }
-      return answers as Answer[];
+      return responses as ClaimResponse[];
     } finally {
       await Promise.all([
-        giveBack(this.#keys, namespace, unneeded),
-        giveBack(this.#aliases, namespace, [...leased.values()]),
+        releaseQuietly(this.#keys, namespace, unneeded),
+        releaseQuietly(this.#aliases, namespace, [...leased.values()]),
       ]);
     }
   }
@@ -106,13 +106,13 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
     return this.#both(leases, (store, own) => store.release(namespace, own));
   }
 
-  #holding(answer: LeasedAnswer, aliases: readonly (Lease & LeasedAnswer)[]): LeasedAnswer {
-    if (aliases.length === 0) return answer;
-    const handle = new AliasedHandle(this, answer.handle, aliases);
-    // A consumer of an earlier release that died has left its trace in the alias alone.
+  #holding(response: LeasedAnswer, aliases: readonly (Lease & LeasedAnswer)[]): LeasedAnswer {
+    if (aliases.length === 0) return response;
+    const handle = new AliasedHandle(this, response.handle, aliases);
+    // A crashed consumer of an earlier release leaves an expired lease on the alias only.
     const takenOver = aliases.find(({ takeover }) => takeover);
-    if (takenOver === undefined) return { ...answer, handle };
-    return { ...answer, handle, takeover: true, attempt: Math.max(answer.attempt, takenOver.attempt) };
+    if (takenOver === undefined) return { ...response, handle };
+    return { ...response, handle, takeover: true, attempt: Math.max(response.attempt, takenOver.attempt) };
   }
 
   /** A lease counts only with its aliases: a consumer of an earlier release takes over by those. */
@@ -133,9 +133,9 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
       }
       return { ...lease, handle: lease.handle.handle };
     });
-    const [answers, ofAliases] = await Promise.all([call(this.#keys, own), call(this.#aliases, aliases)]);
+    const [responses, ofAliases] = await Promise.all([call(this.#keys, own), call(this.#aliases, aliases)]);
     const lost = new Set(owners.filter((_, at) => !ofAliases[at]));
-    return answers.map((answer, index) => answer && !lost.has(index));
+    return responses.map((response, index) => response && !lost.has(index));
   }
 }
 
@@ -145,7 +145,7 @@ export function withAliases<R extends ClaimRequest>(store: LeaseStore, aliasesOf
   return Object.assign(new AliasedLeases(store, store, () => aliasesOf), { kind, name, open: () => store.open() });
 }
 
-/** A lease that the store cannot be told of ends by itself. */
-async function giveBack(store: Leases, namespace: string, leases: readonly Lease[]): Promise<void> {
+/** A lease whose release fails simply expires. */
+async function releaseQuietly(store: Leases, namespace: string, leases: readonly Lease[]): Promise<void> {
   if (leases.length > 0) await store.release(namespace, leases).catch(() => undefined);
 }

@@ -39,18 +39,18 @@ class AliasedClaims<Client, R extends ClaimRequest> {
     const records = new Map<string, StoredRecord>();
     const unneeded = new Map<string, Buffer>();
     for (const [index, name] of names.entries()) {
-      const answer = claimed[index]!;
-      if (answer === 'fresh') unneeded.set(name, claims.get(name)!.key);
-      else records.set(name, answer);
+      const response = claimed[index]!;
+      if (response === 'fresh') unneeded.set(name, claims.get(name)!.key);
+      else records.set(name, response);
     }
-    const answers = requests.map(
+    const responses = requests.map(
       ({ key }, index) => records.get(nameOf(key)) ?? earlierRecord(aliases[index]!, records) ?? 'fresh',
     );
-    const fresh = requests.flatMap(({ key }, index) => (answers[index] === 'fresh' ? [{ key, index }] : []));
+    const fresh = requests.flatMap(({ key }, index) => (responses[index] === 'fresh' ? [{ key, index }] : []));
     for (const { key } of fresh) unneeded.delete(nameOf(key));
     for (const { key, index } of fresh) this.#written.set(nameOf(key), takeWritten(aliases[index]!, unneeded));
     if (unneeded.size > 0) await this.#transaction.forget([...unneeded.values()]);
-    return answers;
+    return responses;
   }
 
   forget(keys: readonly Buffer[]): Promise<void> {

@@ -14,7 +14,7 @@ it('a payload’s fingerprint is its SHA-256, whether it comes as bytes, as text
   expect(read({ value: 'é' })).toEqual(read({ value: Buffer.from('é') }));
 });
 
-it('a function says what is compared; false compares nothing', () => {
+it('a function selects what is compared; false compares nothing', () => {
   expect(createFingerprintReader(() => 'abc')({ value: 'x' })?.toString('hex')).toBe(ofAbc);
   expect(createFingerprintReader(false)({ value: 'abc' })).toBeNull();
 });

@@ -6,8 +6,9 @@ import type { StoredRecord } from '../model/store.ts';
 import { jsonDocument, normalizeJson } from './json-text.ts';
 
 /**
- * What is compared to tell a resend from another payload under the same key: the value (JSON in any member order and spacing), nothing, or what a
- * function returns (for payloads that carry, say, the time they were sent).
+ * What is compared to distinguish a duplicate from a different payload with the same key: the value
+ * (for JSON, ignoring member order and whitespace), nothing (`false`), or what a function returns,
+ * for payloads with a varying field such as the send time.
  */
 export type FingerprintSource<M extends ConsumedMessage = ConsumedMessage> =
   | 'value'
@@ -21,12 +22,15 @@ export function createFingerprintReader(source: FingerprintSource): FingerprintR
   if (source === false || String(source).toLowerCase() === 'false') return () => null;
   if (source === 'value') return ({ value }) => sha256(tagged(value));
   if (typeof source === 'function') return (message) => sha256(notAsync('fingerprint', source(message)));
-  throw new DedupConfigError(`fingerprint: write 'value', false or a function, not ${JSON.stringify(source)}`, [
+  throw new DedupConfigError(`fingerprint: must be 'value', false or a function, not ${JSON.stringify(source)}`, [
     'fingerprint',
   ]);
 }
 
-/** By way of text: a `Buffer` straight from `hash` takes three times as long (1,021 ns against 320 for 100 bytes, Node 24). */
+/**
+ * Goes through a string: a `Buffer` straight from `hash` takes three times as long (1,021 ns
+ * against 320 for 100 bytes, Node 24).
+ */
 function sha256(bytes: Uint8Array | string): Buffer {
   return Buffer.from(hash('sha256', bytes, 'binary'), 'latin1');
 }
@@ -39,7 +43,7 @@ const jsonTag = / ?json:([\w-]{22})$/;
 const digestLength = 22;
 const maxNoteLength = 256;
 
-/** What is compared of a message. */
+/** The parts of a message that are compared. */
 export interface Payload {
   readonly message: ConsumedMessage;
   readonly fingerprint: Buffer | null;
@@ -81,12 +85,12 @@ function digestOf({ buffer, byteOffset, length }: Uint8Array): string {
   return Buffer.from(buffer, byteOffset, length).toString('base64url').slice(0, digestLength);
 }
 
-/** Two fingerprints tell payloads apart only when both are there. */
+/** Fingerprints differ only if both are present. */
 export function fingerprintsDiffer(stored: Uint8Array | null, given: Uint8Array | null): boolean {
   return stored !== null && given !== null && Buffer.compare(stored, given) !== 0;
 }
 
-/** No value and an empty one are told apart by nothing a business would call another payload. */
+/** A null value and an empty one count as the same payload. */
 function tagged(value: Uint8Array | string | null | undefined): Uint8Array | string {
   return value ?? '';
 }

@@ -2,7 +2,9 @@ import type { ConsumedMessage, LogPosition, MessageSource, OriginalTopic, TopicP
 import { positionBeforeReturn, positionIn } from './earlier-positions.ts';
 import { originalTopicReader } from './key-scope.ts';
 
-/** Where a message first lay, if it was moved and that can be trusted: its position key is made of this. */
+/**
+ * A moved message's original position, if it can be trusted. Its position key is built from this.
+ */
 export type FirstPositionReader = (
   message: ConsumedMessage,
   source: MessageSource,

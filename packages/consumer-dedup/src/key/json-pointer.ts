@@ -5,7 +5,7 @@ export function parseJsonPointer(pointer: string, field: string): readonly strin
   if (pointer === '') return [];
   if (!pointer.startsWith('/') || /~(?![01])/.test(pointer)) {
     throw new DedupConfigError(
-      `${field}: ${JSON.stringify(pointer)} is not a JSON pointer; write it like "/payment/id" (RFC 6901: "~1" for "/", "~0" for "~")`,
+      `${field}: ${JSON.stringify(pointer)} is not a JSON pointer; use a form like "/payment/id" (RFC 6901: "~1" for "/", "~0" for "~")`,
       [field],
     );
   }

@@ -37,7 +37,7 @@ describe('D1: a key is unique in the topic that its message was first written to
     expect(await statuses({ scope: 'namespace' }, [{}, { topic: 'refunds' }])).toEqual(['processed', 'duplicate']);
   });
 
-  it('which topics for retries and for parked messages tell', async () => {
+  it('which retry and dead-letter topics are mapped to', async () => {
     const originalTopics = { 'payments.retry': 'payments', failed: { header: 'original-topic' } };
     const parked = (original: string) => ({ topic: 'failed', headers: { 'original-topic': original } });
     const messages = [{}, { topic: 'payments.retry' }, parked('payments'), parked('refunds'), { topic: 'refunds' }];
@@ -58,25 +58,25 @@ describe('D1: a key is unique in the topic that its message was first written to
     expect((await dedup.process({ ...message, topic: 'payments' }, () => {})).status).toBe('duplicate');
   });
 
-  it('and not what the message says of itself in any other topic', async () => {
+  it('and not what a header claims in any other topic', async () => {
     const originalTopics = { failed: { header: 'original-topic' } };
     const forged = { topic: 'refunds', headers: { 'original-topic': 'payments' } };
     expect(await statuses({ originalTopics }, [forged, {}])).toEqual(['processed', 'processed']);
   });
 
-  it('a parked message that does not name one original topic fails', async () => {
+  it('a dead-lettered message that does not name exactly one original topic fails', async () => {
     const originalTopics = { failed: { header: 'original-topic' } };
     expect(await statuses({ originalTopics }, [{ topic: 'failed' }])).toEqual([
-      expect.stringMatching(/"original-topic" does not name the one topic/),
+      expect.stringMatching(/"original-topic" does not name exactly one original topic/),
     ]);
   });
 
-  it('a message without its topic is told apart from other topics by nothing, which is said once', async () => {
+  it('a message without its topic has no topic scope, which is logged once', async () => {
     const logged: string[] = [];
     const logger = { warn: (line: string) => void logged.push(line) };
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger', logger });
     for (const key of ['a', 'b']) await dedup.process({ headers: { 'idempotency-key': key } }, () => undefined);
-    expect(logged).toEqual([expect.stringMatching(/^ledger: a message came without its topic/)]);
+    expect(logged).toEqual([expect.stringMatching(/^ledger: a message was passed without its topic/)]);
   });
 });
 
@@ -93,11 +93,11 @@ describe('D1: where tenants choose keys', () => {
   });
 
   it('a message without one fails', async () => {
-    expect(await statuses({ tenant }, [{}])).toEqual([expect.stringMatching(/names no tenant/)]);
+    expect(await statuses({ tenant }, [{}])).toEqual([expect.stringMatching(/has no tenant/)]);
   });
 });
 
-it('D1: a message that goes on from a topic with messages of another keeps the scope of that one', () => {
+it('D1: a message forwarded from a retry or dead-letter topic keeps its original scope', () => {
   const headers = { 'parked-topic': 'payments', 'delayed-topic': 'failed' };
   for (const original of ['payments', { header: 'parked-topic' }]) {
     const scope = createKeyScope({ scope: 'topic', tenant: undefined, originalTopics: { failed: original } });

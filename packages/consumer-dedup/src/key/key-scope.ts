@@ -10,8 +10,8 @@ export interface KeyScopeOptions {
 }
 
 /**
- * Puts before a key what it is unique in (rule D1). `original` is what the caller says of the topic, beside the options. Throws
- * {@link KeyError} when a message does not tell.
+ * Prefixes a key with its scope (rule D1). `original` is the caller's rule for the topic, in
+ * addition to the options. Throws {@link KeyError} if the message's scope cannot be determined.
  */
 export type KeyScope = (
   key: Buffer,
@@ -21,8 +21,8 @@ export type KeyScope = (
 ) => Buffer;
 
 /**
- * A stored key is `topic/tenant/key`, with nothing in the place of what there is not. Neither topic nor tenant has a slash in it, so no two
- * scopes share a key. Without any scope it is the key alone.
+ * A stored key is `topic/tenant/key`, with absent parts left empty. Topics and tenants contain no
+ * slash, so no two scopes share a key. Without any scope it is the key alone.
  */
 export function createKeyScope({ scope, tenant, originalTopics }: KeyScopeOptions): KeyScope {
   const topicOf = scope === 'topic' ? originalTopicReader(originalTopics) : () => '';
@@ -43,13 +43,16 @@ export function createKeyScope({ scope, tenant, originalTopics }: KeyScopeOption
   };
 }
 
-/** A header counts in those topics alone that the caller names: elsewhere, whoever may write to one topic could claim the keys of another. */
+/**
+ * Headers are trusted only in the topics that the caller names: otherwise a producer of one topic
+ * could claim the keys of another.
+ */
 export function originalTopicReader(
   originals: Readonly<Record<string, OriginalTopic>>,
 ): (message: ConsumedMessage, topic: string | null, given: OriginalTopic | undefined) => string {
   const byTopic = new Map(Object.entries(originals));
   return (message, topic, given) => {
-    // What came there from a topic that the options name was first written to another one still.
+    // The topic that it came from may itself be listed in `originalTopics`.
     const from = given === undefined ? topic : named(given, message, topic);
     const original = from === null ? undefined : byTopic.get(from);
     if (original === undefined) return from ?? '';
@@ -72,7 +75,7 @@ function named(original: OriginalTopic, message: ConsumedMessage, topic: string 
   const [name, ...others] = headerValues(message.headers, original.header);
   if (name === undefined || name === null || name.length === 0 || others.length > 0) {
     throw new KeyError(
-      `the message is in ${topic}, and its header ${JSON.stringify(original.header)} does not name the one topic that it was first written to`,
+      `the message is in ${topic}, but its header ${JSON.stringify(original.header)} does not name exactly one original topic`,
       'UNUSABLE_KEY',
     );
   }
@@ -86,14 +89,14 @@ function tenantReader(source: KeySource): (message: ConsumedMessage) => string {
       return read(message);
     } catch (cause) {
       if (!(cause instanceof KeyError)) throw cause;
-      throw new KeyError(`the tenant can't be read: ${cause.message}`, 'UNUSABLE_KEY', { cause });
+      throw new KeyError(`cannot read the tenant: ${cause.message}`, 'UNUSABLE_KEY', { cause });
     }
   };
   return (message) => {
     const tenant = tenantOf(message);
-    // A byte a character: different bytes stay different.
+    // One character per byte, so that different bytes stay different.
     if (tenant !== null) return tenant.toString('latin1');
-    throw new KeyError('the message names no tenant where the option `tenant` looks', 'MISSING_KEY');
+    throw new KeyError('the message has no tenant at the location given by the `tenant` option', 'MISSING_KEY');
   };
 }
 
@@ -107,17 +110,17 @@ export function checkOriginalTopics(originals: Readonly<Record<string, OriginalT
   for (const [topic, original] of Object.entries(originals)) {
     const name = typeof original === 'string' ? original : original?.header;
     if (typeof name !== 'string' || name === '') {
-      fail(`${topic} needs the name of a topic, or { header: 'name' }`);
+      fail(`${topic} needs a topic name, or { header: 'name' }`);
     }
     if (typeof original === 'string' && Object.hasOwn(originals, original)) {
       fail(
-        `${topic} leads to ${original}, which holds other topics' messages itself; name the topic that they were first written to`,
+        `${topic} maps to ${original}, which is itself listed in originalTopics; name the topic that the messages were first written to`,
       );
     }
   }
 }
 
-/** Kafka's names have none of the characters that this changes. */
+/** Valid Kafka topic names pass through unchanged. */
 function withoutSlash(name: string): string {
   return /^[\w.-]*$/.test(name) ? name : encodeURIComponent(name);
 }

@@ -57,7 +57,7 @@ describe('D1: where the key is found', () => {
     expect(byFunction(undefined)).toBe(null);
   });
 
-  it('sources that make no sense are refused at once', () => {
+  it('invalid sources are rejected at once', () => {
     for (const source of [{ header: '' }, { jsonPointer: 'id' }, { jsonPointer: '/a~2' }, 'key', 7, null, {}]) {
       expect(() => createKeyReader(source as KeySource), JSON.stringify(source)).toThrow(DedupConfigError);
     }

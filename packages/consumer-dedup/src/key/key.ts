@@ -11,7 +11,7 @@ import { given, notAsync } from '../model/option-values.ts';
 import { parseJsonPointer, resolveJsonPointer } from './json-pointer.ts';
 import { hasRegistryFrame, jsonText } from './json-text.ts';
 
-/** The header that carries the key unless the caller says otherwise; a producer can set it from the record. */
+/** The default header for the business key. A producer can set it from the record. */
 export const idempotencyKeyHeader = 'idempotency-key';
 /** @deprecated Use {@link idempotencyKeyHeader}. */
 export const IDEMPOTENCY_KEY_HEADER = 'idempotency-key';
@@ -20,8 +20,9 @@ export const IDEMPOTENCY_KEY_HEADER = 'idempotency-key';
 export type KeyValue = string | Uint8Array | number | bigint;
 
 /**
- * Where the business's key is found (rule D1): a header in any letter case, a JSON pointer into the value, the record key, or a function.
- * A function that returns `undefined` or `null` says that the message has none, and so does a blank key.
+ * Where to read the business key (rule D1): a header (case-insensitive), a JSON pointer into the
+ * value, the record key, or a function. `undefined`, `null` and a blank key all mean that the
+ * message has none.
  */
 export type KeySource<M extends ConsumedMessage = ConsumedMessage> =
   | { readonly header: string }
@@ -29,7 +30,9 @@ export type KeySource<M extends ConsumedMessage = ConsumedMessage> =
   | 'record-key'
   | ((message: M) => KeyValue | null | undefined);
 
-/** Keys up to this many bytes are stored as they are; longer ones as their SHA-256, never cut. */
+/**
+ * Keys up to this many bytes are stored verbatim; longer ones as their SHA-256, never truncated.
+ */
 export const maxPlainKeyBytes = 200;
 /** @deprecated Use {@link maxPlainKeyBytes}. */
 export const MAX_PLAIN_KEY_BYTES = 200;
@@ -44,7 +47,10 @@ const positionPrefix = Buffer.from('position:');
 export type KeyReader = (message: ConsumedMessage, onFormer?: OnFormer) => Buffer | null;
 type OnFormer = (key: Buffer | null) => void;
 
-/** Builds the reader for a {@link KeySource}. Throws {@link DedupConfigError} for one that makes no sense, naming the option. */
+/**
+ * Builds the reader for a {@link KeySource}. Throws {@link DedupConfigError}, naming the option, if
+ * it is invalid.
+ */
 export function createKeyReader(source: KeySource, option = 'key'): KeyReader {
   const read = createSourceReader(source, option);
   return (message, onFormer) => {
@@ -74,7 +80,7 @@ function createSourceReader(
     }
   }
   throw new DedupConfigError(
-    `${option}: write { header: 'name' }, { jsonPointer: '/path' }, 'record-key' or a function, not ${JSON.stringify(source)}`,
+    `${option}: must be { header: 'name' }, { jsonPointer: '/path' }, 'record-key' or a function, not ${JSON.stringify(source)}`,
     [option],
   );
 }
@@ -106,7 +112,7 @@ function onlyValue(values: readonly HeaderValue[], name: string): Buffer | null 
     if (found === null || isBlank(found)) found = bytes;
     else if (!isBlank(bytes) && !bytes.equals(found)) {
       throw new KeyError(
-        `the header ${JSON.stringify(name)} is there ${values.length} times with different values`,
+        `the header ${JSON.stringify(name)} occurs ${values.length} times with different values`,
         'UNUSABLE_KEY',
       );
     }
@@ -140,7 +146,7 @@ function readJson(value: Uint8Array | string, pointer: string, tokens: readonly 
   return typeof key === 'number' ? exactInteger(key, text, tokens) : key;
 }
 
-/** How a number was written, where the platform tells (Node 22 and later). */
+/** A number's source text, where the platform provides it (Node 22 and later). */
 class WrittenNumber {
   readonly text: string | undefined;
   constructor(text: string | undefined) {
@@ -184,16 +190,21 @@ function keyBytes(value: unknown): Buffer {
   );
 }
 
-/** A short key stays as it is. One that is long, or looks like one of ours, becomes its hash, so that no two keys share a stored form. */
+/**
+ * A key that is long, or has a reserved prefix, is hashed, so that no two keys share a stored form.
+ */
 function storedKey(key: Buffer): Buffer {
   const plain = key.length <= maxPlainKeyBytes && !startsWith(key, hashedPrefix) && !startsWith(key, positionPrefix);
   return plain ? key : hashedKey(key);
 }
 
-/** The key of a message that has none of its own: its place in the log. A topic that was made again has the same offsets, and another id. */
+/**
+ * The key of a message without one: its log position. Includes the topic ID, since a recreated
+ * topic reuses offsets.
+ */
 export function positionKey({ topic, partition, offset }: MessageSource, topicId?: string): Buffer {
   if (topic === null || partition === null || offset === null) {
-    throw new KeyError('the message has no key, and no topic, partition and offset to use in its place', 'MISSING_KEY');
+    throw new KeyError('the message has no key, and no topic, partition and offset to use instead', 'MISSING_KEY');
   }
   const log = topicId === undefined ? topic : `${topic}:${topicId}`;
   const key = Buffer.concat([positionPrefix, Buffer.from(`${partition}:${offset}:${log}`)]);

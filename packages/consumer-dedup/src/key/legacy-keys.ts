@@ -8,7 +8,7 @@ import type { KeyScopeOptions } from './key-scope.ts';
 export interface Keyed extends Payload {
   /** As it is stored, with its scope. */
   readonly key: Buffer;
-  /** As the message has it, for people to see. Format 1 stored this, without a scope. */
+  /** As in the message, for reports. Format 1 stored this, without a scope. */
   readonly businessKey: Buffer;
   /** The business key that earlier releases read from the message, where that is another one. */
   readonly formerKey: FormerKey | null;

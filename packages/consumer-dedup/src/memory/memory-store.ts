@@ -12,9 +12,16 @@ import type {
 } from '../model/store.ts';
 
 export interface MemoryStoreOptions {
-  /** Milliseconds since 1970-01-01 UTC; the platform's monotonic clock by default. */
+  /**
+   * Returns milliseconds since the Unix epoch.
+   * @defaultValue the platform's monotonic clock
+   */
   readonly clock?: (() => number) | undefined;
-  /** Claims are refused beyond this many keys: forgetting one early would let its duplicate pass. A million by default. */
+  /**
+   * Claims beyond this many keys are rejected, since evicting a key would let its duplicates
+   * through.
+   * @defaultValue `1_000_000`
+   */
   readonly maxKeys?: number | undefined;
 }
 
@@ -28,12 +35,12 @@ interface Claimed {
   record: StoredRecord;
 }
 
-/** Looked at for expiry by each claim; more than one, so that the map shrinks. */
+/** Keys checked for expiry per claim; more than one, so that the map shrinks. */
 const expiredPerClaim = 4;
 
 /**
- * Keeps keys in this process, for tests and examples. The semantics are those of a store with leases; what it knows is
- * gone when the process ends, so it recognises no repeat of what an earlier process did.
+ * An in-process lease store for tests and examples. Its keys are lost when the process ends, so it
+ * detects no duplicates across restarts.
  */
 export function memoryStore(options: MemoryStoreOptions = {}): LeaseStore {
   return new MemoryStore(options);
@@ -71,7 +78,7 @@ class MemoryStore implements LeaseStore {
       }
       if (known === undefined && this.#keys.size >= this.#maxKeys) {
         throw new DedupError(
-          `the memory store holds ${this.#maxKeys} keys, its maxKeys; raise it or shorten retentionMs`,
+          `the memory store has reached its limit of ${this.#maxKeys} keys; raise maxKeys or shorten retentionMs`,
           {
             code: 'STORE_FULL',
           },

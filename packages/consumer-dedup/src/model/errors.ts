@@ -1,10 +1,16 @@
 export interface DedupErrorOptions extends ErrorOptions {
   readonly code: string;
-  /** Whether doing the same again later may succeed. Processing a message again is always safe as far as its store's guarantee goes. */
+  /**
+   * Whether a later retry may succeed. Reprocessing a message is always safe, within the store's
+   * guarantee.
+   */
   readonly retriable?: boolean | undefined;
 }
 
-/** Every error of this package. Match on `code`; messages may change. A handler's own error is never wrapped (rule D7). */
+/**
+ * The base class of this package's errors. Match on `code`; messages may change. A handler's own
+ * error is never wrapped (rule D7).
+ */
 export class DedupError extends Error {
   override readonly name: string = 'DedupError';
   readonly code: string;
@@ -17,10 +23,13 @@ export class DedupError extends Error {
   }
 }
 
-/** An option, an argument or the store's setup is wrong; the message names it and says what to write instead. */
+/**
+ * An option, an argument or the store's setup is invalid. The message names it and says how to fix
+ * it.
+ */
 export class DedupConfigError extends DedupError {
   override readonly name = 'DedupConfigError';
-  /** The options or arguments in question. */
+  /** The invalid options or arguments. */
   readonly fields: readonly string[];
 
   constructor(message: string, fields: readonly string[], options: ErrorOptions = {}) {
@@ -38,10 +47,10 @@ export class KeyError extends DedupError {
 }
 
 /**
- * The store can't be reached, or did not answer in time; nothing may be committed (rule D6).
+ * The store is unreachable or timed out; the offset must not be committed (rule D6).
  *
- * `commit` says what became of the effect: `not-done`, or `unknown` when the answer to the last step was lost.
- * Process the message again: if it had been committed, it comes back as a duplicate.
+ * `commit` is the status of the effect: `not-done`, or `unknown` if the response to the last step
+ * was lost. Process the message again: if the effect was committed, the outcome is `duplicate`.
  */
 export class StoreUnavailableError extends DedupError {
   override readonly name = 'StoreUnavailableError';
@@ -89,13 +98,16 @@ export class StoreBehindError extends DedupError implements OffsetGap {
   }
 }
 
-/** What the system said of a connection, for a message: ` (ECONNREFUSED)`. Its own text could hold more than a log may have. */
+/**
+ * The system error code for a message, such as ` (ECONNREFUSED)`. The error's own text may contain
+ * secrets.
+ */
 export function networkCode(cause: unknown): string {
   const code = (cause as { code?: unknown } | null | undefined)?.code;
   return typeof code === 'string' && /^E[A-Z_]+$/.test(code) ? ` (${code})` : '';
 }
 
-/** The store answered with something that shows it is not set up, or not for this version. */
+/** The store is not set up, or is set up for an incompatible version. */
 export class StoreSetupError extends DedupError {
   override readonly name = 'StoreSetupError';
   constructor(message: string, options: ErrorOptions = {}) {
@@ -103,7 +115,10 @@ export class StoreSetupError extends DedupError {
   }
 }
 
-/** The lease ended before the handler did, and another consumer may have run it too (rule D4). */
+/**
+ * The lease expired before the handler finished, so another consumer may have processed the message
+ * too (rule D4).
+ */
 export class LeaseLostError extends DedupError {
   override readonly name = 'LeaseLostError';
   constructor(message: string, options: ErrorOptions = {}) {
@@ -111,7 +126,7 @@ export class LeaseLostError extends DedupError {
   }
 }
 
-/** The handler did its work, and what it returned can't be used. Code `RESULT`. */
+/** The handler finished, but its return value is unusable. Code `RESULT`. */
 export class ResultError extends DedupError {
   override readonly name = 'ResultError';
   constructor(message: string, options: ErrorOptions = {}) {
@@ -127,7 +142,7 @@ export class InProgressError extends DedupError {
   }
 }
 
-/** The key belongs to another payload, which was processed before (rule D2). Delivering the message again changes nothing. */
+/** The key was already processed with a different payload (rule D2). Redelivery cannot help. */
 export class ConflictError extends DedupError {
   override readonly name = 'ConflictError';
   constructor(message: string, options: ErrorOptions = {}) {
@@ -136,8 +151,9 @@ export class ConflictError extends DedupError {
 }
 
 /**
- * What the kafkajs adapters throw, so that kafkajs delivers the message again; `cause` is the message's own error. It is always retriable:
- * kafkajs ends a consumer for good after an error that is not, and with it all its partitions.
+ * Thrown by the KafkaJS adapters to have the message redelivered; `cause` is the message's own
+ * error. Always retriable, because a non-retriable error permanently stops a KafkaJS consumer and
+ * all its partitions.
  */
 export class PartitionBlockedError extends DedupError {
   override readonly name = 'PartitionBlockedError';

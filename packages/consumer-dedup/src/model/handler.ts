@@ -1,19 +1,25 @@
 import type { ConsumedMessage } from './message.ts';
 
-/** What the handler of one message gets from a store with leases. */
+/** The context of a single-message handler with a lease store. */
 export interface LeaseContext {
   /**
-   * The claim's fencing token. Write it with the effect and refuse a lower one, and a handler that lost its lease can
-   * do no harm (rule D4).
+   * The claim's fencing token. Store it with the effect and reject lower ones, so that a handler
+   * that has lost its lease does no harm (rule D4).
    */
   readonly fence: number;
-  /** How many claims of the key the store knows of; above 1, an earlier try failed, or died in an unknown place. */
+  /**
+   * The number of claims of this key known to the store. Above 1, an earlier attempt failed, or
+   * crashed at an unknown point.
+   */
   readonly attempt: number;
   /** Aborted when the lease is lost: another consumer may be processing the key. */
   readonly signal: AbortSignal;
 }
 
-/** The same for a batch; `fences` and `attempts` go with the messages the handler was given, by index. */
+/**
+ * The context of a batch handler with a lease store. `fences` and `attempts` are indexed like the
+ * handler's messages.
+ */
 export interface LeaseBatchContext {
   readonly fences: readonly number[];
   readonly attempts: readonly number[];
@@ -21,39 +27,42 @@ export interface LeaseBatchContext {
   readonly signal: AbortSignal;
 }
 
-/** What the handler of a batch gets from every store. */
+/** Additional context for a batch handler, with every store. */
 export interface BatchMarks {
   /**
-   * Says that the effect of one of the handler's messages is done for good. With a lease store the message is then processed even if the handler
-   * throws, and its key is marked at once: await the promise, which never rejects, and a crash does not repeat it either. `result` is for
-   * `keepResult`. A call after the handler has ended is ignored. With a transaction store this does nothing, since a handler that throws has its effects rolled back.
+   * Marks a message's effect as complete. With a lease store the message then counts as processed
+   * even if the handler throws, and its key is marked at once: await the promise, which never
+   * rejects, and a crash does not repeat it either. `result` is for `keepResult`. A call after the
+   * handler has ended is ignored. With a transaction store this does nothing, since a handler that
+   * throws has its effects rolled back.
    */
   markDone(message: ConsumedMessage, result?: unknown): Promise<void>;
 }
 
-/** What a handler gets from a store with transactions, for one message or for a batch. */
+/** The context of a single-message or batch handler with a transaction store. */
 export interface TransactionContext<Client> {
-  /** Write the effect with this client: it commits with the claim, or not at all (rule D3). */
+  /** Write the effect with this client, so that it commits atomically with the claim (rule D3). */
   readonly client: Client;
-  /** Grows when the database made us run the handler again in a fresh transaction. */
+  /** Increases each time the handler is retried in a new transaction. */
   readonly attempt: number;
 }
 
 export type Handler<M, Context, R> = (message: M, context: Context) => R | Promise<R>;
 
 /**
- * Gets the messages of a batch that are fresh, in their order; never an empty list. Returns nothing, or one result per
- * message it was given.
+ * Gets a batch's new messages, in order; never an empty list. Returns nothing, or one result per
+ * message.
  */
 export type BatchHandler<M, Context, R> =
   | ((fresh: readonly M[], context: Context) => readonly R[] | Promise<readonly R[]>)
   | ((fresh: readonly M[], context: Context) => void);
 
 /**
- * `batch`: the handler gets all fresh messages at once, and when it fails they all fail. `message`: when it fails, each
- * is tried alone, so that one poison message does not hold up the rest.
+ * The scope of a batch handler's failure. `batch`: all messages of the call fail. `message`: each
+ * is then retried alone, so that one poison message does not block the rest.
  *
- * With a lease store a failed handler's effects stay. So messages that were tried before are handed over one at a time, and none is handled
- * while another consumer holds an earlier one: of the same partition with `batch`, of the same record key with `message`.
+ * With a lease store a failed handler's effects remain. So retried messages are delivered one at a
+ * time, and none is handled while another consumer holds an earlier one: of the same partition with
+ * `batch`, of the same record key with `message`.
  */
 export type Isolation = 'batch' | 'message';

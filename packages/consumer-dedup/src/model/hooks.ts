@@ -1,7 +1,9 @@
 import type { ConsumedMessage, MessageSource } from './message.ts';
 import type { FailureReason, FirstRun, Outcome, Uncommittable } from './outcome.ts';
 
-/** Once for each message that `process` or `processBatch` was given, when its outcome is known. */
+/**
+ * Emitted once for each message passed to `process` or `processBatch`, when its outcome is known.
+ */
 export interface OutcomeEvent {
   readonly namespace: string;
   readonly store: string;
@@ -18,26 +20,28 @@ export interface OutcomeEvent {
   readonly durationMs: number;
 }
 
-/** What a hook gives back for a message that it wants to go on with. */
+/** Returned by `onMessage` to follow one message. */
 export interface MessageWatch {
   /**
-   * Kept with the claim if this message's is the one that processes its key, and shown with each duplicate as `first.note`: a trace
-   * context, such as `traceparent`. Printable ASCII, at most 256 characters; anything else is left out. Read once, before the claim.
+   * Stored with the claim if this message processes its key, and returned with each duplicate as
+   * `first.note`. Meant for a trace context such as `traceparent`. Printable ASCII, at most 256
+   * characters; anything else is dropped. Read once, before the claim.
    */
   readonly note?: string | undefined;
   /**
-   * Starts the work of a call that has this one message, such as in an async context of its own: `run: (work) => storage.run(span, work)`.
-   * Called once; `work` does not throw. Not called when a batch has more messages than one.
+   * Wraps the processing of a single message, for example in an async context: `run: (work) =>
+   * storage.run(span, work)`. Called once; `work` does not throw. Not called for a batch of several
+   * messages.
    */
   run?(work: () => void): void;
-  /** Just before the call answers, and before `onOutcome`. */
+  /** Called just before the call resolves, and before `DedupHooks.onOutcome`. */
   onOutcome?: ((event: OutcomeEvent) => void) | undefined;
 }
 
-/** What a store is asked to do. `transaction` is claim, handler and commit together. */
+/** A store operation. `transaction` covers claim, handler and commit. */
 export type StoreOperation = 'claim' | 'renew' | 'complete' | 'release' | 'transaction' | 'maintain';
 
-/** Once for each request to the store, when it has answered or failed. */
+/** Emitted once for each store request, when it has completed or failed. */
 export interface StoreOperationEvent {
   readonly namespace: string;
   readonly store: string;
@@ -48,7 +52,9 @@ export interface StoreOperationEvent {
   readonly error: unknown;
 }
 
-/** A claim took over a key whose lease had ended: its holder died, was cut off or is late. */
+/**
+ * A claim took over a key whose lease had expired: its holder crashed, was disconnected or is slow.
+ */
 export interface LeaseTakeoverEvent {
   readonly namespace: string;
   readonly key: Buffer;
@@ -56,15 +62,19 @@ export interface LeaseTakeoverEvent {
   readonly attempt: number;
 }
 
-/** A lease ended while its handler was running. Where handlers have a `signal`, it has been aborted; where they have a transaction, nothing was committed. */
+/**
+ * A lease expired while its handler was running. With a lease store, the handler's `signal` has
+ * been aborted; with a transaction store, nothing was committed.
+ */
 export interface LeaseLostEvent {
   readonly namespace: string;
   readonly keys: readonly Buffer[];
 }
 
 /**
- * The store had forgotten claims whose handler was through: it was emptied, lost data, or keeps keys for less time than the handler takes. The
- * keys are marked as done all the same, since nobody else has them.
+ * The store lost claims whose handler had finished: it was flushed, lost data, or its retention is
+ * shorter than the handler's run time. The keys are still marked as done, since no other consumer
+ * holds them.
  */
 export interface ClaimsForgottenEvent {
   readonly namespace: string;
@@ -81,32 +91,37 @@ export interface BatchRepeatedEvent {
   readonly error: unknown;
 }
 
-/** The database ended a transaction for a reason that a new one may not meet; the handler runs again in a fresh one. */
+/**
+ * The database aborted a transaction with a retriable error. The handler runs again in a new one.
+ */
 export interface TransactionRetryEvent {
   readonly namespace: string;
   readonly attempt: number;
   readonly error: unknown;
 }
 
-/** A kafkajs adapter can't go past a message, so its partition stands still. Once for each delivery in vain. */
+/** A message blocks its partition in a KafkaJS adapter. Emitted for each failed delivery. */
 export interface PartitionBlockedEvent {
   readonly namespace: string;
   readonly source: MessageSource;
   /** `conflict`, `in-progress` or `failed`. */
   readonly status: Uncommittable['status'];
   readonly error: unknown;
-  /** How often this message was delivered in vain by now. */
+  /** The number of failed deliveries of this message so far. */
   readonly deliveries: number;
-  /** When it is delivered again, at the earliest. */
+  /** The minimum time until it is redelivered. */
   readonly retryInMs: number;
 }
 
 /**
- * Called synchronously, in the order things happen. What a hook throws is dropped: a failing hook never fails
+ * Called synchronously, in event order. Their errors are ignored: a failing hook never fails
  * processing.
  */
 export interface DedupHooks {
-  /** A message was given to `process` or `processBatch`; once for each, in the caller's async context, before anything is done with it. */
+  /**
+   * Called for each message passed to `process` or `processBatch`, in the caller's async context,
+   * before it is processed.
+   */
   onMessage?: ((message: ConsumedMessage, source: MessageSource) => MessageWatch | undefined) | undefined;
   onOutcome?: ((event: OutcomeEvent) => void) | undefined;
   onStoreOperation?: ((event: StoreOperationEvent) => void) | undefined;
@@ -165,9 +180,9 @@ export async function observed<T>(
       error,
     }));
   try {
-    const answer = await request();
+    const response = await request();
     report(null);
-    return answer;
+    return response;
   } catch (error) {
     report(error);
     throw error;

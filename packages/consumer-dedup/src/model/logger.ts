@@ -1,9 +1,11 @@
-/** Where the few things go that somebody has to know. */
+/** Receives warnings. `console` fits. */
 export interface DedupLogger {
   warn(message: string): void;
 }
 
-/** Without a logger a warning still reaches someone: Node prints it. A failing logger never fails processing. */
+/**
+ * Without a logger, warnings go to `process.emitWarning`. A failing logger never fails processing.
+ */
 export function warn(logger: DedupLogger | undefined, code: string, message: string): void {
   if (logger === undefined) {
     process.emitWarning(message, { type: 'SendonceWarning', code });
@@ -12,13 +14,16 @@ export function warn(logger: DedupLogger | undefined, code: string, message: str
   try {
     logger.warn(message);
   } catch {
-    // Dropped, as what hooks throw.
+    // Ignored, like the errors of hooks.
   }
 }
 
 const maxReasonCharacters = 300;
 
-/** An error's message as part of one line: whoever wrote the text in it can't begin another, nor fill the log. */
+/**
+ * An error's message, shortened to one line, so that untrusted text can neither forge log lines nor
+ * flood the log.
+ */
 export function reasonOf(error: unknown): string {
   const line = textOf(error)
     .replace(/[\p{Cc}\p{Zl}\p{Zp}]+/gu, ' ')
@@ -26,7 +31,7 @@ export function reasonOf(error: unknown): string {
   return line.length <= maxReasonCharacters ? line : `${line.slice(0, maxReasonCharacters)}…`;
 }
 
-/** A handler can throw anything, also what `String` refuses. */
+/** A handler can throw anything, including values that `String` rejects. */
 function textOf(error: unknown): string {
   try {
     const reason: unknown = error instanceof Error ? error.message || error.name : error;

@@ -13,8 +13,8 @@ export type MessageHeaders =
   | readonly Readonly<Record<string, HeaderValue>>[];
 
 /**
- * What is read of a consumed message. Structural, so that each client's own object fits without a copy and reaches
- * the handler as it is.
+ * The fields that are read from a consumed message. The type is structural, so each client's own
+ * object fits and reaches the handler uncopied.
  */
 export interface ConsumedMessage {
   readonly topic?: string | undefined;
@@ -26,7 +26,7 @@ export interface ConsumedMessage {
   readonly timestamp?: unknown;
 }
 
-/** Where a message lies in the log. Fields the client did not give are `null`. */
+/** A message's position in the log. Fields that the client did not supply are `null`. */
 export interface MessageSource {
   readonly topic: string | null;
   readonly partition: number | null;
@@ -34,12 +34,12 @@ export interface MessageSource {
 }
 
 /**
- * Where a topic that holds other topics' messages, for retries say, has the name of the topic that a message was first written to: it is
- * the same for all of them, or a header of the message tells.
+ * The original topic of the messages in a retry or dead-letter topic: a fixed name, or the header
+ * that carries it.
  */
 export type OriginalTopic = string | { readonly header: string };
 
-/** Where a message lies or lay, with the id of its topic where that is known. */
+/** A message's current or earlier position, with its topic ID if known. */
 export interface LogPosition {
   readonly topic: string;
   readonly partition: number;
@@ -47,26 +47,36 @@ export interface LogPosition {
   readonly topicId?: string | undefined;
 }
 
-/** For clients whose messages lack topic and partition, such as kafkajs, where they are beside the message. */
+/**
+ * Where messages were read, for clients such as KafkaJS whose messages lack topic and partition.
+ */
 export interface TopicPartition {
   readonly topic: string;
   readonly partition: number;
-  /** What tells a topic from a later one of the same name, where the client knows it: for `commitOffsets`. */
+  /** The topic ID, if the client knows it. Lets `commitOffsets` distinguish a recreated topic. */
   readonly topicId?: string | undefined;
-  /** Who reads it. `commitOffsets` keeps that with the offset, so that whoever finds one knows whose it is. */
+  /** Identifies the reader. `commitOffsets` stores it with the offset. */
   readonly reader?: string | undefined;
   /**
-   * With `commitOffsets`: the offset that earlier calls have stored for this partition. If the store has less, it has lost transactions: the
-   * messages fail with {@link StoreBehindError}, and the offset does not move past the gap. Default: no check.
+   * With `commitOffsets`: the offset that earlier calls have stored for this partition. If the
+   * store has less, it has lost transactions: the messages fail with {@link StoreBehindError}, and
+   * the offset does not move past the gap.
+   * @defaultValue no check
    */
   readonly expectedOffset?: bigint | undefined;
-  /** Where the topic holds messages of others, to be tried again: as the option `originalTopics` says it. */
+  /**
+   * For a retry or dead-letter topic: its messages' original topic, as in the `originalTopics`
+   * option.
+   */
   readonly originalTopic?: OriginalTopic | undefined;
-  /** In such a topic, for `onMissingKey: 'use-position'`: where a message without the header `sendonce-positions` first lay. */
+  /**
+   * In such a topic, for `onMissingKey: 'use-position'`: the original position of a message without
+   * the `sendonce-positions` header.
+   */
   originalPosition?(message: ConsumedMessage): LogPosition | null;
 }
 
-/** Where `message` lies; `at` supplies what the message itself does not carry. */
+/** The position of `message`; `at` supplies what the message itself does not carry. */
 export function sourceOf(message: ConsumedMessage, at?: TopicPartition): MessageSource {
   return {
     topic: message.topic ?? at?.topic ?? null,

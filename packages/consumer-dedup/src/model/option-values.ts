@@ -53,12 +53,15 @@ const characterNames: Readonly<Record<string, string>> = {
   "'": 'a quotation mark',
 };
 
-/** A warning about a name with a character that was hardly meant. The name is used as it is: keys may be stored under it. */
+/**
+ * Warns of a probably unintended character in a name. The name is still used unchanged, since keys
+ * may be stored under it.
+ */
 export function strayCharacterWarning(field: string, name: string): string | null {
   const [stray] = /[\p{Cc}\p{Cf}]|[^\S ]|^ | $|^["'](?=.*["']$)/u.exec(name) ?? [];
   if (stray === undefined) return null;
   const code = `U+${stray.codePointAt(0)!.toString(16).toUpperCase().padStart(4, '0')}`;
-  return `${field}: ${shown(name)} contains ${characterNames[stray] ?? 'an invisible character'}, ${code}, so its keys are apart from those of the name without it. Check the file that it comes from. Keys stored under this name stop counting when it is corrected`;
+  return `${field}: ${shown(name)} contains ${characterNames[stray] ?? 'an invisible character'}, ${code}, so its keys are separate from those of the name without it. Check the file that it comes from. Keys stored under this name are no longer found once it is corrected`;
 }
 
 function lowerCase(value: unknown): unknown {
@@ -78,7 +81,7 @@ export function fail(field: string, problem: string, ...others: string[]): never
   throw new DedupConfigError(`${field}: ${problem}`, [field, ...others]);
 }
 
-/** What the function of an option returned, which is needed at once. */
+/** Rejects a promise from an option's function, whose result is needed synchronously. */
 export function notAsync<T>(option: string, returned: T): T {
   if (!(returned instanceof Promise)) return returned;
   returned.catch(() => undefined);

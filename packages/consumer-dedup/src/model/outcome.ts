@@ -1,21 +1,22 @@
 import { ConflictError, InProgressError } from './errors.ts';
 import type { MessageSource } from './message.ts';
 
-/** What the store remembers of the run that processed a key first. */
+/** What the store recorded when a key was first processed. */
 export interface FirstRun {
   /** By the store's clock. */
   readonly processedAt: Date;
-  /** Where the message lay that was processed. */
+  /** The position of the message that was processed. */
   readonly source: MessageSource;
-  /** What a hook wanted to be kept with that run (`MessageWatch.note`), or `null`. */
+  /** The note that a hook stored with that run (`MessageWatch.note`), or `null`. */
   readonly note: string | null;
   /** The handler's result, when `keepResult` was on and it returned one; else `undefined`. */
   readonly result: unknown;
 }
 
 /**
- * Why a message failed: the handler threw, the message can't be used (no key, or one that is not exact), the deduplicator's options don't
- * fit what it is given, the store can't be reached, or the lease ended before the handler did.
+ * Why a message failed: the handler threw (`handler`), its key is missing or unusable (`message`),
+ * the options do not fit the input (`config`), the store is unavailable (`store`), or the lease
+ * expired before the handler finished (`lease-lost`).
  */
 export type FailureReason = 'handler' | 'message' | 'config' | 'store' | 'lease-lost';
 
@@ -24,7 +25,7 @@ export interface Processed<R = unknown> {
   readonly status: 'processed';
   readonly key: Buffer;
   readonly result: R;
-  /** 1 for the first try of this key that the store knows of. */
+  /** 1 for the first attempt at this key that the store knows of. */
   readonly attempt: number;
 }
 
@@ -35,7 +36,10 @@ export interface Duplicate {
   readonly first: FirstRun;
 }
 
-/** The key was processed before with another payload; the handler did not run, so this message's effect is still to be had. */
+/**
+ * The key was already processed with a different payload. The handler did not run, so this message
+ * has had no effect.
+ */
 export interface Conflict {
   readonly status: 'conflict';
   readonly key: Buffer;
@@ -59,13 +63,16 @@ export interface Failed {
   readonly error: unknown;
 }
 
-/** What became of one message (rule D2). */
+/** The result of processing one message (rule D2). */
 export type Outcome<R = unknown> = Processed<R> | Duplicate | Conflict | InProgress | Failed;
 
 /** The outcomes after which a message's offset may be committed without losing it. */
 export type Committable<R = unknown> = Processed<R> | Duplicate;
 
-/** The outcomes after which committing the offset drops the message: that is the caller's to decide. */
+/**
+ * The outcomes after which committing the offset would drop the message. That is the caller's
+ * decision.
+ */
 export type Uncommittable = Conflict | InProgress | Failed;
 
 /** Whether the message's offset may be committed: its effect was done, now or before (rule D2). */
@@ -74,8 +81,9 @@ export function isCommittable<R>(outcome: Outcome<R>): outcome is Committable<R>
 }
 
 /**
- * Whether delivering the message again changes nothing, since it is the message that is wrong: its key belongs to another payload, or it has
- * none that can be used. It should be put where somebody finds it. All else that may not be committed may pass later.
+ * Whether this is a poison message, for which redelivery cannot help: its key conflicts with
+ * another payload, or is missing or unusable. Send it to a dead-letter topic. Other uncommittable
+ * outcomes may succeed on a retry.
  */
 export function isUnprocessable(outcome: Outcome): outcome is Conflict | Failed {
   return outcome.status === 'conflict' || (outcome.status === 'failed' && outcome.reason === 'message');
@@ -91,12 +99,12 @@ export function conflict(key: Buffer, first: FirstRun): Conflict {
   const { topic, partition, offset } = first.source;
   const place = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
   const error = new ConflictError(
-    `another message with the same key and another payload was processed before${place}; find out which is right, then send the other with a key of its own`,
+    `a message with the same key but a different payload was already processed${place}; check which is correct, and resend the other with its own key`,
   );
   return { status: 'conflict', key, first, error };
 }
 
 export function inProgress(key: Buffer): InProgress {
-  const error = new InProgressError('another consumer is processing the same key; deliver the message again later');
+  const error = new InProgressError('another consumer is processing the same key; redeliver the message later');
   return { status: 'in-progress', key, error };
 }

@@ -1,12 +1,12 @@
 import type { MessageSource } from './message.ts';
 
-/** One key that a message wants to be the first with. */
+/** A request to claim one key for a message. */
 export interface ClaimRequest {
   /** At most a few hundred bytes: long keys arrive as their hash. */
   readonly key: Buffer;
   readonly fingerprint: Buffer | null;
   readonly source: MessageSource;
-  /** Kept as it is with the claim, where there is one: printable ASCII, at most 256 characters. */
+  /** An optional note to store verbatim with the claim: printable ASCII, at most 256 characters. */
   readonly note: string | null;
 }
 
@@ -15,43 +15,48 @@ export interface StoredRecord {
   readonly processedAtMs: number;
   readonly source: MessageSource;
   readonly fingerprint: Buffer | null;
-  /** Of the claim that was completed. */
+  /** The note of the claim that was completed. */
   readonly note: string | null;
   /** JSON text, or `null` when no result was kept. */
   readonly result: string | null;
 }
 
+/** The claim response for a key that was already processed. */
 export interface DoneAnswer {
   readonly state: 'done';
   readonly record: StoredRecord;
 }
 
-/** A key that its holder may now process, until the lease ends. */
+/** The claim response for a key that the caller may now process, until the lease expires. */
 export interface LeasedAnswer {
   readonly state: 'leased';
-  /** Grows with every claim of the key, whoever makes it (rule D4). A safe integer. */
+  /**
+   * The fencing token: a safe integer that increases with every claim of the key, by any consumer
+   * (rule D4).
+   */
   readonly fence: number;
   /** How many claims of the key the store knows of, this one included. */
   readonly attempt: number;
   /** The store's time of the claim, in milliseconds since 1970-01-01 UTC. */
   readonly claimedAtMs: number;
-  /** Whether another claim's lease had ended without completion or release. */
+  /** Whether an earlier claim's lease had expired without completion or release. */
   readonly takeover: boolean;
-  /** The store's own: the {@link Lease} shows it again. */
+  /** Opaque store state, passed back in the {@link Lease}. */
   readonly handle?: unknown;
 }
 
+/** The claim response for a key that another consumer holds. */
 export interface HeldAnswer {
   readonly state: 'held';
-  /** Until the holder's lease ends, if it is not renewed. */
+  /** The time until the holder's lease expires, unless it is renewed. */
   readonly remainingMs: number;
 }
 
-/** Names one claim: what completes, renews or releases it must show its fence. */
+/** Identifies one claim. Completing, renewing or releasing it requires its fencing token. */
 export interface Lease {
   readonly key: Buffer;
   readonly fence: number;
-  /** That of the claim's answer. */
+  /** The handle from the claim response. */
   readonly handle?: unknown;
 }
 
@@ -67,6 +72,7 @@ export interface LegacyKeysQuery {
   readonly signal: AbortSignal;
 }
 
+/** The response to a {@link LegacyKeysQuery}. */
 export interface LegacyKeysAnswer {
   /** `undecided`: there are none yet, but a consumer that writes them may be running. */
   readonly keys: 'present' | 'absent' | 'undecided';
@@ -75,17 +81,21 @@ export interface LegacyKeysAnswer {
 }
 
 /**
- * A store where the claim and the effect are separate steps (rule D4). All times are the store's own; each call answers
- * one entry per request, in order, and rejects when the store can't be reached.
+ * A store in which the claim and the effect are separate steps (rule D4). All times are by the
+ * store's clock. Each call returns one entry per request, in order, and rejects if the store is
+ * unreachable.
  *
- * A store that wants to be used by {@link createDeduplicator} passes the conformance suite of
+ * A store for {@link createDeduplicator} should pass the conformance suite in
  * `@sendonce/consumer-dedup/testing`.
  */
 export interface LeaseStore {
   readonly kind: 'lease';
   /** For events and messages: `redis`, `memory`. */
   readonly name: string;
-  /** Called before the first use, and again after it rejected. Rejects when the store can't keep its promise. */
+  /**
+   * Called before the first use, and again after a rejection. Rejects if the store cannot provide
+   * its guarantee.
+   */
   open(): Promise<void>;
   /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
@@ -98,35 +108,39 @@ export interface LeaseStore {
     requests: readonly ClaimRequest[],
     times: { readonly leaseMs: number; readonly retentionMs: number },
   ): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]>;
-  /** Starts the lease anew. False for a claim that another one followed. */
+  /** Restarts the lease. False for a claim that has been superseded. */
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Promise<readonly boolean[]>;
   /**
-   * Marks as done for `retentionMs`, and at most a lease longer, in one atomic step with the check of the fence (R3). True also when this same claim
-   * had been completed before, and when its lease had ended but nobody had taken over.
+   * Marks keys as done for `retentionMs` (at most one lease longer), atomically with the fence
+   * check (R3). Also true if this claim was already completed, or if its lease has expired without
+   * a takeover.
    */
   complete(
     namespace: string,
     leases: readonly (Lease & { readonly result: string | null })[],
     retentionMs: number,
   ): Promise<readonly boolean[]>;
-  /** Makes the key claimable at once, in one atomic step with the check of the fence. */
+  /** Makes keys claimable at once, atomically with the fence check. */
   release(namespace: string, leases: readonly Lease[]): Promise<readonly boolean[]>;
 }
 
-/** Where to go on reading a partition. */
+/** The offset from which a partition resumes. */
 export interface StoredOffset {
   readonly topic: string;
-  /** `null` when whoever stored the offset did not know it. */
+  /** `null` if the writer did not know it. */
   readonly topicId: string | null;
   readonly partition: number;
   readonly nextOffset: bigint;
-  /** Who stored it; `null` when they did not say. */
+  /** The reader that stored it; `null` if none was given. */
   readonly reader: string | null;
 }
 
 /** An offset to be stored. */
 export interface NextOffset extends StoredOffset {
-  /** The first offset whose effect is done in this transaction, for the first time; `null` for none. */
+  /**
+   * The first offset that this transaction processes and that is not a duplicate; `null` if there
+   * is none.
+   */
   readonly processedFrom: bigint | null;
   /** What the stored offset is known to have reached: above 0 and below `nextOffset`. See {@link TransactionStore.checksOffsets}. */
   readonly expectedOffset?: bigint | undefined;
@@ -136,11 +150,12 @@ export interface TransactionSettings {
   readonly namespace: string;
   /** How long a claim may wait for a concurrent one of the same key. */
   readonly waitMs: number;
-  /** How long each of the store's own requests may take, waiting for a concurrent claim not counted. */
+  /** The timeout of each of the store's own requests, excluding waits for a concurrent claim. */
   readonly storeTimeoutMs: number;
   /**
-   * How long claims are held after the store last heard of this process, which lets it hear while the handler runs. Then the store ends the
-   * transaction by itself, and {@link TransactionStore.transaction} rejects with {@link LeaseLostError}.
+   * How long claims are held after this process was last active; it sends keep-alives while the
+   * handler runs. After that the store aborts the transaction, and
+   * {@link TransactionStore.transaction} rejects with {@link LeaseLostError}.
    */
   readonly leaseMs: number;
   readonly onRetry: (attempt: number, error: unknown) => void;
@@ -152,7 +167,7 @@ export interface DedupTransaction<Client> {
   readonly client: Client;
   /** The store's time of the transaction, in milliseconds since 1970-01-01 UTC: what its keys are recorded with. */
   readonly startedAtMs: number;
-  /** 1 for the first try; grows when the database made us begin anew. */
+  /** 1 for the first attempt; increases each time the transaction is retried. */
   readonly attempt: number;
   /**
    * Claims keys in the order given; the caller sorts them, so that all transactions take them in one order (rule D5), and
@@ -165,21 +180,22 @@ export interface DedupTransaction<Client> {
    * `client` again.
    */
   endHandler?(): Promise<void>;
-  /** Gives up claims of this transaction. */
+  /** Releases claims of this transaction. */
   forget(keys: readonly Buffer[]): Promise<void>;
   keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void>;
   /**
-   * Moves an offset back only where the topic was made again: it has another id, or what lies before the stored offset is processed for the
-   * first time. Repeats don't move it: they may come from a consumer that was out for long.
+   * Moves an offset back only if the topic was recreated: it has another ID, or a message before
+   * the stored offset is not a duplicate. Duplicates do not move it back, since they may come from
+   * a stale consumer.
    */
   storeOffsets(offsets: readonly NextOffset[]): Promise<void>;
-  /** Runs `work` so that what it did is undone when it throws, and nothing else is. */
+  /** Runs `work` in a savepoint: if it throws, only its own changes are rolled back. */
   savepoint<T>(work: () => Promise<T>): Promise<T>;
-  /** Whether the database asks for a fresh transaction: serialization failure, deadlock. */
+  /** Whether the error calls for a new transaction: a serialization failure or a deadlock. */
   wantsRetry(error: unknown): boolean;
 }
 
-/** What one round of retention did. */
+/** The result of one retention step. */
 export type MaintenanceStep = 'none' | 'cleared' | 'overlap-begun' | 'advanced' | 'busy';
 
 /** A store where the claim and the effect commit together (rule D3). */
@@ -188,26 +204,32 @@ export interface TransactionStore<Client> {
   /** For events and messages: `postgres`, `pglite`. */
   readonly name: string;
   /**
-   * True if `storeOffsets` rejects with {@link StoreBehindError} when the stored offset is below `expectedOffset`, missing, or of another topic
-   * id. Otherwise `offsets` is called before each transaction, which costs a request and misses a failover between the two. Default: false.
+   * True if `storeOffsets` rejects with {@link StoreBehindError} when the stored offset is below
+   * `expectedOffset`, missing, or of another topic ID. Otherwise `offsets` is called before each
+   * transaction, which costs a request and misses a failover between the two.
+   * @defaultValue `false`
    */
   readonly checksOffsets?: boolean | undefined;
   /**
-   * Called before the first use, and again after it rejected. Makes sure that keys are kept for at least `retentionMs`. Resolves to what the store can't
-   * promise the way it is set up, in sentences for the log. A store that resolves to nothing predates that, and is taken to have format 1 keys.
+   * Called before the first use, and again after a rejection. Ensures that keys are kept for at
+   * least `retentionMs`. Resolves to warnings about guarantees that the current setup weakens. A
+   * store that resolves to nothing predates that, and is assumed to have format 1 keys.
    */
   open(retentionMs: number): Promise<readonly string[]>;
   /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
-  /** Runs `work` in a transaction and commits; rolls back when it throws. Runs it again, in a fresh one, when the database asks for that. */
+  /**
+   * Runs `work` in a transaction and commits, or rolls back if it throws. Retries it in a new
+   * transaction after a retriable database error.
+   */
   transaction<T>(
     settings: TransactionSettings,
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
   ): Promise<T>;
   offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]>;
-  /** One step of retention, if one is due. Safe to call from every consumer at any time. */
+  /** Runs one retention step, if one is due. Safe to call from every consumer at any time. */
   maintain(): Promise<MaintenanceStep>;
 }
 
-/** Any store; what the handler gets depends on which. */
+/** Any store. Its kind determines the handler's context. */
 export type DedupStore<Client = unknown> = LeaseStore | TransactionStore<Client>;

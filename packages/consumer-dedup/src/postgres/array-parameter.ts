@@ -1,4 +1,4 @@
-/** Types by the number that PostgreSQL knows them by. */
+/** PostgreSQL type OIDs. */
 const oids = { bytea: 17, int8: 20, int4: 23, text: 25 } as const;
 const headerBytes = 20;
 const nullLength = -1;
@@ -30,8 +30,9 @@ export class ArrayParameter {
   }
 
   /**
-   * As PostgreSQL sends and receives it in its binary format. `pg` sends arrays as text, which both sides have to work through; a `Buffer`
-   * it sends as it is. `null` when a value does not fit its type: sent as text, the server says what is wrong with it.
+   * PostgreSQL's binary array format. `pg` sends arrays as text, which costs both sides time, but
+   * sends a `Buffer` unchanged. `null` if a value does not fit its type: it is then sent as text,
+   * so that the server reports the error.
    */
   binary(): Buffer | null {
     const values = this.#type === 'text' ? bytesOfAll(this.values) : this.values;
@@ -64,7 +65,7 @@ export class ArrayParameter {
   }
 }
 
-/** Topics mostly repeat the one before: then so do their bytes. */
+/** Reuses the bytes of repeated values, as topics mostly are. */
 function bytesOfAll(values: ArrayParameter['values']): (Buffer | null)[] {
   let last: ArrayParameter['values'][number] = null;
   let bytes: Buffer | null = null;

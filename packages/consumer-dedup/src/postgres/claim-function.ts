@@ -1,7 +1,7 @@
 import { tablesInUse } from './generations.ts';
 import { safeSearchPath, type TableNames } from './names.ts';
 
-/** A key that the function refused. `key` and `fingerprint` are hexadecimal. */
+/** A key that was already processed. `key` and `fingerprint` are hexadecimal. */
 export interface RefusedKey {
   readonly key: string;
   readonly fingerprint: string | null;
@@ -13,9 +13,11 @@ export interface RefusedKey {
   readonly result: string | null;
 }
 
-/** What the function answers, as JSON. */
+/** The function's result, as JSON. */
 export interface ClaimAnswer {
-  /** The epoch in force. When it is not the caller's, nothing was done and nothing else is answered. */
+  /**
+   * The current epoch. If it is not the caller's, nothing was done and the other fields are absent.
+   */
   readonly epoch: number;
   /** How many keys were taken. */
   readonly taken: number;
@@ -25,8 +27,8 @@ export interface ClaimAnswer {
 }
 
 /**
- * The function's parameters. A caller must give exactly these types: where others may create functions, one of the same name that fits better would be
- * called instead.
+ * The function's parameter types. Callers must use exactly these: otherwise a better-matching
+ * overload, created by another role, could be called instead.
  */
 export const claimTypes = [
   'pg_catalog.int8',
@@ -43,21 +45,23 @@ export const claimTypes = [
 const record = `encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerprint, topic, partition, "offset"::text AS "offset", extract(epoch FROM processed_at)::float8 * 1000 AS processed_at_ms, note, result`;
 
 /**
- * The function that claims keys in the epochs of one phase. It checks the epoch, inserts what is in none of the tables, in
- * the order of the keys, and tells what is known of those it refused.
+ * The function that claims keys in the epochs of one phase. It checks the epoch, inserts the keys
+ * that are in none of the tables, in key order, and returns the records of the others.
  *
- * A function, since a database keeps the plans of its statements for as long as a connection lives, also behind a PgBouncer
- * that knows nothing of prepared statements; planning took as long as claiming one key. Each look into a table is a subquery
- * of its own (`OFFSET 0` keeps it one) that can only go by the index: a plan made while a table was empty still serves when
- * it holds millions.
+ * It is a function because the database caches a function's plans per connection, even behind a
+ * PgBouncer without prepared statements, and planning took as long as claiming one key. Each table
+ * lookup is its own subquery (`OFFSET 0` keeps it one) that can only use the index, so a plan made
+ * for an empty table still suits one with millions of rows.
  *
- * 1 the caller's epoch, 2 `lock_timeout` for the claim alone, 3 namespace, 4 keys, 5 fingerprints, 6 topics, 7 partitions,
- * 8 offsets, 9 notes. Answers with a {@link ClaimAnswer}: a single value, since rows with many columns cost the client more.
+ * Parameters: 1 the caller's epoch, 2 `lock_timeout` for the claim alone, 3 namespace, 4 keys, 5
+ * fingerprints, 6 topics, 7 partitions, 8 offsets, 9 notes. Returns a {@link ClaimAnswer} as a
+ * single value, since rows with many columns cost the client more.
  *
- * It also has the commit wait until it is on disk, here and on the synchronous standbys that there are: an answer that says `processed` lets the
- * offset move on, and nobody would repeat an effect that a crash takes back.
+ * It also makes the commit synchronous, locally and on any synchronous standbys: `processed` lets
+ * the offset advance, so an effect lost in a crash would never be repeated.
  *
- * What this transaction itself wrote is told from the rest by `xmin`, so it must be called outside any savepoint, and once.
+ * It recognises this transaction's own rows by `xmin`, so it must be called once, outside any
+ * savepoint.
  */
 export function claimFunction({ keys, state }: TableNames, name: string, phase: number): string {
   const { written, read } = tablesInUse(phase);
@@ -104,7 +108,10 @@ function insertInto(table: string, condition: string): string {
   ON CONFLICT DO NOTHING;`;
 }
 
-/** Overlap of two generations: what the first table took must be taken by the second one too, or given back. */
+/**
+ * During an overlap, a key inserted into the first table must also be inserted into the second, or
+ * be removed again.
+ */
 function takeInBoth(mainTable: string, extraTable: string): string {
   const ownIn = (table: string): string =>
     `EXISTS (SELECT FROM ${table} AS mine WHERE mine.key = given.key AND mine.namespace = $3 AND mine.xmin = own OFFSET 0)`;

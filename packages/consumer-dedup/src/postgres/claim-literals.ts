@@ -1,11 +1,12 @@
 import type { ClaimRequest } from '../model/store.ts';
 
-/** Above this many keys, sending parameters in a form of their own is cheaper than the round trip it costs. */
+/** Above this many keys, binary parameters save more than their extra round trip costs. */
 const maxKeys = 4;
 
 /**
- * The arguments of a claim as SQL text, so that a claim of few keys can travel with its BEGIN. All that comes from a message is hexadecimal
- * or a checked integer here: nothing in it can be taken for SQL, whatever the server's settings. `null` where parameters must be used.
+ * A claim's arguments as SQL literals, so that a small claim can be sent with its BEGIN. Everything
+ * from a message is hexadecimal or a checked integer here, so no injection is possible under any
+ * server setting. `null` if parameters must be used.
  */
 export function claimLiterals(
   epoch: number,

@@ -6,11 +6,11 @@ export type Row = Readonly<Record<string, unknown>>;
 export interface Database<Client> {
   /** For events and messages. */
   readonly name: string;
-  /** Problems with how it is set up, in sentences for the log. */
+  /** Warnings about its configuration. */
   readonly warnings: readonly string[];
   begin(options: BeginOptions): Promise<Begun<Client>>;
   /** Runs `work`, which holds a connection while a handler runs, once it may take one. */
-  inTurn<T>(work: () => Promise<T>): Promise<T>;
+  withPoolSlot<T>(work: () => Promise<T>): Promise<T>;
 }
 
 export interface BeginOptions {
@@ -19,13 +19,16 @@ export interface BeginOptions {
   readonly preamble: string;
   /** For a transaction that a handler will use: see `commit-guard.ts`. */
   readonly guarded?: boolean;
-  /** For a connection, and for the answer. */
+  /** For getting a connection, and for the response. */
   readonly timeoutMs: number;
-  /** For the answer, where the preamble may have to wait for others. */
-  readonly answerMs?: number;
+  /** For the response, if the preamble may wait for locks. */
+  readonly responseTimeoutMs?: number;
   /** For another transaction of the same process to end, where there can be only one. */
   readonly waitMs: number;
-  /** A database elsewhere ends the transaction, and with it its claims, when it has heard nothing of this process for so long. */
+  /**
+   * A remote database aborts the transaction, releasing its claims, after this long without
+   * activity from this process.
+   */
   readonly leaseMs: number;
 }
 
@@ -68,16 +71,22 @@ export interface OpenTransaction<Client> extends TransactionConnection {
   lend(): Loan<Client>;
   /** Set when the connection is known to be dead. */
   readonly outage: DedupError | null;
-  /** Whether the database is known to have ended the transaction because it heard nothing of this process. */
+  /** Whether the database is known to have aborted the transaction for inactivity. */
   readonly isLeaseLost: boolean;
   query(sql: string, parameters: readonly unknown[], timeoutMs: number): Promise<readonly Row[]>;
-  /** `ended`: the database had ended the transaction before, because a statement in it failed, or a handler had; nothing was committed. */
+  /**
+   * `ended`: a failed statement or the handler had already ended the transaction; nothing was
+   * committed.
+   */
   commit(timeoutMs: number): Promise<'committed' | 'ended'>;
   /** Never rejects: a connection that can't roll back is closed, which rolls back too. */
   rollback(): Promise<void>;
 }
 
-/** For the store's own transactions, which do nothing but talk to the database, some of them with locks that others wait for. */
+/**
+ * For the store's own transactions, which never wait for application code and may hold contended
+ * locks.
+ */
 export const ownLeaseMs = 5_000;
 
 export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';

@@ -1,32 +1,32 @@
 /**
- * Keys live in three tables that take turns ("generations"), so that retention is a TRUNCATE and never a DELETE. A plain
- * time partition would let a key in twice across the boundary (rule D8); here, two transactions can only ever run side by
- * side when there is one table that both insert the key into.
+ * Keys are stored in three rotating tables ("generations"), so that retention is a TRUNCATE and
+ * never a DELETE. Plain time partitioning would admit a key twice across a boundary (rule D8).
+ * Here, two transactions run concurrently only if they both insert into one common table.
  *
- * An epoch says which tables a transaction uses. Even epochs are steady: generation g is written, g-1 is read.
- * Odd ones are the overlap in which both g and g+1 are written.
+ * The epoch determines which tables a transaction uses. Even epochs are steady: generation g is
+ * written and g-1 is read. Odd epochs are the overlap, in which both g and g+1 are written.
  *
  *     epoch 2g      writes g           reads g-1
  *     epoch 2g+1    writes g and g+1   reads g-1
  *     epoch 2g+2    writes g+1         reads g
  *
- * Neighbours share a written table, so that its unique index decides between them. Epochs two apart do not: epoch e+1
- * only begins when every transaction of epoch e-1 has ended, and what those wrote is committed and read from then on.
- * Nobody waits for that except the change itself: new transactions go on in epoch e.
+ * Adjacent epochs share a written table, whose unique index arbitrates between them. Epochs two
+ * apart do not, so epoch e+1 begins only after every transaction of epoch e-1 has ended. Only the
+ * epoch change waits for that: new transactions continue in epoch e.
  *
- * A generation is written for all of the retention, so a key is kept for one to two times that. Shorter generations
- * would need less room and be slower: every claim looks into each older table, and that look costs half as much as the
- * insert itself.
+ * A generation is written for one full retention period, so a key is kept for one to two periods.
+ * Shorter generations would need less space but be slower: every claim checks each older table, at
+ * half the cost of the insert.
  */
 
 export const generationTables = 3;
 export const epochLocks = 2;
-/** The epochs after which the same tables have the same parts again. */
+/** The number of epochs after which the tables' roles repeat. */
 export const epochPhases = 2 * generationTables;
 
 /** Table numbers. */
 export interface TablesInUse {
-  /** The unique index of each of these decides who is first. */
+  /** The unique index of each decides which claim wins. */
   readonly written: readonly number[];
   /** Nothing is inserted here any more. */
   readonly read: number;
@@ -41,7 +41,9 @@ export function tablesInUse(epoch: number): TablesInUse {
   };
 }
 
-/** Every transaction of an epoch holds its lock. Epochs two apart share one: they never run side by side. */
+/**
+ * Every transaction holds its epoch's lock. Epochs two apart share one, since they never overlap.
+ */
 export function lockOf(epoch: number): number {
   return modulo(epoch, epochLocks);
 }
@@ -60,7 +62,10 @@ export interface GenerationState {
   readonly epoch: number;
   /** Whether the spare table may still hold an expired generation. */
   readonly spareDirty: boolean;
-  /** Since the written generation became the only one, as far as both the database's clock and this process's say so. */
+  /**
+   * The time since the written generation became the only one, by both the database's clock and
+   * this process's.
+   */
   readonly ageMs: number;
   readonly retentionMs: number;
 }

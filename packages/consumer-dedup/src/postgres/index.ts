@@ -19,17 +19,19 @@ export type { PostgresStore, PostgresStoreOptions } from './store.ts';
 
 export interface PostgresPoolOptions {
   /**
-   * How many of the pool's connections deduplication transactions leave free, for handlers and other code that query the pool. Messages
-   * wait for their turn, without a timeout. Stores on one pool share the limit, and the largest reserve applies. Default: a fifth of
-   * the pool's `max`, rounded up (2 of 10); 0 for a pool of one.
+   * How many of the pool's connections deduplication transactions leave free, for handlers and
+   * other code that query the pool. Messages wait for a connection without a timeout. Stores on one
+   * pool share the limit, and the largest reserve applies.
+   * @defaultValue a fifth of the pool's `max`, rounded up (2 of 10); 0 for a pool of one
    */
   readonly reservedConnections?: number | undefined;
 }
 
 /**
- * Keys in PostgreSQL 13 or later, with the effect in the same transaction. `pool` is `pg`'s, and stays the caller's to
- * end; PgBouncer in transaction mode may stand between. The handler's `client` is the pool's client, inside the
- * transaction. Transactions that the handler starts on it become savepoints.
+ * Stores keys in PostgreSQL 13 or later, in the same transaction as the effect. `pool` is a `pg`
+ * pool, which the caller must end; PgBouncer in transaction mode is supported. The handler's
+ * `client` is the pool's client, inside the transaction. Transactions that the handler starts on it
+ * become savepoints.
  */
 export function postgresStore<Pool extends PostgresPool>(
   options: PostgresStoreOptions & PostgresPoolOptions & { readonly pool: Pool },
@@ -42,8 +44,9 @@ export function postgresStore<Pool extends PostgresPool>(
 }
 
 /**
- * The same in PGlite, PostgreSQL inside this process. The handler's `client` is PGlite's transaction. PGlite has one
- * connection: transactions run one after the other, and a handler that uses `db` instead of `client` waits for itself.
+ * Like {@link postgresStore}, for PGlite (in-process PostgreSQL). The handler's `client` is
+ * PGlite's transaction. PGlite has one connection, so transactions run one at a time, and a handler
+ * that uses `db` instead of `client` deadlocks.
  */
 export function pgliteStore<Transaction extends PGliteTransaction>(
   options: PostgresStoreOptions & { readonly db: PGliteDatabaseLike<Transaction> },

@@ -17,26 +17,27 @@ export async function findLegacyKeys(
   { namespace, retentionMs, scopedKey }: LegacyKeysQuery,
 ): Promise<LegacyKeysAnswer> {
   const { keys, surveys, versions } = names;
-  const ask = async (sql: string, ...parameters: unknown[]): Promise<unknown> =>
+  const query = async (sql: string, ...parameters: unknown[]): Promise<unknown> =>
     (await open.query(sql, parameters, searchTimeoutMs))[0]?.answer ?? null;
   const since = `now() - $2::float8 * interval '1 ms'`;
   const setUpAt = `(SELECT applied_at FROM ${versions} WHERE version = 1)`;
-  const known = await ask(
+  const known = await query(
     `SELECT CASE WHEN ${migration1RanLast(names)} OR ${setUpAt} > ${since} THEN true
   ELSE (SELECT has_legacy_keys FROM ${surveys} WHERE namespace = $1 AND surveyed_at > ${since}) END::text AS answer`,
     namespace,
     retentionMs,
   );
   if (known !== null) return { keys: known === 'true' ? 'present' : 'absent' };
-  // One search at a time: the other consumers keep both formats until they ask again, unless there are no keys to search.
+  // One search at a time: the other consumers keep both formats until their next check, unless
+  // there are no keys to search.
   const isEmpty = keys.map((table) => `NOT EXISTS (SELECT FROM ${table})`).join(' AND ');
   const lock = `pg_try_advisory_xact_lock('${surveys}'::regclass::int4, hashtext($1))`;
-  if ((await ask(`SELECT (${lock} OR ${isEmpty})::text AS answer`, namespace)) !== 'true') return { keys: 'present' };
+  if ((await query(`SELECT (${lock} OR ${isEmpty})::text AS answer`, namespace)) !== 'true') return { keys: 'present' };
   const exists = keys.map(
     (table) =>
       `EXISTS (SELECT FROM ${table} WHERE namespace = $1 AND encode(key, 'escape') !~ $2 AND note IS DISTINCT FROM '${aliasNote}')`,
   );
-  const found = await ask(
+  const found = await query(
     `INSERT INTO ${surveys} VALUES ($1, ${exists.join(' OR ')}, now())
 ON CONFLICT (namespace) DO UPDATE SET has_legacy_keys = excluded.has_legacy_keys, surveyed_at = excluded.surveyed_at
 RETURNING has_legacy_keys::text AS answer`,

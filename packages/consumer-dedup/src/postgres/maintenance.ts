@@ -2,15 +2,21 @@ import type { MaintenanceStep } from '../model/store.ts';
 import { type Database, type OpenTransaction, ownLeaseMs } from './database.ts';
 import { type GenerationState, lockOf, nextStep, type Step, spareTable } from './generations.ts';
 import { type TableNames, useSafeSearchPath } from './names.ts';
-import { type Clocks, inMs, promise, putInForce, readClocks } from './retention.ts';
+import { applyRetention, type Clocks, inMs, promise, readClocks } from './retention.ts';
 import { isLockTimeout } from './sql-state.ts';
 import { explain } from './transaction.ts';
 
 const stepTimeoutMs = 30_000;
-/** How long a step may wait for the transactions of an epoch to end, and so how long it can keep a stale one waiting. */
+/**
+ * How long a step may wait for an epoch's transactions to end, and so how long it can block a stale
+ * one.
+ */
 const lockTimeoutMs = 200;
 
-/** One step of retention, if one is due; `busy` when it has to wait for transactions, or someone else is at it. */
+/**
+ * Runs one retention step, if one is due. `busy` if it would wait for transactions, or another
+ * process is running it.
+ */
 export async function maintain<Client>(
   database: Database<Client>,
   names: TableNames,
@@ -26,9 +32,9 @@ export async function maintain<Client>(
       leaseMs: ownLeaseMs,
     });
   try {
-    // Most looks find nothing to do, and write nothing.
+    // Most checks find nothing to do, and write nothing.
     const asking = retentionMs === null ? '' : `${promise(names, retentionMs, clocks)}; `;
-    const look = await begin(`${asking}${putInForce(names, clocks)}; ${selectState(names, clocks, '')}`);
+    const look = await begin(`${asking}${applyRetention(names, clocks)}; ${selectState(names, clocks, '')}`);
     await look.open.commit(stepTimeoutMs);
     const due = nextStep(stateOf(look.preamble.at(-1)!));
     if (due === 'none') return 'none';
@@ -63,8 +69,8 @@ async function take<Client>(
   { later }: Clocks,
 ): Promise<MaintenanceStep> {
   const run = (sql: string) => open.query(sql, [], stepTimeoutMs);
-  // Held until the commit: no transaction of the epoch before is running, and none that comes late gets past its lock
-  // before it can see the new epoch.
+  // Held until the commit: no transaction of the previous epoch is running, and a late one sees the
+  // new epoch once it gets its lock.
   const waitForEpochBefore = () => run(`LOCK TABLE ${epochs[lockOf(epoch - 1)]} IN ACCESS EXCLUSIVE MODE`);
   switch (step) {
     case 'clear':

@@ -1,7 +1,7 @@
 import { claimFunction } from './claim-function.ts';
 import { pinned, trustedOnly } from './migration-sql.ts';
 import type { TableNames } from './names.ts';
-import { promisePerRetention } from './retention.ts';
+import { validityPerRetention } from './retention.ts';
 
 /**
  * Released: its output must not change. Creates the tables, or upgrades those of migration 1, which is therefore never run.
@@ -49,7 +49,7 @@ CREATE TABLE IF NOT EXISTS ${retentions} (
 
 -- Before this table was there, nobody wrote down who had asked for what is in force.
 ${pinned(`  INSERT INTO ${retentions}
-  SELECT retention_ms, clock_timestamp() + ${promisePerRetention} * retention_ms * interval '1 ms' FROM ${state}
+  SELECT retention_ms, clock_timestamp() + ${validityPerRetention} * retention_ms * interval '1 ms' FROM ${state}
   WHERE retention_ms > 0 AND NOT EXISTS (SELECT FROM ${retentions});`)}
 CREATE TABLE IF NOT EXISTS ${offsets} (
   namespace pg_catalog.text COLLATE pg_catalog."C" NOT NULL,

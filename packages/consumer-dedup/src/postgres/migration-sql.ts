@@ -3,8 +3,9 @@ import { safeSearchPath, type TableNames } from './names.ts';
 import { ownRefusal } from './sql-state.ts';
 
 /**
- * Refuses tables and functions that somebody put there first, where everybody may create some: their owner could have them do anything, with the rights
- * of the consumer. And those that earlier versions found by search_path, elsewhere: beside new and empty ones, all of their keys would be forgotten.
+ * Rejects tables and functions that another role created first in a shared schema: their owner
+ * could run anything with the consumer's privileges. Also rejects tables that earlier versions
+ * found elsewhere on the search_path, whose keys would be lost beside new, empty ones.
  */
 export function trustedOnly(
   { state, schema, unqualifiedState }: TableNames,
@@ -38,7 +39,10 @@ export function trustedOnly(
   );
 }
 
-/** Runs statements that find nothing but PostgreSQL's own functions, operators and types, wherever others may create some. */
+/**
+ * Runs statements with a search_path that resolves only PostgreSQL's own functions, operators and
+ * types.
+ */
 export function pinned(statements: string, declarations = ''): string {
   return `DO $pinned$
 DECLARE

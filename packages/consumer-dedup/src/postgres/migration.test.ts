@@ -84,7 +84,7 @@ it('the owner of format 2 tables upgrades them when the store opens', async () =
   expect((await versionsOf('implicit')).at(-1)).toBe(schemaVersion);
 });
 
-it('another role is asked for the migration, and needs no new grants after it', async () => {
+it('a role that is not the owner must run the migration, and needs no new grants after it', async () => {
   await run(2, 'granted');
   await db.exec(
     'CREATE ROLE service; GRANT SELECT, INSERT, UPDATE, DELETE, TRUNCATE ON ALL TABLES IN SCHEMA public TO service',
@@ -121,7 +121,7 @@ it('works with the tables of a later release', async () => {
   expect((await ledgerOn('later').process(messageOf('a'), () => undefined)).status).toBe('processed');
 });
 
-it('the first version’s tables keep their keys, and its consumers go on beside those of this version', async () => {
+it('the first version’s tables keep their keys, and its consumers keep working beside this version’s', async () => {
   await run(1, 'first');
   const claimAsBefore = async (key: string): Promise<unknown> => {
     const claim = `SELECT "first_claim_0"(0, '1000', 'ledger', ARRAY['${key}']::bytea[], ARRAY[NULL]::bytea[], ARRAY['payments'], ARRAY[0], ARRAY[0]::int8[], ARRAY[NULL]::text[]) AS answer`;

@@ -5,12 +5,12 @@ import { epochLocks, epochPhases, generationTables } from './generations.ts';
 export interface TableNames {
   /** One for each generation. */
   readonly keys: readonly string[];
-  /** For people to look at: every remembered key. */
+  /** A view of all stored keys, for operators. */
   readonly view: string;
   readonly state: string;
-  /** What retention the deduplicators asked for, and until when that holds. */
+  /** The retention periods that deduplicators have requested, and when each request expires. */
   readonly retentions: string;
-  /** Empty; their locks say which epochs have transactions. */
+  /** Empty tables, whose locks show which epochs have transactions. */
   readonly epochs: readonly string[];
   readonly offsets: string;
   /** The functions that claim, one for each phase of the epochs. */
@@ -28,13 +28,16 @@ export interface TableNames {
 
 export const defaultTable = 'sendonce_dedup';
 
-/** `pg_temp` would come first if it were not named: whoever had the connection before may have left something there. */
+/**
+ * Unlisted, `pg_temp` would come first, and the connection's previous user may have left objects
+ * there.
+ */
 export const safeSearchPath = 'pg_catalog, pg_temp';
 /** For the store's own transactions. */
 export const useSafeSearchPath = `SET LOCAL search_path = ${safeSearchPath}`;
 
 const identifier = /^[A-Za-z_][A-Za-z0-9_]*$/;
-/** PostgreSQL cuts names after 63 bytes, silently: the longest name we derive must not reach that. */
+/** PostgreSQL silently truncates names to 63 bytes, and the longest derived name must fit. */
 const maxTableLength = 63 - '_offsets_pkey'.length;
 
 /** Without a schema they are in `public`. Throws {@link DedupConfigError} for anything but `table` or `schema.table` in letters, digits and underscores. */
@@ -47,7 +50,7 @@ export function tableNames(configured: string = defaultTable): TableNames {
     table.length <= maxTableLength;
   if (!usable) {
     throw new DedupConfigError(
-      `table: ${JSON.stringify(configured)} can't be used; write 'name' or 'schema.name', letters, digits and underscores, at most ${maxTableLength} for the name`,
+      `table: ${JSON.stringify(configured)} is invalid; use 'name' or 'schema.name' with letters, digits and underscores, at most ${maxTableLength} characters for the name`,
       ['table'],
     );
   }

@@ -7,7 +7,7 @@ import { closeGuard, declareGuard, endedByHandler, isGuardRefusal } from './comm
 import type { BeginOptions, Begun, Database, IsolationLevel, Loan, OpenTransaction, Row } from './database.ts';
 import { HandlerSession } from './handler-session.ts';
 import { pgHandlerClient } from './pg-handler-client.ts';
-import { PoolTurns } from './pool-turns.ts';
+import { PoolLimiter } from './pool-limiter.ts';
 import { resultParsers } from './result-parsers.ts';
 import { isLeaseLost, sqlState } from './sql-state.ts';
 
@@ -36,7 +36,9 @@ export interface PostgresPool<Client extends PostgresClient = PostgresClient> {
   connect(): Promise<Client>;
 }
 
-/** The client that a pool gives out. `pg` also declares a `connect` with a callback, of which this takes no notice. */
+/**
+ * The client type of a pool. Ignores the callback overload of `connect` that `pg` also declares.
+ */
 export type ClientOf<Pool extends PostgresPool> = Pool['connect'] extends {
   (): Promise<infer Client extends PostgresClient>;
   (callback: never): unknown;
@@ -49,17 +51,17 @@ export class PgDatabase<Client extends PostgresClient> implements Database<Clien
   readonly name = 'postgres';
   readonly warnings: readonly string[];
   readonly #pool: PostgresPool<Client>;
-  readonly #turns: PoolTurns;
+  readonly #limiter: PoolLimiter;
 
   constructor(pool: PostgresPool<Client>, reservedConnections?: number) {
     const max = Number((pool as { readonly options?: { readonly max?: unknown } }).options?.max);
     this.#pool = pool;
-    this.#turns = PoolTurns.of(pool, Number.isFinite(max) && max >= 1 ? max : null, reservedConnections);
+    this.#limiter = PoolLimiter.of(pool, Number.isFinite(max) && max >= 1 ? max : null, reservedConnections);
     this.warnings = max === 1 && reservedConnections === undefined ? [singleConnection] : [];
   }
 
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
-    return this.#turns.run(work);
+  withPoolSlot<T>(work: () => Promise<T>): Promise<T> {
+    return this.#limiter.run(work);
   }
 
   async begin({
@@ -67,16 +69,17 @@ export class PgDatabase<Client extends PostgresClient> implements Database<Clien
     preamble,
     guarded = false,
     timeoutMs,
-    answerMs,
+    responseTimeoutMs,
     leaseMs,
   }: BeginOptions): Promise<Begun<Client>> {
     const open = new PgTransaction(await this.#connect(timeoutMs), isolationLevel);
-    // The claim is as good as a lock, and a host that vanishes closes no connection: only the database can end it then.
+    // A claim acts as a lock, and a host that disappears closes no connection, so only the database
+    // can release it.
     const begin = `BEGIN ISOLATION LEVEL ${isolationLevel}; SET LOCAL idle_in_transaction_session_timeout = ${leaseMs}`;
     try {
       const results = await open.script(
         `${begin}; ${preamble}${guarded ? `\n; ${declareGuard}` : ''}`,
-        answerMs ?? timeoutMs,
+        responseTimeoutMs ?? timeoutMs,
       );
       if (guarded) open.guard();
       open.keepAlive(leaseMs);
@@ -92,7 +95,7 @@ export class PgDatabase<Client extends PostgresClient> implements Database<Clien
     try {
       return await withTimeout(connecting, timeoutMs, 'a connection from the pool');
     } catch (error) {
-      // A connection that comes too late goes back; otherwise the pool would be smaller for ever.
+      // Release a connection that arrives late, or it would leak.
       connecting.then(
         (client) => client.release(),
         () => undefined,
@@ -120,7 +123,8 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
     this.#own = client;
     this.#javaScript = isJavaScriptClient(client) ? client : null;
     this.#isolationLevel = isolationLevel;
-    // A pool listens to idle clients only: without this, a connection that breaks while it is ours would end the process.
+    // The pool listens for errors on idle clients only. Without this, a connection error would
+    // crash the process.
     client.on('error', this.#onError);
   }
 
@@ -167,36 +171,40 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
   }
 
   /**
-   * Lets the database hear of us while the handler does something else, so that it only ends what nobody works on any more. A database that does
-   * not answer for all of that time is gone, or has given the claim back: then the handler's queries must not wait for it either.
+   * Sends keep-alives while the handler is busy elsewhere, so that the database aborts only
+   * abandoned transactions. A database that does not respond for a whole lease is down or has
+   * released the claim, so the handler's queries must not wait for it either.
    */
   keepAlive(leaseMs: number): void {
-    let unansweredSinceMs: number | null = null;
+    let pendingSinceMs: number | null = null;
     const renew = (): void => {
       if (this.#released) return;
-      if (unansweredSinceMs !== null) {
-        if (performance.now() - unansweredSinceMs < leaseMs) return;
+      if (pendingSinceMs !== null) {
+        if (performance.now() - pendingSinceMs < leaseMs) return;
         this.#onError(new StoreUnavailableError(`no response within ${leaseMs} ms`));
         this.#release(true);
         return;
       }
-      // Then the database waits for nobody, and a second statement would have to queue.
+      // The session is not idle, and a second statement would only queue.
       if (this.#isWorking) return;
-      unansweredSinceMs = performance.now();
-      const answered = (error: unknown): void => {
-        unansweredSinceMs = null;
+      pendingSinceMs = performance.now();
+      const onResponse = (error: unknown): void => {
+        pendingSinceMs = null;
         if (isLeaseLost(error)) this.#onError(error);
       };
-      // Any answer will do, also that the transaction has failed.
-      this.#own.query('SELECT 1').then(() => answered(null), answered);
+      // Any response will do, even that the transaction has failed.
+      this.#own.query('SELECT 1').then(() => onResponse(null), onResponse);
     };
-    // Answers are read first: after the event loop was blocked, timers run before that.
+    // Responses are read first: after a blocked event loop, timers run before I/O.
     this.#renewals = setInterval(() => setImmediate(renew), leaseMs / renewalsPerLease);
     // The handler keeps the process alive, or nothing should.
     this.#renewals.unref();
   }
 
-  /** Whether the database works on a statement of the handler. `pg` says so, and `pg-native` doesn't. */
+  /**
+   * Whether the database is running one of the handler's statements. `pg` exposes this; `pg-native`
+   * does not.
+   */
   get #isWorking(): boolean {
     return 'readyForQuery' in this.#own ? !this.#own.readyForQuery : this.#session?.busy === true;
   }
@@ -221,7 +229,7 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
         await this.rollback();
         return 'ended';
       }
-      // Whatever it was, the transaction is over, or the connection is.
+      // Either the transaction or the connection is over.
       this.#release(true);
       throw error;
     }
@@ -254,7 +262,7 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
     try {
       return await withTimeout(request, timeoutMs, 'a statement');
     } catch (error) {
-      // What is still running on the connection must not be followed by anything else.
+      // A statement may still be running, so the connection must not be reused.
       if (error instanceof StoreUnavailableError) this.#broken = true;
       throw error;
     }

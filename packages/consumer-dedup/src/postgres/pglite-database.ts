@@ -40,7 +40,7 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Da
   }
 
   /** PGlite has its own queue. */
-  inTurn<T>(work: () => Promise<T>): Promise<T> {
+  withPoolSlot<T>(work: () => Promise<T>): Promise<T> {
     return work();
   }
 
@@ -139,7 +139,7 @@ class PGliteOpenTransaction<Transaction extends PGliteTransaction> implements Op
   }
 
   async commit(): Promise<'committed' | 'ended'> {
-    // PGlite does not tell a COMMIT that was answered by a ROLLBACK. A transaction that the database has ended refuses
+    // PGlite does not report a COMMIT that became a ROLLBACK, but an aborted transaction rejects
     // every statement.
     const alive = await this.#client.exec(this.#guarded ? closeGuard : 'SELECT 1').then(
       () => true,

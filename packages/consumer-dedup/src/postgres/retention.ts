@@ -1,20 +1,22 @@
 import type { TableNames } from './names.ts';
 
 /**
- * How long a retention holds after a deduplicator last asked for it, as a multiple of it. A key that was processed just before the deduplicator went for
- * good must be kept for all of its retention, and it asks again only when a tenth of that is over.
+ * How long a retention request stays valid, as a multiple of the retention. A key processed just
+ * before the deduplicator stops must still get its full retention, and the request is renewed only
+ * after a tenth of it.
  */
-export const promisePerRetention = 1.2;
+export const validityPerRetention = 1.2;
 const renewedAt = 1.1;
 
 /**
- * The time as the database and this process see it. A clock that leaps for a moment must not make anybody forget keys, so time has only passed when both
- * say so. This process goes by the clock it started with and counts on, which no correction of the system's moves.
+ * The time by the database's clock and by this process's. A clock jump must not expire keys, so
+ * time has passed only when both agree. The process's clock is monotonic from its start, so system
+ * clock corrections do not move it.
  */
 export interface Clocks {
-  /** SQL for the one that is behind: whether something is over. */
+  /** SQL for the earlier of the two, for expiry checks. */
   readonly earlier: string;
-  /** SQL for the one that is ahead: when something begins. */
+  /** SQL for the later of the two, for start times. */
   readonly later: string;
 }
 
@@ -28,16 +30,19 @@ export function inMs(interval: string): string {
   return `(extract(epoch FROM ${interval}) * 1000)::float8`;
 }
 
-/** Asks for a retention, as long as somebody does. Writes nothing when that was done a short while ago. */
+/** Registers or renews a retention request. Writes nothing if it was renewed recently. */
 export function promise({ retentions }: TableNames, retentionMs: number, { later }: Clocks): string {
   const until = (times: number) => `${later} + ${Math.round(times * retentionMs)} * interval '1 ms'`;
-  return `INSERT INTO ${retentions} AS promised VALUES (${retentionMs}, ${until(promisePerRetention)})
+  return `INSERT INTO ${retentions} AS promised VALUES (${retentionMs}, ${until(validityPerRetention)})
 ON CONFLICT (retention_ms) DO UPDATE SET promised_until = excluded.promised_until
 WHERE promised.promised_until NOT BETWEEN ${until(renewedAt)} AND excluded.promised_until`;
 }
 
-/** Puts the longest retention in force that is promised; and a beginning that a clock far ahead had noted is now. */
-export function putInForce({ state, retentions }: TableNames, { earlier, later }: Clocks): string {
+/**
+ * Applies the longest valid retention, and resets a rotation time that a fast clock set in the
+ * future.
+ */
+export function applyRetention({ state, retentions }: TableNames, { earlier, later }: Clocks): string {
   return `UPDATE ${state} SET retention_ms = longest.ms, rotated_at = least(rotated_at, ${later})
 FROM (SELECT max(retention_ms) AS ms FROM ${retentions} WHERE promised_until > ${earlier}) AS longest
 WHERE longest.ms IS NOT NULL AND (retention_ms <> longest.ms OR rotated_at > ${later})`;

@@ -25,7 +25,10 @@ export function notMigrated({ state }: TableNames): StoreSetupError {
   );
 }
 
-/** All that is looked at when a store is opened. Of replicas, everybody may know that they are there, and no more. */
+/**
+ * Everything that is checked when a store opens. Unprivileged roles can see only that replicas
+ * exist.
+ */
 export function selectSetup({ state }: TableNames, { earlier, later }: Clocks): string {
   return `SELECT schema_version, epoch::float8 AS epoch, current_setting('server_version_num')::int4 AS server_version,
   ${inMs(`${later} - ${earlier}`)} AS clocks_differ_ms,
@@ -36,7 +39,7 @@ export function selectSetup({ state }: TableNames, { earlier, later }: Clocks): 
 FROM ${state}`;
 }
 
-/** Rejects what can't work. Returns what can't be promised here, in sentences. */
+/** Throws for a setup that cannot work, and returns warnings about weakened guarantees. */
 export function checkSetup(row: Row | undefined, { state }: TableNames): readonly string[] {
   if (row === undefined) throw new StoreSetupError(`${state} is empty; run ensureSchema() or the migration`);
   const { schema_version: version, server_version: server } = row;
@@ -46,18 +49,18 @@ export function checkSetup(row: Row | undefined, { state }: TableNames): readonl
     );
   }
   if ((server as number) < minServerVersion) {
-    throw new StoreSetupError(`PostgreSQL ${server} is too old; 13 is the oldest that works`);
+    throw new StoreSetupError(`PostgreSQL ${server} is too old; version 13 or later is required`);
   }
   const warnings: string[] = [];
   if (row.has_late_replicas) {
     warnings.push(
-      'Replicas of the database get commits later, and synchronous_standby_names is empty: one that takes over may lack the last effects, keys and all, while Kafka has their offsets. Name a synchronous standby, or set the group back after a failover: what was kept is recognised.',
+      'The database has asynchronous replicas (synchronous_standby_names is empty): a failover may lose recent effects and their keys, although Kafka has committed their offsets. Configure a synchronous standby, or rewind the group after a failover: messages whose effects survived are detected as duplicates.',
     );
   }
   const differMs = row.clocks_differ_ms as number;
   if (differMs > hourMs) {
     warnings.push(
-      `The clocks of the database and of this process differ by ${(differMs / hourMs).toFixed(1)} hours: keys are kept until both say that their time is over.`,
+      `The clocks of the database and of this process differ by ${(differMs / hourMs).toFixed(1)} hours: keys are kept until they have expired by both.`,
     );
   }
   return warnings;

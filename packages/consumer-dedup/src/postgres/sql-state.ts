@@ -3,12 +3,12 @@ const retryStates = new Set(['40001', '40P01']);
 const lockNotAvailable = '55P03';
 export const transactionAborted = '25P02';
 const idleInTransactionTimeout = '25P03';
-/** Undefined table, function, schema or column, insufficient privilege: nothing that waiting would change. */
+/** Undefined table, function, schema or column, and insufficient privilege: retries cannot help. */
 const setupStates = new Set(['42P01', '42883', '3F000', '42703', '42501']);
-/** Connection exceptions, and the server shutting down: what was asked last may have been done. */
+/** Connection exceptions and server shutdown: the last request may have been executed. */
 const connectionStates = /^(08|57P)/;
 const maxCauses = 10;
-/** Raised by the migration itself, with a message that says all. */
+/** Raised by the migration itself, with a complete message. */
 export const ownRefusal = 'SDUP1';
 
 /** The SQLSTATE of an error that the database itself sent. */
@@ -25,7 +25,7 @@ export function wantsRetry(error: unknown): boolean {
   return hasState(error, (state) => retryStates.has(state));
 }
 
-/** Whether the database ended the transaction because it had heard nothing of this process for too long. */
+/** Whether the database aborted the transaction for inactivity. */
 export function isLeaseLost(error: unknown): boolean {
   return hasState(error, (state) => state === idleInTransactionTimeout);
 }
@@ -50,7 +50,10 @@ export function isSetupProblem(error: unknown): boolean {
   return state !== null && setupStates.has(state);
 }
 
-/** Whether the database refused, so that nothing of the transaction is there. Otherwise nobody knows. */
+/**
+ * Whether the database rejected the request, so that nothing was committed. Otherwise the outcome
+ * is unknown.
+ */
 export function isRefusal(error: unknown): boolean {
   const state = sqlState(error);
   return state !== null && !connectionStates.test(state);

@@ -2,7 +2,10 @@ import { claimTypes } from './claim-function.ts';
 import { phaseOf, tablesInUse } from './generations.ts';
 import type { TableNames } from './names.ts';
 
-/** These run in the handler's transaction, whose search_path is the caller's own: others may have put their own operators there. */
+/**
+ * Schema-qualified, since these run under the caller's search_path, where other roles may have
+ * defined operators.
+ */
 const equals = 'OPERATOR(pg_catalog.=)';
 const differs = 'OPERATOR(pg_catalog.<>)';
 const less = 'OPERATOR(pg_catalog.<)';
@@ -14,7 +17,7 @@ function rowsOf(...arrays: readonly string[]): string {
 
 /** The statements of one epoch. */
 export interface ClaimStatements {
-  /** See `claim-function.ts` for its parameters and its answer. */
+  /** See `claim-function.ts` for its parameters and result. */
   readonly claim: string;
   /** The same with its arguments in the text. */
   claimOf(literals: readonly string[]): string;

@@ -17,7 +17,7 @@ import { IsolationLevelRequired } from './inner-transactions.ts';
 import { findLegacyKeys } from './legacy-keys.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
-import { promise, putInForce, readClocks } from './retention.ts';
+import { applyRetention, promise, readClocks } from './retention.ts';
 import { schemaSql, schemaVersion } from './schema.ts';
 import { checkSetup, notMigrated, selectInstallation, selectSetup, selectVersion } from './setup.ts';
 import { wantsRetry } from './sql-state.ts';
@@ -25,11 +25,23 @@ import { type ClaimStatements, claimStatements, type OffsetStatements, offsetSta
 import { explain, PostgresTransaction, StaleEpoch } from './transaction.ts';
 
 export interface PostgresStoreOptions {
-  /** `name` or `schema.name`: what the names of all tables begin with; the schema is `public` if it is not named. `sendonce_dedup` by default. */
+  /**
+   * The prefix of all table names, as `name` or `schema.name`. The schema defaults to `public`.
+   * @defaultValue `'sendonce_dedup'`
+   */
   readonly table?: string | undefined;
-  /** Of the handler's transaction. `read committed` by default; with the others, serialization failures run the handler again. A handler that asks for a stricter level runs again in a new transaction at that level. */
+  /**
+   * The isolation level of the handler's transaction. Above `read committed`, serialization
+   * failures run the handler again. A handler that requests a stricter level runs again in a new
+   * transaction at that level.
+   * @defaultValue `'read committed'`
+   */
   readonly isolationLevel?: IsolationLevel | undefined;
-  /** How often a transaction is begun, at most, when the database ends it by a deadlock or a serialization failure. 10 by default. */
+  /**
+   * The maximum number of attempts for a transaction that fails with a deadlock or a serialization
+   * failure.
+   * @defaultValue `10`
+   */
   readonly maxAttempts?: number | undefined;
 }
 
@@ -56,7 +68,7 @@ function epochOf(names: TableNames, epoch: number): EpochInUse {
   return { epoch, statements: claimStatements(names, epoch) };
 }
 
-/** The store on a {@link Database}, which is all that tells PostgreSQL and PGlite apart. */
+/** The store on a {@link Database}, which hides the differences between PostgreSQL and PGlite. */
 export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly kind = 'transaction';
   readonly checksOffsets = true;
@@ -65,7 +77,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly #isolationLevel: IsolationLevel;
   readonly #maxAttempts: number;
   readonly #offsetStatements: OffsetStatements;
-  /** The longest that a deduplicator of this process asked for; `null` before the first one did. */
+  /** The longest retention requested in this process; `null` before the first `open`. */
   #retentionMs: number | null = null;
   /** The last known; a transaction that finds another one begins again. */
   #epochInUse: EpochInUse;
@@ -113,7 +125,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
       const warnings = checkSetup(row, this.#names);
       this.#moveTo(row!.epoch as number);
       await open.query(promise(this.#names, retentionMs, clocks), [], setupTimeoutMs);
-      await open.query(putInForce(this.#names, clocks), [], setupTimeoutMs);
+      await open.query(applyRetention(this.#names, clocks), [], setupTimeoutMs);
       this.#retentionMs = Math.max(this.#retentionMs ?? 0, retentionMs);
       return [...warnings, ...this.#database.warnings];
     });
@@ -131,12 +143,14 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     let level = this.#isolationLevel;
     for (let attempt = 1, staleEpochs = 0; ; ) {
       try {
-        return await this.#database.inTurn(() => this.#next(settings, attempt, level).run(work));
+        return await this.#database.withPoolSlot(() => this.#next(settings, attempt, level).run(work));
       } catch (error) {
         if (error instanceof StaleEpoch) {
           this.#moveTo(error.epoch);
           if (++staleEpochs < maxStaleEpochs) continue;
-          throw new StoreUnavailableError('the epoch of the tables changed again and again; nothing was committed');
+          throw new StoreUnavailableError(
+            "the key tables were rotated repeatedly during the transaction's attempts; nothing was committed",
+          );
         }
         if (
           error instanceof IsolationLevelRequired &&
@@ -151,7 +165,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
       }
       const backoffMs = Math.min(retryBackoffMs * 2 ** attempt, retryBackoffMaxMs);
       attempt++;
-      // Two that ended each other must not meet again.
+      // Jitter, so that two transactions that conflicted do not collide again.
       await delay(backoffMs * (0.5 + Math.random()));
     }
   }
@@ -159,7 +173,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   #next(settings: TransactionSettings, attempt: number, level: IsolationLevel): PostgresTransaction<Client> {
     const { epoch, statements } = this.#epochInUse;
     return new PostgresTransaction<Client>(
-      (first, answerMs) => this.#begin(settings, level, epoch, first, answerMs),
+      (first, responseTimeoutMs) => this.#begin(settings, level, epoch, first, responseTimeoutMs),
       attempt,
       settings,
       epoch,
@@ -177,7 +191,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     isolationLevel: IsolationLevel,
     epoch: number,
     first: string | null,
-    answerMs: number,
+    responseTimeoutMs: number,
   ): Promise<Begun<Client>> {
     const lock = `LOCK TABLE ${this.#names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
     try {
@@ -186,7 +200,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
         guarded: true,
         preamble: first === null ? lock : `${lock}; ${first}`,
         timeoutMs: storeTimeoutMs,
-        answerMs,
+        responseTimeoutMs,
         waitMs,
         leaseMs,
       });
@@ -216,7 +230,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     return maintain(this.#database, this.#names, this.#retentionMs);
   }
 
-  /** A transaction of the store's own, beside the messages. */
+  /** Runs one of the store's own transactions, separate from any message. */
   async #apart<T>(preamble: string, work: (begun: Begun<Client>) => Promise<T>): Promise<T> {
     let begun: Begun<Client> | null = null;
     try {

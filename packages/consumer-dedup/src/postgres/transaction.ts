@@ -35,8 +35,11 @@ export class StaleEpoch extends Error {
   }
 }
 
-/** Begins the transaction, with a statement that travels along, and gives the answer to that as the last of the preamble's. */
-export type Begin<Client> = (first: string | null, answerMs: number) => Promise<Begun<Client>>;
+/**
+ * Begins the transaction, optionally with a first statement in the same request, whose result comes
+ * last in the preamble's.
+ */
+export type Begin<Client> = (first: string | null, responseTimeoutMs: number) => Promise<Begun<Client>>;
 
 /** One of the store's transactions, in the tables of its epoch, whose lock it holds. Begins with the claim. */
 export class PostgresTransaction<Client> implements DedupTransaction<Client> {
@@ -93,7 +96,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
       if (isRefusal(cause))
         throw transactionEnded(`the database refused to commit: ${(cause as Error).message}`, cause);
       throw new StoreUnavailableError(
-        'the response to COMMIT was lost; process the message again: if it was committed, it is a duplicate then',
+        'the response to COMMIT was lost; process the message again: if it was committed, it is then reported as a duplicate',
         { commit: 'unknown', cause },
       );
     }
@@ -139,22 +142,28 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     if (taken === requests.length) return requests.map(() => 'fresh');
     const records = new Map((refused ?? []).map((one) => [one.key, recordOf(one)]));
     if (taken + records.size !== requests.length) {
-      throw new DedupError('a key was refused by a table that does not hold it; something else writes to the tables', {
-        code: 'STORE_CHANGED',
-      });
+      throw new DedupError(
+        'a key violated a unique index but was not found in that table; something else is writing to the deduplication tables',
+        {
+          code: 'STORE_CHANGED',
+        },
+      );
     }
     return requests.map(({ key }) => records.get(key.toString('hex')) ?? 'fresh');
   }
 
-  /** Few keys travel with the BEGIN, which spares a round trip; many go as parameters, which spares work. */
+  /**
+   * A few keys are sent with the BEGIN, which saves a round trip; many are sent as parameters,
+   * which saves CPU.
+   */
   async #claimRow(requests: readonly ClaimRequest[]): Promise<Row> {
     const { namespace, waitMs: mostMs, storeTimeoutMs } = this.#settings;
     // 0 would mean no limit.
     const waitMs = Math.max(1, mostMs);
     const literals = claimLiterals(this.#epoch, waitMs, namespace, requests);
     const first = literals === null ? null : this.#statements.claimOf(literals);
-    const answerMs = first === null ? storeTimeoutMs : storeTimeoutMs + waitMs;
-    const { open, preamble } = await this.#begin(first, answerMs);
+    const responseTimeoutMs = first === null ? storeTimeoutMs : storeTimeoutMs + waitMs;
+    const { open, preamble } = await this.#begin(first, responseTimeoutMs);
     this.#begun = open;
     if (first !== null) return preamble.at(-1)![0]!;
     const parameters = [
@@ -166,7 +175,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
       ArrayParameter.text(requests.map(({ source }) => source.topic)),
       ArrayParameter.int4(requests.map(({ source }) => source.partition)),
       ArrayParameter.int8(requests.map(({ source }) => source.offset)),
-      // Where there are none, not even an array of nothing: it costs as much as one of something.
+      // An array of nulls would cost as much as one of notes.
       requests.some(({ note }) => note !== null) ? ArrayParameter.text(requests.map(({ note }) => note)) : null,
     ];
     return (await this.#send(this.#statements.claim, parameters, storeTimeoutMs + waitMs))[0]!;
@@ -174,7 +183,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
 
   #opened(): OpenTransaction<Client> {
     if (this.#begun !== null) return this.#begun;
-    throw new DedupError('the transaction begins with the claim, which comes first', { code: 'INTERNAL' });
+    throw new DedupError('the transaction was used before its claim, which begins it', { code: 'INTERNAL' });
   }
 
   async forget(keys: readonly Buffer[]): Promise<void> {
@@ -242,7 +251,10 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 }
 
-/** Turns what a statement of the store's own failed with into this package's errors; what asks for a retry stays as it is. */
+/**
+ * Maps errors of the store's own statements to this package's errors. Retriable database errors
+ * pass unchanged.
+ */
 export function explain(cause: unknown): unknown {
   if (cause instanceof DedupError || wantsRetry(cause)) return cause;
   if (isLeaseLost(cause)) return leaseLost(cause);
@@ -252,20 +264,20 @@ export function explain(cause: unknown): unknown {
   if (sqlState(cause) === ownRefusal) return new StoreSetupError((cause as Error).message, { cause });
   if (isSetupProblem(cause)) {
     return new StoreSetupError(
-      `the tables are not as they should be: ${(cause as Error).message}; run ensureSchema() or the migration, as a user who may use them`,
+      `the deduplication tables are missing, outdated or inaccessible: ${(cause as Error).message}; run ensureSchema() or the migration, as a user with access to them`,
       { cause },
     );
   }
   const state = sqlState(cause);
   if (state === transactionAborted) return transactionEnded(endedEarly, cause);
   return new StoreUnavailableError(
-    `the database ${state === null ? `can’t be reached${networkCode(cause)}` : `refused (SQLSTATE ${state})`}; nothing was committed`,
+    `the database ${state === null ? `is unreachable${networkCode(cause)}` : `rejected the request (SQLSTATE ${state})`}; nothing was committed`,
     { cause },
   );
 }
 
 const endedEarly =
-  'the transaction had ended before the handler did, most likely because a statement failed and the handler caught its error; nothing was committed. Pass the error on, or run that statement in an inner transaction';
+  'the transaction ended before the handler did, most likely because a statement failed and the handler caught its error; nothing was committed. Rethrow the error, or run that statement in an inner transaction';
 
 function transactionEnded(message: string, cause?: unknown): DedupError {
   return new DedupError(message, { code: 'TRANSACTION_ENDED', cause });
@@ -273,7 +285,7 @@ function transactionEnded(message: string, cause?: unknown): DedupError {
 
 function leaseLost(cause: unknown): LeaseLostError {
   return new LeaseLostError(
-    'the database had heard nothing of this process for leaseMs, so it ended the transaction and gave the claim back; nothing was committed. Something kept the event loop from turning, or the connection from carrying',
+    'the transaction was idle for leaseMs, so the database aborted it and released the claim; nothing was committed. Check for a blocked event loop or a network outage',
     { cause },
   );
 }

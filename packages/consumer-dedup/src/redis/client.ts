@@ -7,7 +7,7 @@ export interface RedisNode {
   call(command: string, ...args: RedisArgument[]): Promise<unknown>;
 }
 
-/** The part of ioredis's `Redis` and `Cluster` that is used. A `Redis` may have found its server by Sentinel. */
+/** The part of ioredis's `Redis` (with or without Sentinel) and `Cluster` that is used. */
 export interface RedisClient extends RedisNode {
   callBuffer(command: string, ...args: RedisArgument[]): Promise<unknown>;
   readonly isCluster: boolean;
@@ -19,12 +19,15 @@ export interface RedisClient extends RedisNode {
   nodes?(role: 'master'): readonly RedisNode[];
 }
 
-/** What the names of a namespace's keys begin with. A namespace has no NUL, so no two pairs of namespace and key share a name. */
+/**
+ * The prefix of a namespace's keys. A namespace has no NUL, so no two pairs of namespace and key
+ * share a name.
+ */
 export function keyHead(prefix: string, namespace: string): string {
   return `${prefix}${namespace}\0`;
 }
 
-/** What all other names begin with. A namespace is not empty, so no key has such a name. */
+/** The prefix of all other names. A namespace is never empty, so no key has it. */
 export function leaseHead(prefix: string): string {
   return `${prefix}\0`;
 }
@@ -57,7 +60,7 @@ export async function ignoredKeyPrefix(client: RedisClient): Promise<boolean> {
   return (await client.call('EVAL', 'return KEYS[1]', 1, 'probe')) === 'probe';
 }
 
-/** Runs a script by its hash, and sends it whole to a server that does not know it yet: new, restarted or flushed. */
+/** Runs a script by its hash, and sends its source if the server does not have it cached. */
 export async function runScript(
   client: RedisClient,
   { source, sha }: Script,

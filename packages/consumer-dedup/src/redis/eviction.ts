@@ -2,8 +2,8 @@ import { StoreSetupError } from '../model/errors.ts';
 import type { RedisNode } from './client.ts';
 
 /**
- * Refuses servers that may drop keys to make room: their duplicates would pass (R8). `INFO` tells the policy also where a
- * hosting service has disabled `CONFIG`.
+ * Rejects servers that may evict keys, which would let duplicates through (R8). `INFO` reports the
+ * policy even where a hosting service has disabled `CONFIG`.
  */
 export async function refuseEviction(nodes: readonly RedisNode[]): Promise<void> {
   for (const node of nodes) {
@@ -12,8 +12,8 @@ export async function refuseEviction(nodes: readonly RedisNode[]): Promise<void>
     if (policy === 'noeviction') continue;
     throw new StoreSetupError(
       policy === undefined
-        ? "Redis does not tell its maxmemory-policy (INFO memory), so it can't be known whether it drops keys; allow that command, or set allowEviction: true to go on without knowing"
-        : `Redis has maxmemory-policy ${policy}: under memory pressure it drops keys, and their duplicates pass. Set the policy to noeviction, or allowEviction: true to accept that`,
+        ? 'Redis does not report its maxmemory-policy (INFO memory), so it may evict keys; allow that command, or set allowEviction: true to skip this check'
+        : `Redis has maxmemory-policy ${policy}: under memory pressure it evicts keys, and their duplicates are processed again. Set the policy to noeviction, or set allowEviction: true to accept that`,
     );
   }
 }

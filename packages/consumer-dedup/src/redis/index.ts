@@ -7,24 +7,36 @@ import { warn } from '../model/logger.ts';
 import { flag, flagOrAuto, strayCharacterWarning } from '../model/option-values.ts';
 import type { ClaimRequest, LeaseStore, LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import { ignoredKeyPrefix, type RedisClient, withoutKeyPrefix } from './client.ts';
+import { withoutCommand } from './client-errors.ts';
 import { refuseEviction } from './eviction.ts';
 import { RedisLeases } from './leases.ts';
 import { LegacyKeys } from './legacy-keys.ts';
-import { withoutCommand } from './refusal.ts';
 
 export type { RedisArgument, RedisClient, RedisNode } from './client.ts';
 
 export interface RedisStoreOptions {
-  /** ioredis's `Redis` (with or without Sentinel) or `Cluster`, version 5 or later, without `enableAutoPipelining`; stays the caller's to close. */
+  /**
+   * An ioredis `Redis` (with or without Sentinel) or `Cluster`, version 5 or later, without
+   * `enableAutoPipelining`. The caller must close it.
+   */
   readonly client: RedisClient;
-  /** What all keys begin with, after ioredis's own `keyPrefix`. `sendonce:` by default. */
+  /**
+   * The prefix of all keys, after ioredis's own `keyPrefix`.
+   * @defaultValue `'sendonce:'`
+   */
   readonly prefix?: string | undefined;
-  /** Accept a server whose `maxmemory-policy` drops keys under memory pressure, whose duplicates then pass. False by default. */
+  /**
+   * Accepts a server whose `maxmemory-policy` evicts keys under memory pressure, which lets their
+   * duplicates through.
+   * @defaultValue `false`
+   */
   readonly allowEviction?: boolean | undefined;
   /**
-   * With ioredis before 5.9, earlier releases stored keys without the client's `keyPrefix`. `'auto'`, the default: while there are such keys, one
-   * counts for a message with the same key and payload. `true`: always, and keys are also written there, for consumers that still run such a
-   * release. `false`: they belong to another application.
+   * With ioredis before 5.9, earlier releases stored keys without the client's `keyPrefix`.
+   * `'auto'`: while there are such keys, one counts for a message with the same key and payload.
+   * `true`: always, and keys are also written there, for consumers that still run such a release.
+   * `false`: they belong to another application.
+   * @defaultValue `'auto'`
    */
   readonly unprefixedKeys?: boolean | 'auto' | undefined;
 }
@@ -32,8 +44,9 @@ export interface RedisStoreOptions {
 const defaultPrefix = 'sendonce:';
 
 /**
- * Keys in Redis 5 or later, or a server that speaks its protocol and has its scripts. The claim and the effect are
- * separate steps: see the crash table in docs/deduplication.md for the window that remains.
+ * Stores keys in Redis 5 or later, or a compatible server with Lua scripting. The claim and the
+ * effect are separate steps: see the crash table in docs/deduplication.md for the remaining
+ * duplicate window.
  */
 export function redisStore(options: RedisStoreOptions): LeaseStore {
   checkOptions(options, ['client', 'prefix', 'allowEviction', 'unprefixedKeys']);
@@ -42,9 +55,9 @@ export function redisStore(options: RedisStoreOptions): LeaseStore {
     throw new DedupConfigError("client: must be ioredis's Redis or Cluster", ['client']);
   }
   if (client.options?.enableAutoPipelining === true) {
-    // ioredis then leaves the name of a command out that is sent by `call`.
+    // ioredis then omits the name of a command sent with `call`.
     throw new DedupConfigError(
-      'client: has enableAutoPipelining, with which ioredis garbles commands; give the store a client without it, it sends what belongs together at once',
+      'client: has enableAutoPipelining, with which ioredis corrupts commands; use a client without it, since the store batches its own requests',
       ['client'],
     );
   }

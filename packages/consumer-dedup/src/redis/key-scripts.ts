@@ -16,10 +16,11 @@ import { lineFunctions, script } from './script.ts';
  */
 
 /**
- * ARGV ends with the latest time that it can be, going by the asker's clock: other leases end by it (see `server-clock.ts`).
+ * ARGV ends with the caller's upper bound on the time, by which other leases expire (see
+ * `server-clock.ts`).
  *
- * A claim of a key that has a value: the value if it is done or shared, `H` and the rest of the lease, or `L` and the new claim with
- * `T` for one that took over.
+ * Claims a key that has a value. Returns the value if it is done or shared, `H` and the remaining
+ * lease time, or `L` and the new claim, with `T` for a takeover.
  */
 const claimAgain = `
 local micros, now_ms = now()
@@ -44,13 +45,13 @@ end
 `;
 
 /**
- * KEYS: the keys, then the shared lease's if they are to share one. ARGV: lease ms, retention ms, the id of the shared lease or nothing,
- * then the messages of the keys, all in one. Answers with the claim of all keys that nobody had yet, then with index and answer of each
- * other key.
+ * KEYS: the keys, then the shared lease's key if they share one. ARGV: lease ms, retention ms, the
+ * shared lease's ID or nothing, then the keys' messages, concatenated. Returns the claim of all new
+ * keys, then the index and response of each other key.
  *
- * What keys that share a lease have in common is written once, and so is that they are done; a key's own value is short enough for Redis
- * to keep it in one piece with its object. So they are kept for a lease longer than their retention: long enough wherever in the lease
- * they are done.
+ * Keys that share a lease have their common data, and their completion, written once. Each key's
+ * own value is short enough for Redis to embed it in its object. They are kept for one lease longer
+ * than their retention, which suffices whenever in the lease they are completed.
  */
 export const claimScript = script(
   claimAgain,
@@ -86,9 +87,9 @@ return answers
 );
 
 /**
- * Claims keys that their shared lease has let go. ARGV: lease ms, retention ms, then for each key the value that was let go, the fence of
- * that claim, `T` if its lease had ended, and the message. Answers as a claim of a key that has a value; a key that is shared again by
- * then is held.
+ * Claims keys that their shared lease has given up. ARGV: lease ms, retention ms, then for each key
+ * its old value, that claim's fence, `T` if its lease had expired, and the message. Returns the
+ * same as a claim of a key with a value; a key that is shared again by then counts as held.
  */
 export const claimLetGo = script(
   claimAgain,
@@ -108,7 +109,10 @@ return answers
 `,
 );
 
-/** Acts on each key that is held under its fence, the first of which is at a place of ARGV, and answers 1 for those, 0 for others. */
+/**
+ * Acts on each key that is held under its fence; the fences start at index `first_fence` of ARGV.
+ * Returns 1 for those keys and 0 for others.
+ */
 const eachHeld = `
 local function each_held(first_fence, act)
   local answers = {}

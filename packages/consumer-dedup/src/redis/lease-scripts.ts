@@ -1,15 +1,17 @@
 import { keysPerCallMax, lineFunctions, type Script, script } from './script.ts';
 
 /**
- * A shared lease is one string: `L`, how many keys its claim had (a byte), three doubles (fence, end of the lease in ms, time of the
- * claim in ms), a state byte for each key, their messages, each with its line feed, and the lease's length in ms as digits.
+ * A shared lease is one string: `L`, the number of keys in its claim (a byte), three doubles
+ * (fence, lease expiry in ms, claim time in ms), a state byte for each key, their messages, each
+ * with its line feed, and the lease's length in ms as digits.
  *
- *     H  held      F  free again: released      D  done      -  was not claimed by it
- *     O  done, and the key's own value says so, with its result if one was kept
- *     h, f  was held until the lease ended, or free, and is let go: whoever claims the key now has it
+ *     H  held      F  free again: released      D  done      -  not claimed by this lease
+ *     O  done, as recorded in the key's own value, with its result if one was kept
+ *     h, f  expired or released, and given up: the next claim of the key gets it
  *
- * All states change here, and a key's value is replaced only once it is let go. So whoever completes and whoever takes over never both
- * succeed, though one of them looks at the lease alone, and no script needs a lease and a key of another slot of a Cluster.
+ * All state changes happen here, and a key's value is replaced only after it is given up. So a
+ * completion and a takeover never both succeed, although one of them reads only the lease, and no
+ * script needs a lease and a key from different Cluster slots.
  */
 const sharedFunctions = `
 local STATES_AT, MOST_KEYS = 26, ${keysPerCallMax}
@@ -58,15 +60,17 @@ end
 const sharedScript = (body: string): Script => script(lineFunctions, sharedFunctions, body);
 
 /**
- * KEYS begins with the lease's; ARGV with its fence and a byte for each index that is meant. Answers with `1` or `0` for each. Those that
- * only change states are also told whether each of its keys is meant, once.
+ * KEYS begins with the lease's key; ARGV with its fence and one byte per key index. Returns `1` or
+ * `0` for each. Scripts that only change states also get whether the indexes cover every key
+ * exactly once.
  */
 export const sharedLease = {
   /**
-   * What became of keys, and lets them go if they are claimable. ARGV: a byte for each index, the asker's own lease ms, and the
-   * latest time that it can be, as for a claim. Answers with a byte for each: `D` done,
-   * `H` held, `O` done as its own value says by now, `T` let go after its lease had ended, `F` let go after it was released; then with the
-   * rest of the lease, its fence and the time of its claim as doubles, and with the messages of those that are `D`.
+   * Reads the states of keys, and gives up those that are claimable. ARGV: one byte per index, the
+   * caller's lease ms, and the upper bound on the time, as for a claim. Returns one byte for each:
+   * `D` done, `H` held, `O` done as recorded in its own value, `T` given up after its lease
+   * expired, `F` given up after a release. Then the remaining lease time, the fence and the claim
+   * time as doubles, and the messages of the `D` keys.
    */
   look: sharedScript(`
 local lease = lease_of(KEYS[1], nil)
@@ -101,7 +105,7 @@ if changed then write_states(KEYS[1], states) end
 local rest_ms = math.max(0, lease.ends_ms - believed_ms)
 return { table.concat(answers), struct.pack('>ddd', rest_ms, lease.fence, lease.claimed_ms), table.concat(of_done) }
 `),
-  /** Answers with nothing if the lease has ended: then `completeEach` must see to the retention, too. */
+  /** Returns nil if the lease has expired: `completeEach` must then extend the retention too. */
   complete: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])
 if lease and lease.ends_ms <= now_ms then return false end
@@ -110,8 +114,9 @@ return change(lease, HELD, DONE)
   /** The lease stays, so that the next claim's fence and attempt go on from it. */
   release: sharedScript('return change(lease_of(KEYS[1], ARGV[1]), HELD, FREE)'),
   /**
-   * KEYS: also all keys of the lease. ARGV: the fence, lease ms, how long the keys are kept from now, and the lease's id. A key that is gone
-   * is let go, also when another claim has it by then, whose retention is its own.
+   * KEYS: also all keys of the lease. ARGV: the fence, lease ms, how long the keys are kept from
+   * now, and the lease's ID. A key that is missing is given up, even if another claim has it by
+   * then, whose retention is left alone.
    */
   renew: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])
@@ -135,8 +140,9 @@ redis.call('PEXPIRE', KEYS[1], tonumber(ARGV[3]) + 1000)
 return table.concat(answers)
 `),
   /**
-   * Writes to each key that it is done, as if it had been claimed alone: for those with a result, and those whose lease has ended. KEYS: also
-   * the keys. ARGV: also retention ms, the lease's id, and the result of each, with `-` before it or empty for none.
+   * Marks each key as done in its own value, as if it had been claimed alone: for keys with a
+   * result, and those whose lease has expired. KEYS: also the keys. ARGV: also retention ms, the
+   * lease's ID, and each result, prefixed with `-`, or empty for none.
    */
   completeEach: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])

@@ -1,14 +1,14 @@
 import { isAscii } from 'node:buffer';
 import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer } from '../model/store.ts';
 import { keyHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
+import { withoutCommand } from './client-errors.ts';
 import { claimLetGo, claimScript, completeScript, releaseScript, renewScript } from './key-scripts.ts';
-import { withoutCommand } from './refusal.ts';
 import { keysPerCallMax, lengthDigits, type Script } from './script.ts';
 import { ServerClock } from './server-clock.ts';
 import { type LetGo, newLeaseId, SharedKey, type SharedLease, SharedLeases } from './shared-leases.ts';
-import { decodeAnswer, decodeClaim, encodeMessage, encodeResult, type SharedAnswer } from './value.ts';
+import { decodeClaim, decodeResponse, encodeMessage, encodeResult, type SharedResponse } from './value.ts';
 
-type Answer = DoneAnswer | LeasedAnswer | HeldAnswer;
+type ClaimResponse = DoneAnswer | LeasedAnswer | HeldAnswer;
 type Times = { readonly leaseMs: number; readonly retentionMs: number };
 type Completed = Lease & { readonly result: string | null };
 
@@ -16,7 +16,7 @@ type Completed = Lease & { readonly result: string | null };
 export class RedisLeases {
   readonly #client: RedisClient;
   readonly #prefix: string;
-  /** In a Cluster the keys of one script must lie in one slot, and different keys hardly ever do. */
+  /** In a Cluster a script's keys must share a hash slot, which different keys almost never do. */
   readonly #keysPerCall: number;
   readonly #shared: SharedLeases;
   readonly #clock = new ServerClock();
@@ -28,14 +28,14 @@ export class RedisLeases {
     this.#shared = new SharedLeases(prefix, this.#script);
   }
 
-  async claim(namespace: string, requests: readonly ClaimRequest[], times: Times): Promise<readonly Answer[]> {
-    // One part is named and written after the other, so that the server works on the first meanwhile.
+  async claim(namespace: string, requests: readonly ClaimRequest[], times: Times): Promise<readonly ClaimResponse[]> {
+    // Each chunk is sent as soon as it is encoded, so that the server can start on the first.
     const claiming = this.#inCalls(requests, (part) =>
       this.#claimTogether(this.#namesOf(namespace, part), part, times),
     );
-    const answers = (await claiming).flat();
-    // Most keys are new, and have their answer by now.
-    return answers.every(isFinal) ? answers : this.#lookAtLeases(namespace, requests, answers, times);
+    const responses = (await claiming).flat();
+    // Most keys are new, and need no further request.
+    return responses.every(isFinal) ? responses : this.#resolveShared(namespace, requests, responses, times);
   }
 
   renew(namespace: string, leases: readonly Lease[], leaseMs: number): Promise<readonly boolean[]> {
@@ -84,7 +84,7 @@ export class RedisLeases {
     names: readonly RedisArgument[],
     requests: readonly ClaimRequest[],
     { leaseMs, retentionMs }: Times,
-  ): Promise<(Answer | SharedAnswer)[]> {
+  ): Promise<(ClaimResponse | SharedResponse)[]> {
     const id = names.length === 1 ? '' : newLeaseId();
     let messages = '';
     for (const request of requests) messages += encodeMessage(request);
@@ -94,40 +94,43 @@ export class RedisLeases {
     const reply = await this.#script(claimScript, keys, [lengthDigits(leaseMs), retentionMs, id, messages, latestMs]);
     const [claim, ...others] = reply as [Buffer, ...Integer[]];
     const fresh = decodeClaim(claim);
-    this.#clock.heard(fresh.claimedAtMs, sentMs, leaseMs);
+    this.#clock.observe(fresh.claimedAtMs, sentMs, leaseMs);
     const lease = { id, fence: fresh.fence, keyNames: names, keptMs: leaseMs + retentionMs };
     const { state, fence, attempt, claimedAtMs, takeover } = fresh;
-    const answers: (Answer | SharedAnswer)[] = names.map((_, index) =>
+    const responses: (ClaimResponse | SharedResponse)[] = names.map((_, index) =>
       id === '' ? fresh : { state, fence, attempt, claimedAtMs, takeover, handle: new SharedKey(lease, index) },
     );
     for (let at = 0; at < others.length; at += 2) {
-      answers[integerOf(others[at]!) - 1] = decodeAnswer(others[at + 1] as Buffer);
+      responses[integerOf(others[at]!) - 1] = decodeResponse(others[at + 1] as Buffer);
     }
-    return answers;
+    return responses;
   }
 
-  /** Keys that were claimed with others: done or held, as their leases say, or claimable. */
-  async #lookAtLeases(
+  /**
+   * Resolves keys that were claimed under a shared lease, which says whether each is done, held or
+   * claimable.
+   */
+  async #resolveShared(
     namespace: string,
     requests: readonly ClaimRequest[],
-    claimed: readonly (Answer | SharedAnswer)[],
+    claimed: readonly (ClaimResponse | SharedResponse)[],
     { leaseMs, retentionMs }: Times,
-  ): Promise<Answer[]> {
-    const answers: (Answer | SharedAnswer | LetGo)[] = [...claimed];
-    const byLease = new Map<string, { place: number; answer: SharedAnswer }[]>();
-    for (const [place, answer] of claimed.entries()) {
-      if (answer.state === 'shared') pushTo(byLease, answer.leaseId, { place, answer });
+  ): Promise<ClaimResponse[]> {
+    const responses: (ClaimResponse | SharedResponse | LetGo)[] = [...claimed];
+    const byLease = new Map<string, { place: number; response: SharedResponse }[]>();
+    for (const [place, response] of claimed.entries()) {
+      if (response.state === 'shared') pushTo(byLease, response.leaseId, { place, response });
     }
     const looking = Array.from(byLease.values(), async (keys) => {
       const looked = await this.#shared.look(
-        keys.map(({ answer }) => answer),
+        keys.map(({ response }) => response),
         leaseMs,
         this.#clock.latestMs(performance.now()),
       );
-      for (const [at, { place }] of keys.entries()) answers[place] = looked[at]!;
+      for (const [at, { place }] of keys.entries()) responses[place] = looked[at]!;
     });
     await all(looking);
-    const letGo = answers.flatMap((answer, place) => (answer.state === 'let-go' ? [{ place, ...answer }] : []));
+    const letGo = responses.flatMap((response, place) => (response.state === 'let-go' ? [{ place, ...response }] : []));
     await this.#inCalls(letGo, async (part) => {
       const args: RedisArgument[] = [lengthDigits(leaseMs), retentionMs];
       for (const { place, value, fence, takeover } of part) {
@@ -139,18 +142,21 @@ export class RedisLeases {
         part.map(({ place }) => requests[place]!),
       );
       const replies = (await this.#script(claimLetGo, keys, args)) as Buffer[];
-      for (const [at, { place }] of part.entries()) answers[place] = decodeAnswer(replies[at]!);
+      for (const [at, { place }] of part.entries()) responses[place] = decodeResponse(replies[at]!);
     });
-    return answers as Answer[];
+    return responses as ClaimResponse[];
   }
 
-  /** Those that share a lease in one call for each lease, those that were claimed alone in few calls; the answers in order. */
+  /**
+   * One call per shared lease, and batched calls for keys that were claimed alone. Results are in
+   * input order.
+   */
   async #divided<L extends Lease>(
     leases: readonly L[],
-    askShared: (keys: readonly SharedKey[], own: readonly L[]) => Promise<readonly boolean[]>,
-    askAlone: (alone: readonly L[]) => Promise<unknown>,
+    requestShared: (keys: readonly SharedKey[], own: readonly L[]) => Promise<readonly boolean[]>,
+    requestAlone: (alone: readonly L[]) => Promise<unknown>,
   ): Promise<readonly boolean[]> {
-    const answers: boolean[] = new Array(leases.length).fill(false);
+    const responses: boolean[] = new Array(leases.length).fill(false);
     const alone: { place: number; lease: L }[] = [];
     const byLease = new Map<SharedLease, { places: number[]; keys: SharedKey[]; own: L[] }>();
     for (const [place, lease] of leases.entries()) {
@@ -168,19 +174,19 @@ export class RedisLeases {
       shared.keys.push(key);
       shared.own.push(lease);
     }
-    const askingShared = Array.from(byLease.values(), async ({ places, keys, own }) => {
-      const told = await askShared(keys, own);
-      for (const [at, place] of places.entries()) answers[place] = told[at]!;
+    const sharedRequests = Array.from(byLease.values(), async ({ places, keys, own }) => {
+      const results = await requestShared(keys, own);
+      for (const [at, place] of places.entries()) responses[place] = results[at]!;
     });
-    const askingAlone = this.#inCalls(alone, async (part) => {
-      const told = (await askAlone(part.map(({ lease }) => lease))) as Integer[];
-      for (const [at, { place }] of part.entries()) answers[place] = integerOf(told[at]!) === 1;
+    const aloneRequests = this.#inCalls(alone, async (part) => {
+      const results = (await requestAlone(part.map(({ lease }) => lease))) as Integer[];
+      for (const [at, { place }] of part.entries()) responses[place] = integerOf(results[at]!) === 1;
     });
-    await all<unknown>([...askingShared, askingAlone]);
-    return answers;
+    await all<unknown>([...sharedRequests, aloneRequests]);
+    return responses;
   }
 
-  /** In parts as large as one call may be, all of which leave at once. */
+  /** Splits items into chunks of the maximum call size, and sends them concurrently. */
   #inCalls<T, R>(items: readonly T[], call: (part: readonly T[]) => Promise<R>): Promise<R[]> {
     const calls: Promise<R>[] = [];
     for (let from = 0; from < items.length; from += this.#keysPerCall) {
@@ -220,8 +226,8 @@ function pushTo<K, V>(lists: Map<K, V[]>, key: K, value: V): void {
   else list.push(value);
 }
 
-function isFinal(answer: Answer | SharedAnswer): answer is Answer {
-  return answer.state !== 'shared';
+function isFinal(response: ClaimResponse | SharedResponse): response is ClaimResponse {
+  return response.state !== 'shared';
 }
 
 /** ioredis writes a command that is all text several times as fast as one with bytes in it. */
@@ -229,7 +235,7 @@ function nameOf(head: string, key: Buffer): RedisArgument {
   return isAscii(key) ? head + key.toString('latin1') : Buffer.concat([Buffer.from(head), key]);
 }
 
-/** Each call is waited for, so that none goes on behind an error already reported. */
+/** Waits for every call, so that none is still running after an error is reported. */
 async function all<T>(calls: readonly Promise<T>[]): Promise<T[]> {
   const settled = await Promise.allSettled(calls);
   return settled.map((result) => {

@@ -1,6 +1,9 @@
 import { createHash } from 'node:crypto';
 
-/** Keys of one script call: enough to spare round trips, few enough that other clients wait for less than a millisecond. */
+/**
+ * Keys per script call: enough to save round trips, few enough that other clients wait less than a
+ * millisecond.
+ */
 export const keysPerCallMax = 100;
 
 export interface Script {
@@ -8,7 +11,7 @@ export interface Script {
   readonly sha: string;
 }
 
-/** As many as the longest lease needs: a value's last bytes can be replaced then. */
+/** A fixed width that fits the longest lease, so that it can be overwritten in place. */
 const digitsOfLength = 10;
 
 /** The length of a lease as scripts take it. */
@@ -22,7 +25,7 @@ export function script(...parts: readonly string[]): Script {
   return { source, sha: createHash('sha1').update(source).digest('hex') };
 }
 
-/** What the first bytes of a key's value say, values as they are written (see `key-scripts.ts`), and Redis's time. */
+/** Lua helpers that read and build key values (see `key-scripts.ts`) and get Redis's time. */
 const headerFunctions = `
 local HEADER_BYTES = 33
 local function header(key)
@@ -61,7 +64,7 @@ local function now()
 end
 `;
 
-/** Messages that follow on one another, each with its line feed. */
+/** Splits concatenated messages, each of which ends in a line feed. */
 export const lineFunctions = `
 local function lines_of(text)
   local lines = {}

@@ -6,18 +6,18 @@ const windowMs = 1_000;
 const aheadMs = 5_000_000;
 
 describe('D4: how late it can be by Redis’s clock', () => {
-  it('is anything before it was heard, and then what it says, however long answers take', () => {
+  it('is unbounded before the first response, and then follows the server, whatever the latency', () => {
     const clock = new ServerClock();
     expect(clock.latestMs(0)).toBe(Number.MAX_SAFE_INTEGER);
     // Asked at 100, read at 400; asked at 500, read at 510.
-    clock.heard(aheadMs + 400, 100, windowMs);
-    clock.heard(aheadMs + 510, 500, windowMs);
+    clock.observe(aheadMs + 400, 100, windowMs);
+    clock.observe(aheadMs + 510, 500, windowMs);
     expect(clock.latestMs(600)).toBe(aheadMs + 610);
   });
 
   it('does not leap ahead with it, but follows when it stays there, and goes back at once', () => {
     const clock = new ServerClock();
-    const hear = (nowMs: number, leapMs: number) => clock.heard(aheadMs + nowMs + leapMs, nowMs, windowMs);
+    const hear = (nowMs: number, leapMs: number) => clock.observe(aheadMs + nowMs + leapMs, nowMs, windowMs);
     hear(0, 0);
     hear(900, 3_600_000);
     hear(1_800, 3_600_000);

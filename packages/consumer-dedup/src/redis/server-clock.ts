@@ -2,19 +2,21 @@
 const neverMs = Number.MAX_SAFE_INTEGER;
 
 /**
- * How late it can be by Redis's clock, going by what it said before and by our own clock since, which nobody sets. Somebody else's lease has
- * ended when both clocks say so: one that leaps ahead, or that of a replica that takes over, would end all leases at once.
+ * An upper bound on Redis's time, from its earlier responses and our monotonic clock. Another
+ * consumer's lease has expired only when both clocks agree: otherwise a forward jump, or a failover
+ * to a replica with a fast clock, would expire all leases at once.
  *
- * A clock that stays ahead is believed after one to two `windowMs`. One that goes back is believed at once, and so is the first answer.
+ * A clock that stays ahead is trusted after one to two `windowMs`. A backward jump, like the first
+ * response, is trusted at once.
  */
 export class ServerClock {
-  /** By how much Redis's clock was ahead of ours, at least, in this window and in the one before. */
+  /** The smallest lead of Redis's clock over ours, in this window and the previous one. */
   #aheadMs = Number.POSITIVE_INFINITY;
   #aheadBeforeMs = Number.POSITIVE_INFINITY;
   #windowFromMs = Number.NEGATIVE_INFINITY;
 
-  /** Redis said `serverMs` after we had asked, at `sentMs` of our clock. */
-  heard(serverMs: number, sentMs: number, windowMs: number): void {
+  /** Records Redis's time `serverMs`, from a request sent at `sentMs` by our clock. */
+  observe(serverMs: number, sentMs: number, windowMs: number): void {
     if (sentMs - this.#windowFromMs >= windowMs) {
       this.#aheadBeforeMs = this.#aheadMs;
       this.#aheadMs = Number.POSITIVE_INFINITY;

@@ -3,9 +3,12 @@ import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
 import { leaseHead, type RedisArgument } from './client.ts';
 import { sharedLease } from './lease-scripts.ts';
 import { lengthDigits, type Script } from './script.ts';
-import { decodeMessages, encodeResult, idBytes, type SharedAnswer } from './value.ts';
+import { decodeMessages, encodeResult, idBytes, type SharedResponse } from './value.ts';
 
-/** One lease for the keys that were claimed together: what happens to all of them is one write. See `lease-scripts.ts`. */
+/**
+ * One lease for keys that were claimed together, so that one write changes them all. See
+ * `lease-scripts.ts`.
+ */
 export interface SharedLease {
   readonly id: string;
   readonly fence: number;
@@ -25,12 +28,15 @@ export class SharedKey {
   }
 }
 
-/** The key is to be asked again: it was let go, and `value` still stands in it unless somebody was faster; or it holds another one by now. */
+/**
+ * The key must be claimed again. Its shared lease has given it up, and it still holds `value`
+ * unless another consumer was faster or it has been overwritten.
+ */
 export interface LetGo {
   readonly state: 'let-go';
-  /** Empty when it is not there any more. */
+  /** Empty if the key is known to have been overwritten. */
   readonly value: Buffer;
-  /** Of the claim before, 0 if the lease is gone. */
+  /** The previous claim's fence; 0 if the lease is gone. */
   readonly fence: number;
   readonly takeover: boolean;
 }
@@ -47,7 +53,7 @@ const randomBytesPerId = (idBytes * 6) >> 3;
 const idsPerDraw = 64;
 let drawn = Buffer.alloc(0);
 
-/** A call for random bytes takes as long as claiming a key, so one is made for many ids. */
+/** Drawing random bytes takes as long as claiming a key, so one draw serves many IDs. */
 export function newLeaseId(): string {
   if (drawn.length === 0) drawn = randomBytes(randomBytesPerId * idsPerDraw);
   const id = drawn.toString('base64url', 0, randomBytesPerId);
@@ -69,9 +75,12 @@ export class SharedLeases {
     return this.#prefix + id;
   }
 
-  /** What became of keys of one lease. Those that may be claimed are let go: none but {@link LetGo}'s finder can have them. */
+  /**
+   * Reads the states of one lease's keys. Claimable ones are given up, so that they can be claimed
+   * through {@link LetGo}.
+   */
   async look(
-    keys: readonly SharedAnswer[],
+    keys: readonly SharedResponse[],
     ownLeaseMs: number,
     latestMs: number,
   ): Promise<(DoneAnswer | HeldAnswer | LetGo)[]> {
@@ -90,7 +99,7 @@ export class SharedLeases {
       const state = String.fromCharCode(states[place]!);
       if (state === 'D') return { state: 'done', record: records.next().value! };
       if (state === 'H') return { state: 'held', remainingMs };
-      // Completed between our look at the key and that at its lease.
+      // Completed between the read of the key and the read of its lease.
       if (state === 'O') return { state: 'let-go', value: Buffer.alloc(0), fence: 0, takeover: false };
       return { state: 'let-go', value, fence, takeover: state === 'T' };
     });
@@ -98,12 +107,12 @@ export class SharedLeases {
 
   async renew(keys: readonly SharedKey[], leaseMs: number): Promise<boolean[]> {
     const { lease } = keys[0]!;
-    const answers = await this.#run(
+    const responses = await this.#run(
       sharedLease.renew,
       [this.nameOf(lease.id), ...lease.keyNames],
       [lease.fence, lengthDigits(leaseMs), lease.keptMs, lease.id],
     );
-    return keys.map(({ index }) => (answers as Buffer)[index] === yes);
+    return keys.map(({ index }) => (responses as Buffer)[index] === yes);
   }
 
   async complete(
@@ -112,16 +121,16 @@ export class SharedLeases {
     retentionMs: number,
   ): Promise<boolean[]> {
     if (results.every((result) => result === null)) {
-      const answers = await this.#change(sharedLease.complete, keys);
-      if (answers !== null) return answers;
+      const responses = await this.#change(sharedLease.complete, keys);
+      if (responses !== null) return responses;
     }
     const { lease } = keys[0]!;
-    const answers = await this.#run(
+    const responses = await this.#run(
       sharedLease.completeEach,
       [this.nameOf(lease.id), ...keys.map(({ index }) => lease.keyNames[index]!)],
       [lease.fence, bytesOf(keys.map(({ index }) => index)), retentionMs, lease.id, ...results.map(encodeResult)],
     );
-    return truths(answers as Buffer);
+    return truths(responses as Buffer);
   }
 
   async release(keys: readonly SharedKey[]): Promise<boolean[]> {
@@ -132,8 +141,8 @@ export class SharedLeases {
     const { id, fence, keyNames } = keys[0]!.lease;
     const indices = keys.map(({ index }) => index);
     const areAll = indices.length === keyNames.length && new Set(indices).size === keyNames.length;
-    const answers = await this.#run(script, [this.nameOf(id)], [fence, bytesOf(indices), areAll ? 'all' : 'some']);
-    return answers === null ? null : truths(answers as Buffer);
+    const responses = await this.#run(script, [this.nameOf(id)], [fence, bytesOf(indices), areAll ? 'all' : 'some']);
+    return responses === null ? null : truths(responses as Buffer);
   }
 }
 
@@ -142,6 +151,6 @@ function bytesOf(indices: readonly number[]): string {
   return String.fromCharCode(...indices);
 }
 
-function truths(answers: Buffer): boolean[] {
-  return Array.from(answers, (answer) => answer === yes);
+function truths(responses: Buffer): boolean[] {
+  return Array.from(responses, (response) => response === yes);
 }

@@ -12,7 +12,10 @@ const withResult = 'R'.charCodeAt(0);
 /** Characters of a shared lease's id. */
 export const idBytes = 22;
 
-/** The message of a claim: where it lies, its fingerprint and its note if it has one, as JSON; then a line feed, which JSON has none of. */
+/**
+ * A claim's message as JSON (position, fingerprint and optional note), terminated by a line feed,
+ * which JSON never contains.
+ */
 export function encodeMessage({ source, fingerprint, note }: ClaimRequest): string {
   const { topic, partition, offset } = source;
   const fields = [topic, partition, offset === null ? null : String(offset), fingerprint?.toString('base64') ?? null];
@@ -24,16 +27,16 @@ export function encodeResult(result: string | null): string {
   return result === null ? '' : `-${result}`;
 }
 
-/** A key was claimed together with others: what became of it, their lease knows. */
-export interface SharedAnswer {
+/** The key was claimed together with others, and their shared lease holds its state. */
+export interface SharedResponse {
   readonly state: 'shared';
   readonly leaseId: string;
-  /** Its place in that lease. */
+  /** Its index in that lease. */
   readonly index: number;
   readonly value: Buffer;
 }
 
-/** Reads the claim of all keys that nobody had yet, which comes without a state byte. */
+/** Decodes the claim that all new keys share, which has no state byte. */
 export function decodeClaim(claim: Buffer): LeasedAnswer {
   return {
     state: 'leased',
@@ -44,34 +47,34 @@ export function decodeClaim(claim: Buffer): LeasedAnswer {
   };
 }
 
-/** Reads the answer to a claim of a key that had a value. */
-export function decodeAnswer(answer: Buffer): DoneAnswer | LeasedAnswer | HeldAnswer | SharedAnswer {
-  switch (String.fromCharCode(answer[0]!)) {
+/** Decodes the claim response for a key that already had a value. */
+export function decodeResponse(response: Buffer): DoneAnswer | LeasedAnswer | HeldAnswer | SharedResponse {
+  switch (String.fromCharCode(response[0]!)) {
     case 'L':
-      return { ...decodeClaim(answer.subarray(1)), takeover: answer[headerBytes] === takeoverMark };
+      return { ...decodeClaim(response.subarray(1)), takeover: response[headerBytes] === takeoverMark };
     case 'H':
-      return { state: 'held', remainingMs: answer.readDoubleBE(1) };
+      return { state: 'held', remainingMs: response.readDoubleBE(1) };
     case 'S':
       return {
         state: 'shared',
-        leaseId: answer.toString('latin1', 2),
-        index: answer[1]!,
-        value: answer,
+        leaseId: response.toString('latin1', 2),
+        index: response[1]!,
+        value: response,
       };
     case 'D':
     case 'R': {
-      const [message, resultAt] = messageAt(answer, headerBytes);
-      const result = answer[0] === withResult ? answer.toString('utf8', resultAt) : null;
-      return { state: 'done', record: recordOf(message, answer.readDoubleBE(claimedAt), result) };
+      const [message, resultAt] = messageAt(response, headerBytes);
+      const result = response[0] === withResult ? response.toString('utf8', resultAt) : null;
+      return { state: 'done', record: recordOf(message, response.readDoubleBE(claimedAt), result) };
     }
     default:
       throw new StoreSetupError(
-        'a key holds something that this package did not write; give the store a prefix of its own',
+        'a Redis key holds a value that this package did not write; give the store its own prefix',
       );
   }
 }
 
-/** Reads the messages of a lease, which follow on one another. */
+/** Decodes a lease's concatenated messages. */
 export function* decodeMessages(messages: Buffer, claimedAtMs: number): Generator<StoredRecord> {
   for (let at = 0; at < messages.length; ) {
     const [message, end] = messageAt(messages, at);

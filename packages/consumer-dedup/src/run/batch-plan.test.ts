@@ -22,7 +22,7 @@ function entries(keys: readonly string[]): Read<string>[] {
 const record: StoredRecord = { processedAtMs: 0, source: nowhere, fingerprint: null, note: null, result: null };
 
 describe('D5: keys of a batch', () => {
-  it('are asked for once each, in an order that depends on the keys alone', () => {
+  it('are claimed once each, in an order that depends only on the keys', () => {
     fc.assert(
       fc.property(fc.array(fc.string({ minLength: 1, maxLength: 3 })), fc.array(fc.nat()), (keys, shuffle) => {
         const shuffled = keys
@@ -87,7 +87,7 @@ describe('D2: offsets that may be stored', () => {
     ]);
   });
 
-  it('tell the first one that was processed, and the id of the topic that the call is about', () => {
+  it('include the first processed offset and the topic ID of the call', () => {
     const done: Outcome = { status: 'processed', key: Buffer.from('k'), result: null, attempt: 1 };
     const at = { topic: 't', topicId: 'second', partition: 0 };
     const sources = [source(0, 4n), source(0, 5n), source(0, 6n), source(0, 8n), { ...source(0, 9n), topic: 'other' }];

@@ -14,7 +14,7 @@ import type { NextOffset, StoredRecord } from '../model/store.ts';
 /** A message with its key read. */
 export interface Entry<M> extends Keyed {
   readonly message: M & ConsumedMessage;
-  /** Its place among the messages of the call. */
+  /** Its index among the messages of the call. */
   readonly index: number;
 }
 
@@ -31,8 +31,9 @@ export function isEntry<M>(read: Read<M>): read is Entry<M> {
 }
 
 /**
- * One group for each different key, so that each is asked for once (R5); in the order of their messages, or by the key's bytes. The second is
- * for claims that wait for others while they hold some: when all take their keys in one order, no two wait for each other (rule D5, R6).
+ * One group per distinct key, so that each is claimed once (R5). Key order is for claims that block
+ * while holding others: if all transactions lock keys in one order, they cannot deadlock (rule D5,
+ * R6).
  */
 export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | 'by-key'): KeyGroup<M>[] {
   const groups = new Map<string, GrowingGroup<M>>();
@@ -69,14 +70,17 @@ export function repeatOf<M>(entry: Entry<M>, record: StoredRecord): Outcome<neve
   return isSamePayload(entry, record) ? { status: 'duplicate', key, first } : conflict(key, first);
 }
 
-/** What a runner finds out about a group. */
+/** A runner's result for a group. */
 export interface GroupOutcome<R> {
   readonly outcome: Outcome<R>;
-  /** What later messages with the same key are repeats of. `null` when the key was not processed. */
+  /**
+   * The record that later messages with the same key are compared with; `null` if the key was not
+   * processed.
+   */
   readonly record: StoredRecord | null;
 }
 
-/** What has been found out of the groups of a call. */
+/** The results so far for the groups of a call. */
 export type Found<M, R> = Map<KeyGroup<M>, GroupOutcome<R>>;
 
 export function failed<M>(
@@ -92,7 +96,10 @@ export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): KeyGroup<M>[]
   return groups.toSorted((a, b) => a.index - b.index);
 }
 
-/** One outcome per message of the call, in order: repeats share the fate of their key's first message (rule D5). */
+/**
+ * One outcome per message of the call, in order. Repeats follow the outcome of their key's first
+ * message (rule D5).
+ */
 export function spread<M, R>(
   reads: readonly Read<M>[],
   groups: readonly KeyGroup<M>[],
@@ -110,8 +117,8 @@ export function spread<M, R>(
 }
 
 /**
- * Where each partition can go on: after its last message before the first one that may not be committed. Messages
- * without a topic, partition and offset have no place.
+ * Each partition's next offset: after the last message before the first uncommittable one. Ignores
+ * messages without a topic, partition and offset.
  */
 export function nextOffsets(
   sources: readonly (MessageSource | Failed)[],
@@ -141,6 +148,7 @@ export function nextOffsets(
     };
   }
   const offsets = [...partitions.values()].flatMap(({ next }) => (next === null ? [] : [next]));
-  // One order for every consumer, as for keys: two transactions that store the same partitions can't wait for each other.
+  // A fixed order, as for keys, so that transactions that store the same partitions cannot
+  // deadlock.
   return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1));
 }

@@ -8,7 +8,7 @@ import { withTimeout } from './timeout.ts';
 const completeBackoffMs = 100;
 const completeBackoffMaxMs = 1000;
 
-/** A lease store with a deadline on every call, one kind of error, and an event for each. */
+/** Wraps a lease store with a timeout, uniform errors and an event for each call. */
 export class LeaseCalls {
   readonly #store: LeaseStore;
   readonly #settings: Settings;
@@ -24,7 +24,7 @@ export class LeaseCalls {
   }
 
   /** A claim for an effect that is done already. */
-  async claimAnew(requests: readonly ClaimRequest[]): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]> {
+  async reclaim(requests: readonly ClaimRequest[]): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]> {
     try {
       return await this.claim(requests);
     } catch (cause) {
@@ -42,8 +42,8 @@ export class LeaseCalls {
   }
 
   /**
-   * Tries until the store has answered or `storeTimeoutMs` is over: the effect is done, and each try closes the window
-   * in which it could be repeated. Completing twice is the same as once.
+   * Retries until `storeTimeoutMs`: the effect is done, and can be repeated until its key is
+   * marked. Completion is idempotent.
    */
   async complete(leases: readonly (Lease & { readonly result: string | null })[]): Promise<readonly boolean[]> {
     const { namespace, retentionMs, storeTimeoutMs } = this.#settings;
@@ -60,7 +60,7 @@ export class LeaseCalls {
 
   #notMarked(cause: unknown): StoreUnavailableError {
     return new StoreUnavailableError(
-      `the handler ran, but the ${this.#store.name} store could not be told; the effect may be repeated when the message is delivered again`,
+      `the handler ran, but its key could not be marked as done in the ${this.#store.name} store; the effect may be repeated when the message is redelivered`,
       { commit: 'unknown', cause },
     );
   }
@@ -72,7 +72,7 @@ export class LeaseCalls {
         return await withTimeout(request(), this.#settings.storeTimeoutMs, `${operation} on the ${store} store`);
       } catch (cause) {
         if (cause instanceof DedupError) throw cause;
-        throw new StoreUnavailableError(`${operation} on the ${store} store failed; nothing may be committed`, {
+        throw new StoreUnavailableError(`${operation} on the ${store} store failed; do not commit the offset`, {
           cause,
         });
       }

@@ -1,29 +1,29 @@
 import { LeaseLostError } from '../model/errors.ts';
 import type { Lease } from '../model/store.ts';
-import { scheduleLastCall } from './last-call.ts';
 import type { LeaseCalls } from './lease-calls.ts';
+import { setTimeoutAfterIo } from './timeout-after-io.ts';
 
-/** Renewing this often leaves room for two lost tries before a lease ends. */
+/** Renewing this often allows two failed renewals before a lease expires. */
 export const renewalsPerLease = 3;
 
 export interface KeptLease extends Lease {
-  /** What a lost one is reported by. */
+  /** Used to report a lost lease. */
   readonly businessKey: Buffer;
 }
 
 /**
- * Renews the leases of one handler run. The signal is aborted when the store says that a lease was taken over, or when
- * the store could not be reached for so long that one may have been.
+ * Renews the leases of one handler run. Aborts the signal if a lease was taken over, or if the
+ * store has been unreachable for so long that one may have been.
  */
 export class LeaseKeeper {
   readonly #calls: LeaseCalls;
   readonly #leases: readonly KeptLease[];
-  /** Keys whose loss the handler need not hear of. */
+  /** Keys whose loss no longer concerns the handler. */
   readonly #handled = new Set<Buffer>();
   readonly #leaseMs: number;
   readonly #onLost: (lost: readonly KeptLease[]) => void;
   readonly #abort = new AbortController();
-  /** By our clock, from before the request left: never later than the store's own end of the lease. */
+  /** Measured from before the request was sent, so never later than the expiry in the store. */
   #heldUntilMs: number;
   #timer: NodeJS.Timeout;
   #state: 'keeping' | 'lost' | 'stopped' = 'keeping';
@@ -48,8 +48,8 @@ export class LeaseKeeper {
   }
 
   /**
-   * The handler is through with these, and their marks or their release are next: whether that comes too late, its own answer says. A
-   * renewal finds such keys marked or released, which must not end the leases of the others.
+   * The handler has finished with these keys, and their completion or release will show whether it
+   * was too late. A renewal fails for them, which must not count as losing the other leases.
    */
   handled(keys: readonly { readonly key: Buffer }[]): void {
     for (const { key } of keys) this.#handled.add(key);
@@ -62,7 +62,7 @@ export class LeaseKeeper {
 
   #schedule(): NodeJS.Timeout {
     const untilEndMs = Math.max(0, this.#heldUntilMs - performance.now());
-    const timer = scheduleLastCall(Math.min(this.#leaseMs / renewalsPerLease, untilEndMs), () => void this.#renew());
+    const timer = setTimeoutAfterIo(Math.min(this.#leaseMs / renewalsPerLease, untilEndMs), () => void this.#renew());
     // The handler keeps the process alive, or nothing should.
     return timer.unref();
   }
@@ -72,18 +72,18 @@ export class LeaseKeeper {
     const sentMs = performance.now();
     if (sentMs >= this.#heldUntilMs) return this.#lose(this.#leases.filter(this.#isUnhandled));
     const renewed = this.#calls.renew(this.#leases).then(
-      (answers) => this.#answered(answers, sentMs),
-      // Not reachable: tried again until the lease ends.
+      (responses) => this.#onResponse(responses, sentMs),
+      // Unreachable: retried until the lease expires.
       () => undefined,
     );
-    // The next try does not wait for an answer that may never come.
+    // The next renewal does not wait for a response that may never come.
     this.#timer = this.#schedule();
     await renewed;
   }
 
-  #answered(answers: readonly boolean[], sentMs: number): void {
+  #onResponse(responses: readonly boolean[], sentMs: number): void {
     if (this.#state !== 'keeping') return;
-    const lost = this.#leases.filter((lease, index) => answers[index] !== true && this.#isUnhandled(lease));
+    const lost = this.#leases.filter((lease, index) => responses[index] !== true && this.#isUnhandled(lease));
     if (lost.length > 0) this.#lose(lost);
     else this.#heldUntilMs = Math.max(this.#heldUntilMs, sentMs + this.#leaseMs);
   }
@@ -97,7 +97,7 @@ export class LeaseKeeper {
     this.#onLost(lost);
     this.#abort.abort(
       new LeaseLostError(
-        'the lease ended, or the store lost it, while the handler was running; another consumer may take the key',
+        'the lease expired, or the store lost it, while the handler was running; another consumer may take the key',
       ),
     );
   }

@@ -46,7 +46,7 @@ function forgetful() {
 }
 
 describe('D4: a store that forgets a claim while its handler runs', () => {
-  it('has the key marked all the same where nobody else has it, and that is said', async () => {
+  it('still marks the key if no other consumer has it, and reports that', async () => {
     const { consumer, forget, forgotten, logged } = forgetful();
     const messages = ['a', 'b'].map((key) => messageOf(key));
     const outcomes = await consumer({ keepResult: true }).processBatch(messages, async () => {
@@ -55,12 +55,12 @@ describe('D4: a store that forgets a claim while its handler runs', () => {
     });
     expect(outcomes).toMatchObject([{ status: 'processed', result: 'result of a' }, { status: 'processed' }]);
     expect(forgotten.map(({ keys }) => keys.map(String))).toEqual([['a', 'b']]);
-    expect(logged).toEqual([expect.stringMatching(/the store forgot 2 claims/)]);
+    expect(logged).toEqual([expect.stringMatching(/the store lost 2 claims/)]);
     const again = await consumer().process(messages[1]!, () => undefined);
     expect(again).toMatchObject({ status: 'duplicate', first: { result: 'result of b' } });
   });
 
-  it('tells what another consumer does with the key, when one is there', async () => {
+  it('reports what another consumer is doing with the key', async () => {
     const { consumer, forget, forgotten } = forgetful();
     const [inOther, leaveOther] = [latch(), latch()];
     let other: Promise<unknown> = Promise.resolve();
@@ -101,7 +101,7 @@ it('D4: what another consumer took over, and gave back, is marked by the one who
   expect(again.status).toBe('duplicate');
 });
 
-it('D6: an effect whose claim is gone and whose store is away is not reported as done', async () => {
+it('D6: an effect whose claim is gone and whose store is unavailable is not reported as done', async () => {
   const { store, consumer, forget } = forgetful();
   const outcome = await consumer().process(messageOf('a'), async () => {
     await forget();

@@ -12,7 +12,7 @@ export interface Held<M> {
   readonly lease: LeasedAnswer;
 }
 
-/** One whose effect is done: its lease as the store wants to see it, with what is kept of the result. */
+/** A key whose effect is done: its lease, with the result to store. */
 export interface Handled<M> extends Held<M>, Lease {
   readonly result: string | null;
 }
@@ -32,36 +32,39 @@ export class LeaseMarks {
     this.#settings = settings;
   }
 
-  /** Answers with the keys that another consumer has by now. Rejects when the store can't be told. */
+  /**
+   * Resolves with the keys that another consumer has taken over. Rejects if the store is
+   * unavailable.
+   */
   async mark<M>(keys: readonly Handled<M>[]): Promise<ReadonlyMap<KeyGroup<M>, LeaseLostError>> {
     const refused = await this.#complete(keys);
-    return refused.length === 0 ? new Map() : this.#markAnew(refused);
+    return refused.length === 0 ? new Map() : this.#reclaimAndMark(refused);
   }
 
   /**
-   * The claims are gone: their leases were taken over, or the store has forgotten them. Where nobody has the key at the moment, it is claimed
-   * and marked at once: otherwise the next delivery would repeat an effect that is done.
+   * These claims were taken over or lost by the store. A key that is free now is claimed and marked
+   * at once, so that the next delivery does not repeat a finished effect.
    */
-  async #markAnew<M>(refused: readonly Handled<M>[]): Promise<ReadonlyMap<KeyGroup<M>, LeaseLostError>> {
+  async #reclaimAndMark<M>(refused: readonly Handled<M>[]): Promise<ReadonlyMap<KeyGroup<M>, LeaseLostError>> {
     const taken = new Map<KeyGroup<M>, LeaseLostError>();
     const free: Handled<M>[] = [];
-    const answers = await this.#calls.claimAnew(refused.map(({ group }) => group));
+    const responses = await this.#calls.reclaim(refused.map(({ group }) => group));
     for (const [index, { group, result }] of refused.entries()) {
-      const answer = answers[index]!;
-      if (answer.state === 'leased') free.push(handled({ group, lease: answer }, result));
-      else taken.set(group, takenOver(answer.state));
+      const response = responses[index]!;
+      if (response.state === 'leased') free.push(handled({ group, lease: response }, result));
+      else taken.set(group, takenOver(response.state));
     }
     if (free.length === 0) return taken;
     for (const { group } of await this.#complete(free)) taken.set(group, takenOver('held'));
-    // What another consumer had tried meanwhile was not forgotten.
+    // A key that another consumer attempted meanwhile was taken over, not forgotten.
     this.#reportForgotten(free.filter(({ group, lease }) => lease.attempt === 1 && !taken.has(group)));
     return taken;
   }
 
-  /** Answers with those whose claim the store does not have any more. */
+  /** Resolves with the keys whose claim the store no longer has. */
   async #complete<M>(keys: readonly Handled<M>[]): Promise<readonly Handled<M>[]> {
-    const answers = await this.#calls.complete(keys);
-    return answers.every((answer) => answer) ? [] : keys.filter((_, index) => answers[index] !== true);
+    const responses = await this.#calls.complete(keys);
+    return responses.every((response) => response) ? [] : keys.filter((_, index) => responses[index] !== true);
   }
 
   #reportForgotten<M>(forgotten: readonly Handled<M>[]): void {
@@ -72,7 +75,7 @@ export class LeaseMarks {
     warn(
       logger,
       'SENDONCE_CLAIMS_FORGOTTEN',
-      `${namespace}: the store forgot ${keys.length === 1 ? 'a claim' : `${keys.length} claims`} while the handler ran. What was done is marked all the same. A store that was emptied, or lost data, has forgotten other keys too: their repeats will be processed again. If it was not, retentionMs is shorter than the handler takes`,
+      `${namespace}: the store lost ${keys.length === 1 ? 'a claim' : `${keys.length} claims`} while the handler ran. The finished messages are still marked as done. If the store was flushed or lost data, it has lost other keys too, and their duplicates will be processed again. Otherwise retentionMs is shorter than the handler's run time`,
     );
   }
 }
@@ -80,6 +83,6 @@ export class LeaseMarks {
 function takenOver(state: 'held' | 'done'): LeaseLostError {
   const doing = state === 'held' ? 'is processing' : 'has processed';
   return new LeaseLostError(
-    `the lease was lost before the handler was through, and another consumer ${doing} the key: its effect may happen twice`,
+    `the lease was lost before the handler finished, and another consumer ${doing} the key: its effect may happen twice`,
   );
 }

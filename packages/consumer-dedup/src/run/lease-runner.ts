@@ -19,7 +19,7 @@ const maxPollMs = 500;
 
 type LeaseJob<M, R> = Job<M, R, LeaseBatchContext & BatchMarks>;
 
-/** What is known of a job so far. */
+/** A job's state so far. */
 interface Run<M, R> {
   readonly job: LeaseJob<M, R>;
   readonly found: Found<M, R>;
@@ -52,10 +52,10 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
     const run: Run<M, R> = { job, found, unused: new Map(), failure: null };
     const deadlineMs = performance.now() + this.#settings.waitMs;
     let open = job.groups;
-    let asked = open;
+    let requested = open;
     for (let pollMs = firstPollMs; ; pollMs = Math.min(2 * pollMs, maxPollMs)) {
-      // Nothing is held while anything is waited for, so that two batches can't wait for each other.
-      const waiting = await this.#claimAndHandle(run, open, asked);
+      // No lease is held while waiting, so two batches cannot deadlock.
+      const waiting = await this.#claimAndHandle(run, open, requested);
       open = open.filter((group) => !found.has(group));
       if (open.length === 0) return found;
       const leftMs = deadlineMs - performance.now();
@@ -70,39 +70,42 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
       if (waiting.size > 0) await delay(Math.max(1, Math.min(pollMs, leftMs, ...waiting.values())));
       // What is held back is not claimed again until its turn has come.
       const heldBack = new HeldBack<M>(job.isolate);
-      asked = open.filter((group) => {
+      requested = open.filter((group) => {
         if (waiting.has(group)) heldBack.add(group);
         return waiting.has(group) || !heldBack.has(group);
       });
     }
   }
 
-  /** Claims `asked`, which are some of `open`. Returns the groups that another consumer holds, with the rest of their leases in milliseconds. */
+  /**
+   * Claims `requested`, a subset of `open`. Returns the groups that another consumer holds, with
+   * their remaining lease time in milliseconds.
+   */
   async #claimAndHandle<M, R>(
     run: Run<M, R>,
     open: readonly KeyGroup<M>[],
-    asked: readonly KeyGroup<M>[],
+    requested: readonly KeyGroup<M>[],
   ): Promise<ReadonlyMap<KeyGroup<M>, number>> {
     const { job, found, unused } = run;
     const waiting = new Map<KeyGroup<M>, number>();
     const sentMs = performance.now();
-    const answers = await this.#calls.claim(asked).catch((error: unknown) => {
+    const responses = await this.#calls.claim(requested).catch((error: unknown) => {
       for (const group of open) found.set(group, failed(group, 'store', error));
       return null;
     });
-    if (answers === null) return waiting;
+    if (responses === null) return waiting;
     const heldBack = new HeldBack<M>(job.isolate);
     const held: Held<M>[] = [];
     const early: Held<M>[] = [];
     let next = 0;
     for (const group of open) {
-      const answer = asked[next] === group ? answers[next++]! : null;
-      if (answer?.state === 'leased') (heldBack.has(group) ? early : held).push({ group, lease: answer });
-      else if (answer?.state === 'done')
-        found.set(group, { outcome: repeatOf(group, answer.record), record: answer.record });
+      const response = requested[next] === group ? responses[next++]! : null;
+      if (response?.state === 'leased') (heldBack.has(group) ? early : held).push({ group, lease: response });
+      else if (response?.state === 'done')
+        found.set(group, { outcome: repeatOf(group, response.record), record: response.record });
       else {
         heldBack.add(group);
-        if (answer !== null) waiting.set(group, answer.remainingMs);
+        if (response !== null) waiting.set(group, response.remainingMs);
       }
     }
     this.#reportTakeovers(held);
@@ -140,9 +143,9 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
   ): Promise<Failure | null> {
     for (const call of calls) {
       if (keeper.signal.aborted) {
-        // Nobody renews them any more: another consumer may be processing them by now.
+        // These leases are no longer renewed, so another consumer may be processing them.
         const cause = before?.cause ?? keeper.signal.reason;
-        const error = new LeaseLostError('a lease was lost before this message could be tried alone', { cause });
+        const error = new LeaseLostError('a lease was lost before this message could be retried alone', { cause });
         return { reason: 'lease-lost', cause: error };
       }
       const failure = await this.#invoke(run, call, keeper);
@@ -255,7 +258,10 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
     await this.#release(open);
   }
 
-  /** When the store can't be told, the leases end by themselves; the handler's error is what the caller must see. */
+  /**
+   * If the release fails, the leases simply expire. The caller must see the handler's error, not
+   * this one.
+   */
   async #release<M>(held: readonly Held<M>[]): Promise<void> {
     await this.#calls.release(held.map(leaseOf)).catch(() => undefined);
   }

@@ -4,8 +4,8 @@ import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { withTimeout } from './timeout.ts';
 
-const askEveryMs = 60_000;
-/** A search of a large store goes on beside the messages. */
+const searchEveryMs = 60_000;
+/** A longer search continues in the background. */
 const searchWaitMs = 5_000;
 /** An empty namespace is taken to have no format 1 consumer when none has shown during this many messages. */
 const trialMessages = 1_000;
@@ -16,10 +16,10 @@ export class LegacyMode {
   readonly #settings: Settings;
   readonly #warned = new Set<string>();
   #keys: LegacyKeysAnswer['keys'];
-  #hasAnswered = false;
+  #hasResult = false;
   #messages = 0;
-  #askedMs = Number.NEGATIVE_INFINITY;
-  #asking: Promise<void> | null = null;
+  #searchedMs = Number.NEGATIVE_INFINITY;
+  #searching: Promise<void> | null = null;
   readonly #closing = new AbortController();
 
   constructor(store: DedupStore, settings: Settings) {
@@ -37,34 +37,34 @@ export class LegacyMode {
   async open(isFormat1Store: boolean): Promise<void> {
     if (isFormat1Store) this.#keys = 'present';
     if (this.#store.findLegacyKeys === undefined) return;
-    await this.#briefly(this.#ask());
+    await this.#briefly(this.#search());
   }
 
-  /** Counts handled messages, and asks the store again when that is due. */
+  /** Counts handled messages, and repeats the search when it is due. */
   count(messages: number): void {
     if (this.#store.findLegacyKeys === undefined) return;
     const endsTrial = this.#messages < trialMessages && this.#messages + messages >= trialMessages;
     this.#messages += messages;
-    const isDue = performance.now() - this.#askedMs >= askEveryMs || (endsTrial && this.#keys === 'undecided');
-    if (isDue && !this.#closing.signal.aborted) void this.#ask();
+    const isDue = performance.now() - this.#searchedMs >= searchEveryMs || (endsTrial && this.#keys === 'undecided');
+    if (isDue && !this.#closing.signal.aborted) void this.#search();
   }
 
   async close(): Promise<void> {
     this.#closing.abort();
-    if (this.#asking !== null) await this.#briefly(this.#asking);
+    if (this.#searching !== null) await this.#briefly(this.#searching);
   }
 
-  async #briefly(asking: Promise<void>): Promise<void> {
+  async #briefly(searching: Promise<void>): Promise<void> {
     const waitMs = Math.min(searchWaitMs, this.#settings.storeTimeoutMs);
-    await withTimeout(asking, waitMs, 'the search for format 1 keys').catch(() => undefined);
+    await withTimeout(searching, waitMs, 'the search for format 1 keys').catch(() => undefined);
   }
 
-  #ask(): Promise<void> {
-    this.#asking ??= this.#find().finally(() => {
-      this.#askedMs = performance.now();
-      this.#asking = null;
+  #search(): Promise<void> {
+    this.#searching ??= this.#find().finally(() => {
+      this.#searchedMs = performance.now();
+      this.#searching = null;
     });
-    return this.#asking;
+    return this.#searching;
   }
 
   async #find(): Promise<void> {
@@ -79,10 +79,10 @@ export class LegacyMode {
         signal,
       });
       this.#keys = keys;
-      this.#hasAnswered = true;
+      this.#hasResult = true;
       for (const warning of warnings) this.#warn(warning);
     } catch (error) {
-      if (signal.aborted || this.#hasAnswered || !this.isOn) return;
+      if (signal.aborted || this.#hasResult || !this.isOn) return;
       this.#warn(
         `the store could not be searched for keys of earlier releases (${reasonOf(error)}), so each key is also stored in their format. Set legacyKeys: false if there are none`,
       );

@@ -10,11 +10,11 @@ export interface Job<M, R, Context> {
   readonly isolate: Isolation;
   /** Runs the caller's handler on groups, given in message order; one result per group. */
   invoke(groups: readonly KeyGroup<M>[], context: Context): Promise<readonly R[]>;
-  /** What `commitOffsets` is to store, given what has been found out; none when it is off. */
+  /** The offsets for `commitOffsets` to store, given the results so far; none if it is off. */
   offsetsAfter(found: ReadonlyMap<KeyGroup<M>, GroupOutcome<R>>): readonly NextOffset[];
 }
 
-/** Finds out what becomes of each group. Never rejects: what goes wrong is in the outcomes. */
+/** Determines each group's outcome. Never rejects: errors are outcomes. */
 export interface Runner<Context> {
   run<M, R>(job: Job<M, R, Context>): Promise<Found<M, R>>;
 }
@@ -26,7 +26,7 @@ export function encodeResult(result: unknown): string | null {
   try {
     text = JSON.stringify(result);
   } catch (cause) {
-    throw new ResultError('keepResult is on, and the handler returned what JSON cannot hold', { cause });
+    throw new ResultError("keepResult is on, and the handler's result cannot be serialized as JSON", { cause });
   }
   if (text === undefined) {
     throw new ResultError(`keepResult is on, and the handler returned a ${typeof result}`);

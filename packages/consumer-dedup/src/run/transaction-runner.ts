@@ -10,7 +10,10 @@ import type { Settings } from '../options.ts';
 import { type Found, failed, inMessageOrder, type KeyGroup, repeatOf } from './batch-plan.ts';
 import { encodeResult, type Job, type Runner } from './runner.ts';
 
-/** Carries the handler's error out of the transaction, so that it rolls back, with what else had been found out. */
+/**
+ * Carries the handler's error, and the results so far, out of the transaction so that it rolls
+ * back.
+ */
 class HandlerFailed<M, R> extends Error {
   readonly found: Found<M, R>;
   constructor(cause: unknown, found: Found<M, R>) {
@@ -55,11 +58,11 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
       const transaction = withAliasedClaims(begun, this.#aliasesOf);
       const found: Found<M, R> = new Map();
       const fresh: KeyGroup<M>[] = [];
-      const answers = await transaction.claim(job.groups);
+      const responses = await transaction.claim(job.groups);
       for (const [index, group] of job.groups.entries()) {
-        const answer = answers[index]!;
-        if (answer === 'fresh') fresh.push(group);
-        else found.set(group, { outcome: repeatOf(group, answer), record: answer });
+        const response = responses[index]!;
+        if (response === 'fresh') fresh.push(group);
+        else found.set(group, { outcome: repeatOf(group, response), record: response });
       }
       if (fresh.length > 0) await this.#handle(job, transaction, inMessageOrder(fresh), found);
       const offsets = job.offsetsAfter(found);
@@ -125,9 +128,10 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
 
   /** No group's effect was committed, or it is not known whether all were. */
   async #notCommitted<M, R>(job: Job<M, R, TransactionContext<Client>>, error: unknown): Promise<Found<M, R>> {
-    const waitedInVain = error instanceof InProgressError;
-    if ((waitedInVain || reasonOf(error) === 'handler') && job.isolate === 'message' && job.groups.length > 1) {
-      // Which key is held, or which message ended the transaction, is not known: the others need not fail with it.
+    const isInProgress = error instanceof InProgressError;
+    if ((isInProgress || reasonOf(error) === 'handler') && job.isolate === 'message' && job.groups.length > 1) {
+      // It is unknown which key is held, or which message aborted the transaction, so each is
+      // retried alone.
       const found: Found<M, R> = new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
       const offsetsAfter: typeof job.offsetsAfter = (own) => job.offsetsAfter(new Map([...found, ...own]));
       for (const group of inMessageOrder(job.groups)) {
@@ -142,7 +146,7 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
     }
     const found: Found<M, R> = new Map();
     for (const group of job.groups) {
-      if (waitedInVain) found.set(group, { outcome: inProgress(group.businessKey), record: null });
+      if (isInProgress) found.set(group, { outcome: inProgress(group.businessKey), record: null });
       else found.set(group, failed(group, reasonOf(error), error));
     }
     return found;

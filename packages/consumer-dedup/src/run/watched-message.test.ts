@@ -30,7 +30,7 @@ describe('onMessage', () => {
     expect(seen).toEqual(['caller', 1, 'span']);
   });
 
-  it('a watch hears its message’s outcome once, before the general hook and the caller', async () => {
+  it('a watch gets its message’s outcome once, before the general hook and the caller', async () => {
     const order: string[] = [];
     const dedup = deduplicatorWith({
       onMessage: () => ({ onOutcome: ({ status }) => order.push(`watch ${status}`) }),
@@ -86,7 +86,7 @@ describe('onMessage', () => {
     expect(await dedup.process(message('a'), async () => {})).toMatchObject({ first: { note: kept } });
   });
 
-  it('hears of a message whose place can’t be read', async () => {
+  it('is called for a message whose position is invalid', async () => {
     const heard: OutcomeEvent[] = [];
     const dedup = deduplicatorWith({ onMessage: () => ({ onOutcome: (event) => heard.push(event) }) });
     await dedup.process({ topic: 'payments', offset: 'not a number', value: null }, async () => {});

@@ -1,7 +1,7 @@
 import type { DedupHooks, MessageWatch } from '../model/hooks.ts';
 import type { ConsumedMessage, MessageSource } from '../model/message.ts';
 
-/** Shows the messages of a call to the hook; what it returns for each, or nothing at all where there is no hook. */
+/** Calls `onMessage` for each message and returns its results; `null` without that hook. */
 export function watchMessages(
   hooks: DedupHooks,
   messages: readonly ConsumedMessage[],
@@ -13,13 +13,13 @@ export function watchMessages(
 
 const notePattern = /^[\x20-\x7e]{1,256}$/;
 
-/** What a watch wants to be kept with its message's claim, if that is something every store can keep. */
+/** A watch's note, if every store can keep it. */
 export function noteOf(watch: MessageWatch | undefined): string | null {
   const note: unknown = guarded(() => watch?.note);
   return typeof note === 'string' && notePattern.test(note) ? note : null;
 }
 
-/** Does the work in the surroundings that a hook wants for it. Whatever the hook does, the work is done once. */
+/** Runs the work inside the watch's `run`. The work runs exactly once, whatever the hook does. */
 export function runWatched<T>(watch: MessageWatch | undefined, work: () => Promise<T>): Promise<T> {
   let running: Promise<T> | undefined;
   const start = (): void => {

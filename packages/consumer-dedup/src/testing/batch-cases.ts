@@ -14,7 +14,7 @@ function keyOf(message: TestMessage): string {
 /** Cases about many messages at once. */
 export const batchCases: readonly ConformanceCase[] = [
   {
-    name: 'a batch hands only fresh messages to its handler, in their order, and answers in order',
+    name: 'a batch passes only new messages to its handler, and returns outcomes in order',
     rule: 'D2',
     applies: always,
     async run(environment) {

@@ -4,15 +4,15 @@ import type { ClaimRequest, DedupStore, DedupTransaction, LeaseStore, Transactio
 import type { AnyContext } from './environment.ts';
 import { messageOf } from './messages.ts';
 
-/** What tells stores apart when a process dies. */
+/** How a store behaves when a process crashes. */
 export type Durability = 'transaction' | 'lease' | 'memory';
 
-/** Where a consumer process dies. */
+/** A point at which a consumer process crashes. */
 export interface CrashPoint {
   readonly id: 'before-claim' | 'after-claim' | 'during-handler' | 'after-effect' | 'after-mark';
   /** A phrase for the matrix. */
   readonly name: string;
-  /** What must hold when another process is given the message again. */
+  /** What must hold when the message is redelivered to another process. */
   readonly holds: Readonly<Record<Durability, CrashResult>>;
 }
 
@@ -77,8 +77,8 @@ export const crashPoints: readonly CrashPoint[] = [
 ];
 
 /**
- * The same at each of these points when the host vanishes with the process, by a power cut or a broken network: it closes no connection then, and
- * whoever it was connected to is not told.
+ * The results at each of these points when the host disappears with the process, as in a power cut
+ * or network partition. No connection is closed then, so the store is not notified.
  */
 export const hostVanishes: Readonly<Record<Durability, string>> = {
   transaction: 'the same, after `leaseMs`; PGlite’s data stays on the host’s disk',
@@ -86,14 +86,20 @@ export const hostVanishes: Readonly<Record<Durability, string>> = {
   memory: 'the same: the keys were in the process',
 };
 
-/** Short, so that the takeover need not wait for long. A transaction whose process is late for once is over, where a lease that nobody took is not. */
+/**
+ * Short, so that the takeover is quick. Longer for transactions: one late renewal aborts a
+ * transaction, but an expired lease survives unless it is taken over.
+ */
 const crashLeaseMs = { lease: 400, transaction: 1_500 } as const;
 
 export interface CrashRun {
   readonly store: DedupStore;
   readonly namespace: string;
   readonly point: CrashPoint['id'];
-  /** One message goes through `process`, more through `processBatch`. One by default. */
+  /**
+   * One message goes through `process`, more through `processBatch`.
+   * @defaultValue `1`
+   */
   readonly messages?: number | undefined;
   effect(context: AnyContext): Promise<void>;
   /** Called at the point; the process is killed there, so it must never settle. */

@@ -1,13 +1,13 @@
 import type { BatchContextOf, ContextOf } from '../deduplicator.ts';
 import type { DedupStore } from '../model/store.ts';
 
-/** What a handler gets from any store. */
+/** A handler's context with any store. */
 export type AnyContext = ContextOf<DedupStore> | BatchContextOf<DedupStore>;
 
-/** What decides which cases make sense. */
+/** Determines which cases apply to a store. */
 export interface StoreTraits {
   readonly kind: DedupStore['kind'];
-  /** Whether keys can be processed side by side; PGlite has one connection. */
+  /** Whether keys can be processed concurrently; PGlite has one connection. */
   readonly concurrent: boolean;
 }
 
@@ -17,21 +17,27 @@ export interface ConformanceEnvironment extends StoreTraits {
   store(): DedupStore;
   /** A store whose keys and settings no other case shares: for cases about retention. */
   isolatedStore(): Promise<DedupStore>;
-  /** Does something that can be counted, the way a handler of this store should: a row written with the transaction's client. */
+  /**
+   * Applies a countable effect, as a handler of this store should: for example, a row written with
+   * the transaction's client.
+   */
   effect(context: AnyContext, name: string): Promise<void>;
-  /** How often the effect `name` is there to see. */
+  /** How many times the effect `name` has been applied. */
   effects(name: string): Promise<number>;
   /** How often races are repeated. 1,000 where a run is cheap. */
   readonly rounds: number;
 }
 
-/** One thing that every store must do. Belongs to no test framework: call `run` in a test of yours; it rejects when the store fails. */
+/**
+ * One requirement for every store. Independent of any test framework: call `run` in your own test,
+ * and it rejects if the store fails.
+ */
 export interface ConformanceCase {
   /** A sentence about behaviour. */
   readonly name: string;
   /** The rule it shows. */
   readonly rule: string;
-  /** Where the case makes sense. */
+  /** Whether the case applies to a store. */
   applies(traits: StoreTraits): boolean;
   run(environment: ConformanceEnvironment): Promise<void>;
 }

@@ -104,7 +104,7 @@ export const leaseCases: readonly ConformanceCase[] = [
     },
   },
   {
-    name: 'a lease that ended, with nobody having taken over, can still be completed',
+    name: 'an expired lease that was not taken over can still be completed',
     rule: 'D4',
     applies: onLeases,
     async run(environment) {
@@ -175,7 +175,7 @@ export const leaseCases: readonly ConformanceCase[] = [
     },
   },
   {
-    name: 'a handler whose lease was taken over is told by its signal, and its message fails as lease-lost',
+    name: 'a takeover aborts the handler’s signal, and its message fails as lease-lost',
     rule: 'D4',
     applies: onLeases,
     async run(environment) {

@@ -238,7 +238,7 @@ export const singleCases: readonly ConformanceCase[] = [
     },
   },
   {
-    name: 'a namespace is data, whatever it says',
+    name: 'a namespace is treated as data, whatever it contains',
     rule: 'D1',
     applies: always,
     async run(environment) {
@@ -263,7 +263,7 @@ export const singleCases: readonly ConformanceCase[] = [
       expectStatus(await dedup.process(messageOf('p1'), () => undefined), 'processed');
       const doneMs = performance.now();
       for (;;) {
-        const askedMs = performance.now();
+        const searchedMs = performance.now();
         await dedup.maintain();
         const outcome = await dedup.process(messageOf('p1'), () => undefined);
         if (outcome.status === 'processed') {
@@ -271,7 +271,7 @@ export const singleCases: readonly ConformanceCase[] = [
           return;
         }
         expectStatus(outcome, 'duplicate');
-        expectTrue(askedMs - doneMs < 10 * retentionMs, `still there after ${askedMs - doneMs} ms`);
+        expectTrue(searchedMs - doneMs < 10 * retentionMs, `still there after ${searchedMs - doneMs} ms`);
         await new Promise((resolve) => setTimeout(resolve, 20));
       }
     },

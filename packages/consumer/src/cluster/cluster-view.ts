@@ -104,7 +104,7 @@ export class ClusterView {
     const known = this.#known.get(topic);
     if (known === undefined || known.errorCode === protocolErrorCodes.NONE) return null;
     if (known.errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION)
-      return `Topic "${topic}" does not exist: it was deleted, has not been created yet, or its ` + 'name is wrong.';
+      return `Topic "${topic}" does not exist: it was deleted, has not been created yet, or its name is wrong.`;
     if (known.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED)
       return `Not authorized to read topic "${topic}". Grant this user the Read ACL on the topic.`;
     return `Cannot read topic "${topic}": the broker returned ${protocolErrorName(known.errorCode)}.`;
@@ -127,7 +127,7 @@ export class ClusterView {
     // Counting unknown partitions as missing would revoke them from their owners.
     if (unresolved !== undefined) {
       throw new SendonceError(
-        `Cannot get the partitions of topic "${unresolved[0]}": the broker returned ` + `${protocolErrorName(unresolved[1].errorCode)}.`,
+        `Cannot get the partitions of topic "${unresolved[0]}": the broker returned ${protocolErrorName(unresolved[1].errorCode)}.`,
         { code: 'TOPIC_UNKNOWN', retriable: true },
       );
     }

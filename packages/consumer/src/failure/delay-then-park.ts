@@ -42,16 +42,16 @@ const readers: FieldReaders<DelayThenParkOptions> = {
 export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
   const { delays, producer, topic } = readOptions('delayThenPark', options, readers);
   if (delays.some((delay) => delay.topic === topic)) {
-    throw new ConfigError(`Options topic and delays both name "${topic}", so dead-lettered messages would be ` + 'retried. Use a separate dead-letter topic.', [
-      'topic',
-      'delays',
-    ]);
+    throw new ConfigError(
+      `Options topic and delays both name "${topic}", so dead-lettered messages would be retried. Use a separate dead-letter topic.`,
+      ['topic', 'delays'],
+    );
   }
   const policy: FailurePolicy = async (failure) => {
     const delay = failure.error instanceof UnprocessableError ? undefined : delays[failure.attempt - 1];
     if (delay !== undefined && !failure.delays.some((read) => read.topic === delay.topic)) {
       throw new ConfigError(
-        `The consumer is not subscribed to retry topic "${delay.topic}". Copy the delays ` + 'property of the delayThenPark policy to the function passed as onFailure.',
+        `The consumer is not subscribed to retry topic "${delay.topic}". Copy the delays property of the delayThenPark policy to the function passed as onFailure.`,
         ['onFailure'],
       );
     }

@@ -259,7 +259,7 @@ export class Fetcher {
     }
     const { last } = partition.epochs;
     if (last > leader.epoch && (this.#failures.get(partition) ?? 0) < staleLeaderTries) {
-      const reason = `The position has leader epoch ${last}, but the leader, broker ${leader.brokerId}, is ` + `in epoch ${leader.epoch}.`;
+      const reason = `The position has leader epoch ${last}, but the leader, broker ${leader.brokerId}, is in epoch ${leader.epoch}.`;
       this.#failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
     } else partition.epochs = new LeaderEpochs(-1);
   }

@@ -46,7 +46,7 @@ test.each(['cooperative-sticky', 'range', 'RoundRobinAssigner'])(
   },
 );
 
-test('H5: cooperatively nobody gets what another one still has, and two rounds are enough', () => {
+test('H5: a cooperative assignment never gives out a partition that is still owned, and takes two rounds at most', () => {
   fc.assert(
     fc.property(members, counts, fc.nat(5), (subscribers, partitionCounts, gone) => {
       const before = settle(subscribers, partitionCounts).members;
@@ -82,7 +82,7 @@ test('H5: members that read the same have as many partitions, one more or less, 
   );
 });
 
-test('range deals as Java’s client does: neighbours together, the first members get more', () => {
+test('range assigns as the Java client does: contiguous ranges, larger for the first members', () => {
   const assignedCounts = assignPartitions(
     'range',
     ['b', 'c', 'a'].map((id) => member(id, ['t'])),
@@ -104,7 +104,7 @@ test('of two members that claim a partition the one with the later generation ke
   expect([assignedCounts.get('a'), assignedCounts.get('b')]).toEqual([[], owned]);
 });
 
-test('what a member says of itself comes back as it was', () => {
+test('a subscription survives encoding and decoding', () => {
   const said = { topics: ['a', 'b'], owned: [{ topic: 'a', partition: 3 }], generation: 9 };
   expect(decodeSubscription('m', encodeSubscription(said))).toEqual({ memberId: 'm', ...said });
 });

@@ -42,7 +42,7 @@ const evenOutSteps = 2 * largestGroup;
 export function checkGroupSize(members: number, partitions: number): void {
   if (members * (partitions + memberCost) <= largestGroup) return;
   throw new SendonceError(
-    `Cannot assign ${partitions} partitions to ${members} members: size limit exceeded. ` + "Split the topics across groups, or check the coordinator's member list.",
+    `Cannot assign ${partitions} partitions to ${members} members: size limit exceeded. Split the topics across groups, or check the coordinator's member list.`,
     { code: 'GROUP_TOO_LARGE', retriable: true },
   );
 }

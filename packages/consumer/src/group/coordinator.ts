@@ -92,10 +92,13 @@ export class Coordinator {
         }
         this.#finding = Promise.resolve(found);
         reject(
-          new SendonceError(`Broker ${brokerId} did not respond, and the group coordinator has moved to broker ` + `${found}.`, {
-            code: 'COORDINATOR_MOVED',
-            retriable: true,
-          }),
+          new SendonceError(
+            `Broker ${brokerId} did not respond, and the group coordinator has moved to broker ${found}.`,
+            {
+              code: 'COORDINATOR_MOVED',
+              retriable: true,
+            },
+          ),
         );
       };
       let timer = this.#runtime.schedule(lateAfterMs, checkCoordinator);

@@ -64,20 +64,20 @@ export function groupActionFor(errorCode: number): GroupAction {
 const advice: ReadonlyMap<number, string> = new Map([
   [
     protocolErrorCodes.INCONSISTENT_GROUP_PROTOCOL,
-    "The group's other members use no assignor that this consumer supports. Stop them, or " + 'give this consumer its own groupId.',
+    "The group's other members use no assignor that this consumer supports. Stop them, or give this consumer its own groupId.",
   ],
   [
     protocolErrorCodes.FENCED_INSTANCE_ID,
-    'Another consumer with the same groupInstanceId has fenced this one, which will not ' + 'rejoin. Give each consumer a unique groupInstanceId.',
+    'Another consumer with the same groupInstanceId has fenced this one, which will not rejoin. Give each consumer a unique groupInstanceId.',
   ],
   [
     UNSUPPORTED_VERSION,
-    'The consumer group protocol (KIP-848) needs Kafka 4.0 or later: remove groupProtocol: ' + "'consumer'.",
+    "The consumer group protocol (KIP-848) needs Kafka 4.0 or later: remove groupProtocol: 'consumer'.",
   ],
   [protocolErrorCodes.INVALID_GROUP_ID, 'Use another groupId.'],
   [
     protocolErrorCodes.INVALID_SESSION_TIMEOUT,
-    'Set sessionTimeoutMs between the broker’s group.min.session.timeout.ms and ' + 'group.max.session.timeout.ms.',
+    'Set sessionTimeoutMs between the broker’s group.min.session.timeout.ms and group.max.session.timeout.ms.',
   ],
   [protocolErrorCodes.GROUP_AUTHORIZATION_FAILED, 'Grant this user the Read ACL on the group.'],
   [protocolErrorCodes.GROUP_MAX_SIZE_REACHED, 'The group has reached the broker’s member limit (group.max.size).'],

@@ -17,7 +17,7 @@ export function withDelays(options: ResolvedOptions): ResolvedOptions {
     if (writer === groupId) return;
     const who = writer === undefined ? 'an unknown group' : `group "${writer}"`;
     throw new UnprocessableError(
-      `The message was written by ${who}, but "${topic}" is a retry topic of group ` + `"${groupId}". Give each group its own retry topics.`,
+      `The message was written by ${who}, but "${topic}" is a retry topic of group "${groupId}". Give each group its own retry topics.`,
       { code: 'OTHER_GROUP' },
     );
   };

@@ -24,7 +24,8 @@ export class UnhandledMessages {
       this.#suppressed++;
       return;
     }
-    const others = this.#suppressed > 0 ? ` (${this.#suppressed} more dead-lettered or skipped since the last warning)` : '';
+    const others =
+      this.#suppressed > 0 ? ` (${this.#suppressed} more dead-lettered or skipped since the last warning)` : '';
     this.#reportedAtMs = nowMs;
     this.#suppressed = 0;
     this.#observer.warn(`${what}${others}: ${why}`, 'SENDONCE_PUT_ASIDE');

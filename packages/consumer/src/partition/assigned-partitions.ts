@@ -104,7 +104,7 @@ export class AssignedPartitions {
     this.#observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
     this.#errors.happened(
       groupPlace,
-      `The consumer lost ${lost.length} partitions: ${reason} Messages that were handled but ` + 'not committed will be redelivered.',
+      `The consumer lost ${lost.length} partition${lost.length === 1 ? '' : 's'}: ${reason} Messages that were handled but not committed will be redelivered.`,
       'SENDONCE_PARTITIONS_LOST',
     );
   }

@@ -194,7 +194,10 @@ export class StartFinder {
     const unresolved = this.#starting.filter((each) => starting.includes(each) && !this.#hasOngoingError(each));
     if (unresolved.length === 0) return null;
     const names = unresolved.map(({ name }) => name).join(', ');
-    return new SendonceError(`Cannot find the start offset of ${names}: no leader returned one.`, { code: 'OFFSETS_UNKNOWN', retriable: true });
+    return new SendonceError(`Cannot find the start offset of ${names}: no leader returned one.`, {
+      code: 'OFFSETS_UNKNOWN',
+      retriable: true,
+    });
   }
 
   /**
@@ -320,7 +323,7 @@ export class StartFinder {
       from === null
         ? 'If it has lost effects, reset the group’s offset'
         : `The partition is read again from offset ${from}`;
-    const what = `The dedup database had offset ${had} for ${name}, and now has ${has ?? 'none'}. ` + `${action}.`;
+    const what = `The dedup database had offset ${had} for ${name}, and now has ${has ?? 'none'}. ${action}.`;
     this.#errors.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
   }
 
@@ -384,7 +387,7 @@ export class StartFinder {
       const isTruncated = to < from || partition.truncatedAt !== null;
       const what = isTruncated
         ? `The log of ${partition.name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
-        : `Messages of ${partition.name} from offset ${from} were deleted before they were ` + `handled; the next available offset is ${to}.`;
+        : `Messages of ${partition.name} from offset ${from} were deleted before they were handled; the next available offset is ${to}.`;
       if (to !== from && onRemovedMessages === 'block') {
         const advice = 'Call seek() to choose where to continue.';
         this.#errors.failed(placeOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));

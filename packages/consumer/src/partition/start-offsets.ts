@@ -112,7 +112,7 @@ export async function positionsAt(
           found.set(nameOf(partition), { offset: Number(offset), leaderEpoch });
         else if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED)
           throw new SendonceError(
-            `Cannot read ${nameOf(partition)}: the broker returned ` + `${protocolErrorName(errorCode)}.`,
+            `Cannot read ${nameOf(partition)}: the broker returned ${protocolErrorName(errorCode)}.`,
             { code: 'OFFSETS_UNKNOWN' },
           );
       }

@@ -20,7 +20,7 @@ test('H1: a batch that was damaged on its way is fetched again', async () => {
     await group.until(() => group.committed() === 3);
   });
   expect(handled).toEqual(numbers(3));
-  expect(group.eventsOf('trouble')[0]?.reason).toContain("Offsets 0 to 2 can't be read");
+  expect(group.eventsOf('trouble')[0]?.reason).toContain('Cannot read offsets 0 to 2');
   expect(group.eventsOf('trouble-ended')).toHaveLength(1);
 });
 
@@ -62,7 +62,7 @@ test('H1: a batch that takes more memory than it may blocks its partition, until
     await group.pause(10_000);
     expect(consumer.health()).toMatchObject({
       canHandle: false,
-      reason: expect.stringMatching(/^Offsets 0 to 0 can't be read: .* Raise maxDecompressedBytes, or go on .* seek/),
+      reason: expect.stringMatching(/^Cannot read offsets 0 to 0: .* Raise maxDecompressedBytes, or skip .* seek/),
     });
     await consumer.close();
     await group.consume({ maxDecompressedBytes: 20_000, handle });
@@ -120,7 +120,7 @@ test('H6: every codec is read', async () => {
   expect(handled).toEqual(codecs.map(({ name }) => name.repeat(100)));
 });
 
-test('H1: a topic that is not there is told, and read as soon as it is', async () => {
+test('H1: a missing topic is reported, and read as soon as it exists', async () => {
   const group = new SimulatedGroup(1, { autoCreateTopics: false });
   const handled: string[] = [];
   await group.play(async () => {
@@ -138,7 +138,7 @@ test('H1: a topic that is not there is told, and read as soon as it is', async (
   });
 });
 
-test('H1: a topic that was made again is read from its beginning, though offsets of the old one lie in the new one’s log', async () => {
+test('H1: a recreated topic is read from its beginning, even if the old offsets exist in its log', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -161,7 +161,7 @@ test('H1: a topic that was made again is read from its beginning, though offsets
   expect(group.eventsOf('topic-recreated')).toHaveLength(1);
 });
 
-test('H5: close ends in time, though no broker answers and a handler never returns', async () => {
+test('H5: close ends in time although no broker responds and a handler never returns', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     await Promise.all([group.send(numbers(3)), group.send(numbers(3), 1)]);
@@ -177,7 +177,7 @@ test('H5: close ends in time, though no broker answers and a handler never retur
   });
 });
 
-test('H1: what fails with a partition is no longer told by a consumer that gave it up', async () => {
+test('H1: a revoked partition’s errors are no longer reported', async () => {
   const group = new SimulatedGroup(2, { topics: { payments: { partitions: 2, replicationFactor: 1 } } });
   await group.play(async () => {
     const first = await group.consume({ handle: () => {} });
@@ -206,7 +206,7 @@ test.each([
   ['heartbeat', 'classic'],
   ['joinGroup', 'classic'],
   ['syncGroup', 'classic'],
-] as const)('H1: an answer to %s that gets lost costs a moment', async (api, groupProtocol) => {
+] as const)('H1: a lost %s response causes only a short delay', async (api, groupProtocol) => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {

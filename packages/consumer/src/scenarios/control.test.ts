@@ -4,7 +4,7 @@ import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const payments = (partition: number) => ({ topic: 'payments', partition });
 
-test('a paused partition begins no other message, and goes on where it was', async () => {
+test('a paused partition starts no new message, and resumes where it was', async () => {
   const group = new SimulatedGroup(2);
   const handled: string[] = [];
   await group.play(async () => {
@@ -19,7 +19,7 @@ test('a paused partition begins no other message, and goes on where it was', asy
     expect(consumer.health().partitions[0]).toMatchObject({ state: 'paused' });
     consumer.resume();
     await group.until(() => handled.length === 4);
-    expect(() => consumer.pause([payments(7)])).toThrow('does not have payments-7');
+    expect(() => consumer.pause([payments(7)])).toThrow('payments-7 is not assigned');
   });
   expect(handled.slice(2)).toEqual(['0 0', '0 1']);
 });
@@ -154,7 +154,7 @@ test('what a handler does when its partition was set elsewhere counts no more', 
   expect(handled).toEqual([0, 1, 8, 9]);
 });
 
-test('a message that fails after its partition was set elsewhere is not tried again', async () => {
+test('a message that fails after a seek is not retried', async () => {
   for (const concurrency of [1, 2]) {
     const group = new SimulatedGroup(1);
     const handled: number[] = [];
@@ -177,7 +177,7 @@ test('a message that fails after its partition was set elsewhere is not tried ag
   }
 });
 
-test('a partition that is being given up can’t be set elsewhere, and isn’t assigned any more', async () => {
+test('a partition that is being revoked rejects a seek, and is no longer in the assignment', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     await group.send(numbers(2));
@@ -201,7 +201,7 @@ test('a partition that is being given up can’t be set elsewhere, and isn’t a
   });
 });
 
-test('a partition that was given up while its place was looked up can’t be set there', async () => {
+test('a seek fails if its partition is revoked during the offset lookup', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     const consumer = await group.consume({ handle: () => {} });

@@ -62,7 +62,7 @@ test(
   },
 );
 
-test('H4: a message under another’s key, and one without a key, are parked at the first try', async () => {
+test('H4: messages with a conflicting or missing key are dead-lettered at the first attempt', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   const handled: string[] = [];
   const parked: ConsumerMessage[] = [];
@@ -89,7 +89,7 @@ test('H4: a message under another’s key, and one without a key, are parked at 
   expect(group.eventsOf('message-parked').map(({ attempts }) => attempts)).toEqual([1, 1]);
 });
 
-test('the deduplicator is told which topic of the name messages are from, since offsets belong to that', async () => {
+test('the deduplicator gets the topic ID, to which offsets are scoped', async () => {
   const group = new SimulatedGroup(1);
   const places: ReadPlace[] = [];
   const note = (at: ReadPlace): { readonly status: 'processed' } => {
@@ -118,7 +118,7 @@ test('the deduplicator is told which topic of the name messages are from, since 
   expect(third!.topicId).not.toBe(first!.topicId);
 });
 
-test('H1: a database that never says its offsets blocks the partition, and is asked again', async () => {
+test('H1: a database that never returns its offsets blocks the partition, and is retried', async () => {
   const group = new SimulatedGroup(1);
   let isSilent = true;
   const dedup: MessageDeduplicator<unknown, unknown> = {
@@ -130,13 +130,16 @@ test('H1: a database that never says its offsets blocks the partition, and is as
   await group.play(async () => {
     const consumer = await group.consume({ dedup, handle: () => {} });
     await group.pause(20_000);
-    expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('no answer came') });
+    expect(consumer.health()).toMatchObject({
+      canHandle: false,
+      reason: expect.stringContaining('no response within'),
+    });
     isSilent = false;
     await consumer.ready();
   });
 });
 
-test('many messages are claimed together, and the one that can never be handled is parked without its neighbours', async () => {
+test('a batch is claimed together, and only its poison message is dead-lettered', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   const batches: string[][] = [];
   await group.play(async () => {
@@ -156,7 +159,7 @@ test('many messages are claimed together, and the one that can never be handled 
     });
     await group.pause(100_000);
     expect([batches, group.committed()]).toEqual([[], 0]);
-    expect(consumer.health().blocked[0]!.reason).toContain('nothing may be committed');
+    expect(consumer.health().blocked[0]!.reason).toContain('do not commit the offset');
     state.isAway = false;
     await group.until(() => group.committed() === 6);
   });
@@ -165,7 +168,7 @@ test('many messages are claimed together, and the one that can never be handled 
   expect(group.eventsOf('message-parked')).toMatchObject([{ offset: 4n, attempts: 1, error: { code: 'CONFLICT' } }]);
 });
 
-test('H4: without a place to park it, a message under another’s key blocks its partition aloud', async () => {
+test('H4: without a dead-letter topic, a conflicting key blocks its partition and is reported', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -179,11 +182,11 @@ test('H4: without a place to park it, a message under another’s key blocks its
     await group.pause(100_000);
     expect([handled, group.committed()]).toEqual([['pays 5'], 1]);
     expect(consumer.health().partitions[0]).toMatchObject({ state: 'blocked', offset: '1' });
-    expect(group.warnings[0]).toContain('another message with the same key');
+    expect(group.warnings[0]).toContain('the same key but a different payload');
   });
 });
 
-test('D6: while the keys can’t be looked up nothing is handled, parked or committed, and no try is counted', async () => {
+test('D6: while the store is unavailable nothing is handled, dead-lettered or committed, and no attempt is counted', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   const { breakable, state } = breakableStore();
   const attempts: number[] = [];
@@ -201,7 +204,7 @@ test('D6: while the keys can’t be looked up nothing is handled, parked or comm
     });
     await group.pause(100_000);
     expect([attempts, group.committed()]).toEqual([[], 0]);
-    expect(consumer.health().blocked[0]!.reason).toContain('nothing may be committed');
+    expect(consumer.health().blocked[0]!.reason).toContain('do not commit the offset');
     state.isAway = false;
     await group.until(() => group.committed() === 1);
   });
@@ -237,7 +240,7 @@ test('a message whose key another consumer has is waited for', async () => {
   expect(group.eventsOf('message-duplicate')).toMatchObject([{ offset: 0n }]);
 });
 
-test('a handler under a lease hears that its partition is given up', async () => {
+test('a handler under a lease is signalled when its partition is revoked', async () => {
   const group = new SimulatedGroup(1);
   const reasons: unknown[] = [];
   await group.play(async () => {
@@ -263,7 +266,7 @@ test('a handler under a lease hears that its partition is given up', async () =>
   expect(group.committed()).toBe(1);
 });
 
-test('H3: a handler may say that a message can never be handled, and it is parked at once', async () => {
+test('H3: a handler can declare a poison message, which is dead-lettered at once', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   await group.play(async () => {
     await group.send(['{']);
@@ -279,7 +282,7 @@ test('H3: a handler may say that a message can never be handled, and it is parke
   expect(group.eventsOf('message-parked')).toMatchObject([{ attempts: 1, error: { code: 'UNPROCESSABLE' } }]);
 });
 
-test('a message that was parked and handled from there is a duplicate when it comes again', async () => {
+test('a message that was handled from the dead-letter topic is a duplicate when it comes again', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   const handled: string[] = [];
   const dedup = createDeduplicator({

@@ -20,7 +20,7 @@ vi.mock('@sendonce/producer-core/record-batch', async (importOriginal) => ({
   },
 }));
 
-test('brokers that start later are waited for where the caller says so', async () => {
+test('waitForBrokersMs waits for brokers that start later', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     const brokers = [1, 2, 3].map((brokerId) => group.cluster.broker(brokerId));
@@ -38,7 +38,7 @@ test('brokers that start later are waited for where the caller says so', async (
   expect(group.warnings.filter((warning) => warning.includes('ms for its brokers'))).toHaveLength(2);
 });
 
-test('wrong credentials are told at once, and with the right ones it begins', async () => {
+test('wrong credentials fail at once, and the right ones work', async () => {
   const cluster = createMemoryCluster({ topics: { payments: {} } });
   await using address = await cluster.listen({ users: { ledger: 'right' } });
   const handled = Promise.withResolvers<string>();
@@ -60,7 +60,7 @@ test('wrong credentials are told at once, and with the right ones it begins', as
   expect(await handled.promise).toBe('12.50');
 });
 
-test('H1: a consumer whose credentials are refused later says so, and goes on when they are right again', async () => {
+test('H1: credentials that are rejected later are reported, and the consumer resumes when they are valid again', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   let areRefused = false;
@@ -112,7 +112,7 @@ test('H1: a codec whose package is missing blocks its partition with the advice,
   expect(handled).toEqual(['plain', 'compressed']);
 });
 
-test('H1: a topic that is deleted for good is told for as long as it is missing, and holds up no other', async () => {
+test('H1: a deleted topic is reported for as long as it is missing, and blocks no other', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, refunds: {} }, autoCreateTopics: false });
   const handled: string[] = [];
   await group.play(async () => {
@@ -128,7 +128,9 @@ test('H1: a topic that is deleted for good is told for as long as it is missing,
     await group.until(() => group.committed() === 3);
     const { canHandle, blocked } = consumer.health();
     expect(canHandle).toBe(true);
-    expect(blocked).toMatchObject([{ name: 'topic refunds', reason: expect.stringContaining('There is no topic') }]);
+    expect(blocked).toMatchObject([
+      { name: 'topic refunds', reason: expect.stringContaining('Topic "refunds" does not exist') },
+    ]);
     expect(consumer.assignment).toEqual([{ topic: 'payments', partition: 0 }]);
     const told = group.eventsOf('trouble').filter(({ place }) => place === 'topic refunds');
     expect(told.length).toBeGreaterThanOrEqual(3);

@@ -45,7 +45,7 @@ async function readAll(group: SimulatedGroup, topic: string): Promise<ConsumerMe
 const headersOf = ({ headers }: ConsumerMessage) =>
   Object.fromEntries(headers.map(([name, value]) => [name, `${value}`]));
 
-test('H3: through delay topics a message is tried again when it is due, and parked after the last; others pass it', async () => {
+test('H3: a message is retried from each retry topic when it is due, then dead-lettered; others overtake it', async () => {
   const group = new SimulatedGroup(1, { topics });
   const tries: string[] = [];
   const atMs: number[] = [];
@@ -71,7 +71,7 @@ test('H3: through delay topics a message is tried again when it is due, and park
       { topic: 'payments.retry-2min', lag: 1 },
     ]);
     await group.pause(31_000);
-    expect(group.warnings).toEqual(['The message at offset 0 of payments.retry-2min-0 was parked: failed 3']);
+    expect(group.warnings).toEqual(['The message at offset 0 of payments.retry-2min-0 was dead-lettered: failed 3']);
     const [parked] = await readAll(group, parking);
     expect(headersOf(parked!)).toEqual({
       trace: '1',
@@ -112,7 +112,7 @@ test('H3: through delay topics a message is tried again when it is due, and park
   expect(group.eventsOf('message-parked')).toMatchObject([{ topic: 'payments.retry-2min', attempts: 3 }]);
 });
 
-test('H1, H3: while a delay topic is missing the message keeps its place, and everybody hears of it', async () => {
+test('H1, H3: while a retry topic is missing the message blocks its partition, which is reported', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, [parking]: {} } });
   const handled: string[] = [];
   await group.play(async () => {
@@ -135,7 +135,7 @@ test('H1, H3: while a delay topic is missing the message keeps its place, and ev
   expect(handled.toSorted()).toEqual(['bad', 'good']);
 });
 
-test('H3, H5: what waits for its time is nobody’s trouble, and whoever has its partition then handles it', async () => {
+test('H3, H5: a message that is not due yet is not an error, and the partition’s next owner handles it', async () => {
   const group = new SimulatedGroup(1, { topics });
   const handled: string[] = [];
   await group.play(async () => {
@@ -159,7 +159,7 @@ test('H3, H5: what waits for its time is nobody’s trouble, and whoever has its
   expect(group.eventsOf('trouble')).toEqual([]);
 });
 
-test('H3: a consumer that begins at the end still finds all that waits in a delay topic', async () => {
+test('H3: a consumer that starts at the end still reads everything in a retry topic', async () => {
   const group = new SimulatedGroup(1, { topics });
   const handled: string[] = [];
   await group.play(async () => {
@@ -175,7 +175,7 @@ test('H3: a consumer that begins at the end still finds all that waits in a dela
   expect(handled).toEqual(['waits']);
 });
 
-test('D1, H3: a message keeps its key’s scope on its way through a delay topic, alone and in batches', async () => {
+test('D1, H3: a message keeps its key’s scope through a retry topic, alone and in batches', async () => {
   const group = new SimulatedGroup(1, { topics });
   const handled: string[] = [];
   const keyed = { headers: { 'idempotency-key': 'order-1' } };
@@ -212,7 +212,7 @@ test('D1, H3: a message keeps its key’s scope on its way through a delay topic
   ]);
 });
 
-test('D1, H3: what fails again where it was parked keeps its key’s scope in the delay topics there, too', async () => {
+test('D1, H3: a dead-lettered message that fails again keeps its key’s scope through that consumer’s retry topics', async () => {
   const group = new SimulatedGroup(1, { topics });
   const handled: string[] = [];
   const keyed = { headers: { 'idempotency-key': 'order-1' } };
@@ -240,7 +240,7 @@ test('D1, H3: what fails again where it was parked keeps its key’s scope in th
   expect(group.eventsOf('message-duplicate')).toMatchObject([{ topic: 'payments', offset: 1n }]);
 });
 
-test('H3, X7: what a transaction could not do is done by a later one, from the delay topic', async () => {
+test('H3, X7: a failed transaction’s message is handled by a later one, from the retry topic', async () => {
   const group = new SimulatedGroup(1, { topics: { ...topics, invoices: {} } });
   await group.play(async () => {
     await group.send(['bad', 'good']);
@@ -261,7 +261,7 @@ test('H3, X7: what a transaction could not do is done by a later one, from the d
   });
 });
 
-test('H1, H3: killed between any two requests, a consumer loses nothing on its way through a delay topic', async () => {
+test('H1, H3: killed between any two requests, a consumer loses nothing through a retry topic', async () => {
   const ends: string[] = [];
   while (ends.at(-1) !== 'lived') {
     const group = new SimulatedGroup(1, { topics });
@@ -303,7 +303,7 @@ test('H1, H3: killed between any two requests, a consumer loses nothing on its w
   expect(ends.length).toBeGreaterThan(15);
 }, 120_000);
 
-test('H3: what another group wrote to a delay topic is parked with the reason, and not handled here', async () => {
+test('H3: another group’s message in a retry topic is dead-lettered with the reason, and not handled', async () => {
   const group = new SimulatedGroup(1, { topics });
   const handled: string[] = [];
   await group.play(async () => {
@@ -316,7 +316,7 @@ test('H3: what another group wrote to a delay topic is parked with the reason, a
   expect(group.eventsOf('message-parked')).toMatchObject([{ error: { code: 'OTHER_GROUP' } }]);
 });
 
-test('H3: a message that can never be handled is parked without a delay', async () => {
+test('H3: a poison message is dead-lettered without a delay', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['{']);
@@ -331,7 +331,7 @@ test('H3: a message that can never be handled is parked without a delay', async 
   expect(group.eventsOf('message-parked')).toMatchObject([{ topic: 'payments', attempts: 1 }]);
 });
 
-test('H1, C15: a policy inside another one moves nothing to where nobody reads, and options that make no sense are refused', async () => {
+test('H1, C15: a wrapped policy writes to no unsubscribed retry topic, and invalid options are rejected', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['bad']);
@@ -339,14 +339,14 @@ test('H1, C15: a policy inside another one moves nothing to where nobody reads, 
     const wrapped: FailurePolicy = (failure) => policy(failure);
     const consumer = await group.consume({ onFailure: wrapped, handle: broken });
     await group.pause(10_000);
-    expect(consumer.health().blocked[0]?.reason).toContain('Nobody would read "payments.retry-10s"');
+    expect(consumer.health().blocked[0]?.reason).toContain('not subscribed to retry topic "payments.retry-10s"');
     await consumer.close();
     await group.consume({ onFailure: Object.assign(wrapped, { delays: policy.delays }), handle: broken });
     await group.until(() => group.committed() === 1);
     const both = group.consume({ topics: ['payments', delays[0]!.topic], onFailure: policy, handle: broken });
-    await expect(both).rejects.toThrow('delay topic');
+    await expect(both).rejects.toThrow('retry topic');
     await expect(policyOf(group, { delays: [] })).rejects.toThrow('retryThenPark');
     await expect(policyOf(group, { delays: [delays[0]!, delays[0]!] })).rejects.toThrow('twice');
-    await expect(policyOf(group, { topic: delays[0]!.topic })).rejects.toThrow('tried again');
+    await expect(policyOf(group, { topic: delays[0]!.topic })).rejects.toThrow('would be retried');
   });
 });

@@ -69,7 +69,7 @@ test('H3: retries come in place, with growing pauses, and the handler knows whic
   expect(group.eventsOf('message-failed').map(({ attempt }) => attempt)).toEqual([1, 2, 3, 4]);
 });
 
-test('H3: an outage of half a minute parks nothing, and who has less patience says so', async () => {
+test('H3: an outage of half a minute dead-letters nothing, unless the backoff is shortened', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, 'payments.failed': {} } });
   await group.play(async () => {
     const producer = await group.producer();
@@ -89,11 +89,15 @@ test('H3: an outage of half a minute parks nothing, and who has less patience sa
   expect(() => retryThenPark({ attempts: 0 } as never)).toThrow('attempts');
 });
 
-test('H3: a message is parked with its whole story, and its offset moves only when that is acknowledged', async () => {
+test('H3: a message is dead-lettered with its provenance, and its offset moves only when that is acknowledged', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {} } });
   const parked: ConsumerMessage[] = [];
   await group.play(async () => {
-    await group.send(['bad'], 0, { key: 'k', headers: { trace: '1', 'parked-topic': 'an earlier one' }, timestamp: 5 });
+    await group.send(['bad'], 0, {
+      key: 'k',
+      headers: { trace: '1', 'parked-topic': 'an earlier one' },
+      timestamp: 5,
+    });
     await group.send(['good']);
     const handled: string[] = [];
     const producer = await group.producer();
@@ -111,7 +115,11 @@ test('H3: a message is parked with its whole story, and its offset moves only wh
     group.cluster.createTopic('payments.failed', {});
     await group.until(() => group.committed() === 2);
     expect(handled).toEqual(['good']);
-    await group.consume({ topics: ['payments.failed'], groupId: 'support', handle: (message) => parked.push(message) });
+    await group.consume({
+      topics: ['payments.failed'],
+      groupId: 'support',
+      handle: (message) => parked.push(message),
+    });
     await group.until(() => parked.length > 0);
   });
   expect(parked).toHaveLength(1);
@@ -132,7 +140,7 @@ test('H3: a message is parked with its whole story, and its offset moves only wh
   expect(group.eventsOf('message-parked')).toMatchObject([{ offset: 0n, attempts: 3 }]);
 });
 
-test('H3: a hopeless message is parked at once, also when another copy of this package says that it is', async () => {
+test('H3: a poison message is dead-lettered at once, even if the error is from another copy of this package', async () => {
   const otherCopy = (await import(`../model/unprocessable-error.ts?copy=${'other'}`)) as typeof import('../index.ts');
   expect(otherCopy.UnprocessableError).not.toBe(UnprocessableError);
   const group = new SimulatedGroup(1, { topics: { payments: {}, 'payments.failed': {} } });
@@ -155,7 +163,7 @@ test('H3: a hopeless message is parked at once, also when another copy of this p
 });
 
 test.each(['missing', 'refusing'])(
-  'H1: a message that can’t be parked is told within seconds, though the producer goes on trying: the topic is %s',
+  'H1: a stalled dead-letter write is reported within seconds, while the producer still retries: the topic is %s',
   async (trouble) => {
     const group = new SimulatedGroup(1, { autoCreateTopics: false });
     const notEnoughReplicas = 19;
@@ -172,7 +180,7 @@ test.each(['missing', 'refusing'])(
         onFailure: retryThenPark({ producer, topic: 'payments.failed' }),
       });
       await group.pause(10_000);
-      const reason = expect.stringContaining('failed (no such account), and is not parked yet');
+      const reason = expect.stringContaining('failed (no such account) and is not dead-lettered yet');
       expect(consumer.health()).toMatchObject({ canHandle: false, reason, partitions: [{ state: 'blocked' }] });
       expect(group.eventsOf('trouble')).toMatchObject([{ place: 'partition payments-0', reason }]);
       expect(group.warnings).toEqual([reason]);
@@ -187,7 +195,7 @@ test.each(['missing', 'refusing'])(
   },
 );
 
-test('H1: who reads nothing but the log hears of what is parked, in one line a minute', async () => {
+test('H1: dead-lettered messages are logged, in one line a minute', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, 'payments.failed': {} } });
   await group.play(async () => {
     const onFailure = retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' });
@@ -198,8 +206,8 @@ test('H1: who reads nothing but the log hears of what is parked, in one line a m
     await group.pause(1_000);
   });
   expect(group.warnings).toEqual([
-    'The message at offset 0 of payments-0 was parked: no such account',
-    'The message at offset 10 of payments-0 was parked, as 9 others since this was last said: no such account',
+    'The message at offset 0 of payments-0 was dead-lettered: no such account',
+    'The message at offset 10 of payments-0 was dead-lettered (9 more dead-lettered or skipped since the last warning): no such account',
   ]);
 });
 
@@ -218,10 +226,10 @@ test('who writes a message can neither begin a line in the log nor fill it, when
   });
   expect(group.warnings.toSorted()).toEqual([
     expect.stringMatching(
-      /^The message at offset 0 of payments-0 was parked: x\\u\{a\}12:00 INFO.{0,500} \(30\d+ characters\)$/,
+      /^Consumer error \(partition payments-1\): .*x\\u\{a\}12:00 INFO.{0,500} \(30\d+ characters\)$/,
     ),
     expect.stringMatching(
-      /^There is trouble with partition payments-1: .*x\\u\{a\}12:00 INFO.{0,500} \(30\d+ characters\)$/,
+      /^The message at offset 0 of payments-0 was dead-lettered: x\\u\{a\}12:00 INFO.{0,500} \(30\d+ characters\)$/,
     ),
   ]);
 });

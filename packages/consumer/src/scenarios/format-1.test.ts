@@ -50,7 +50,7 @@ async function topicIdOf({ cluster }: SimulatedGroup, topic: string): Promise<st
   return topics[0]!.topicId!;
 }
 
-test('a message in a retry topic is tried again, and dead-lettered with its origin', async () => {
+test('a message in a retry topic is retried, and dead-lettered with its origin', async () => {
   const group = createGroup();
   const parked: ConsumerMessage[] = [];
   await group.play(async () => {

@@ -33,7 +33,7 @@ test.each(groupProtocols)(
   },
 );
 
-test('H1: an answer of a broker that leads a partition no more is not waited for', async () => {
+test('H1: a response from a former leader is not waited for', async () => {
   const group = new SimulatedGroup(1, options);
   const handled: string[] = [];
   await group.play(async () => {
@@ -59,7 +59,7 @@ test('H1: an answer of a broker that leads a partition no more is not waited for
   });
 });
 
-test('H1: by KIP-848 the group says once what a member shall have, and whichever answer gets lost, no partition is left alone', async () => {
+test('H1: KIP-848 sends an assignment once, and no lost response leaves a partition unconsumed', async () => {
   for (let nth = 1; nth <= 12; nth++) {
     const group = new SimulatedGroup(4);
     await group.play(async () => {

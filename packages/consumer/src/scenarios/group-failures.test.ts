@@ -7,7 +7,7 @@ import { groupProtocols, SimulatedGroup } from '../testkit/simulated-group.testk
 const handle = (): void => {};
 const api = 'consumerGroupHeartbeat';
 
-test('H5: by KIP-848 a member keeps its partitions when the answer with its new epoch gets lost', async () => {
+test('H5: with KIP-848 a member keeps its partitions when the response with its new epoch is lost', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     const first = await group.consume({ handle });
@@ -72,7 +72,7 @@ test.each(groupProtocols)(
   },
 );
 
-test('H1: by KIP-848 a topic that is deleted is told as soon as the group takes its partitions away', async () => {
+test('H1: with KIP-848 a deleted topic is reported as soon as its partitions are revoked', async () => {
   const group = new SimulatedGroup(1, { autoCreateTopics: false });
   await group.play(async () => {
     const consumer = await group.consume({ handle });
@@ -102,7 +102,7 @@ test('X7: by KIP-848 the last transaction of a consumer that closes is committed
 });
 
 test.each(groupProtocols)(
-  'H5: one that closes just after its coordinator has died tells the next one (%s)',
+  'H5: a member that closes just after its coordinator has died leaves through the next one (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(1);
     await group.play(async () => {

@@ -48,13 +48,13 @@ describe.each(['does not know the request', 'refuses it'])('a broker without KIP
     return changedTransport(transport, { request });
   }
 
-  test('H5: is spoken to by the classic protocol, and nobody is warned', async () => {
+  test('H5: gets the classic protocol, without a warning', async () => {
     const group = new SimulatedGroup(1);
     await group.play(async () => (await group.consume({ transport: transportOf(group), handle })).ready());
     expect([spokenIn(group), group.warnings]).toEqual([['classic'], []]);
   });
 
-  test('H5: had it before: the member gives up what it has, and joins anew', async () => {
+  test('H5: supported it before: the member loses its partitions and rejoins', async () => {
     const group = new SimulatedGroup(1);
     await group.play(async () => {
       let hasIt = true;
@@ -68,7 +68,7 @@ describe.each(['does not know the request', 'refuses it'])('a broker without KIP
     expect(spokenIn(group)).toEqual(['consumer', 'classic']);
   });
 
-  test('H5: is told at once to who insists on it, with the way out', async () => {
+  test('H5: is reported at once, with advice, if the protocol is required', async () => {
     const group = new SimulatedGroup(1);
     await group.play(async () => {
       const consumer = await group.consume({ transport: transportOf(group), groupProtocol: 'consumer', handle });
@@ -104,7 +104,7 @@ test('H5: members change to KIP-848 one by one, and back, while each message is 
   expect(group.eventsOf('partitions-lost')).toEqual([]);
 });
 
-test('X7: by KIP-848 transactions go on when another member has come and taken nothing away', async () => {
+test('X7: with KIP-848 transactions continue when another member joins without taking partitions', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     const { cluster, runtime } = group;
@@ -120,7 +120,7 @@ test('X7: by KIP-848 transactions go on when another member has come and taken n
   });
 });
 
-test('H5: by KIP-848 one that closes before the group has answered leaves no partition to wait for its session’s end', async () => {
+test('H5: with KIP-848 a member that closes before the join response leaves no partition waiting for its session to expire', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     const late = group.cluster.faults.delay({ api: 'consumerGroupHeartbeat' }, { replyMs: 500 });

@@ -21,7 +21,7 @@ function failing() {
 }
 
 test.each([1, 2])(
-  'H3: parking that fails after its partition was set elsewhere is given up (concurrency %i)',
+  'H3: a dead-letter write that fails after a seek is abandoned (concurrency %i)',
   async (concurrency) => {
     const group = new SimulatedGroup(1);
     const { asked, handle, onFailure } = failing();
@@ -39,7 +39,7 @@ test.each([1, 2])(
   },
 );
 
-test('H3: parking that fails after its partition was lost or closed is not tried again', async () => {
+test('H3: a dead-letter write that fails after its partition was lost or closed is not retried', async () => {
   const group = new SimulatedGroup(1);
   const { asked, handle, onFailure } = failing();
   await group.play(async () => {
@@ -56,7 +56,7 @@ test('H3: parking that fails after its partition was lost or closed is not tried
   });
 });
 
-test('H3: a message that is parked while its partition is given up is committed, so that the next owner doesn’t park it again', async () => {
+test('H3: a message that is dead-lettered during a revocation is committed, so that the next owner does not repeat that', async () => {
   const group = new SimulatedGroup(1);
   const { asked, handle, onFailure } = failing();
   await group.play(async () => {
@@ -72,7 +72,7 @@ test('H3: a message that is parked while its partition is given up is committed,
   });
 });
 
-test('H1: a message that failed is no trouble any more when its topic was made again', async () => {
+test('H1: a failed message is no longer reported once its topic is recreated', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     await group.send(['bad']);
@@ -87,7 +87,7 @@ test('H1: a message that failed is no trouble any more when its topic was made a
   });
 });
 
-test('H1: messages that are gone block a partition no longer when its topic was made again', async () => {
+test('H1: deleted messages no longer block a partition once its topic is recreated', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     for (const value of numbers(10)) await group.send([value]);

@@ -64,7 +64,7 @@ test('H5: the same by KIP-848', async () => {
   expect(group.warnings).toEqual([]);
 });
 
-test('H1, H5: who is told to lead a group that nobody has says so, and joins when the answers are right', async () => {
+test('H1, H5: the leader of an impossible group reports it, and joins when the responses are valid', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     let isLying = true;

@@ -17,7 +17,7 @@ async function readAll(group: SimulatedGroup, topic: string): Promise<string[]> 
   return found;
 }
 
-test('H3, X7: killed between any two requests, a consumer has not both parked a message and brought about its result', async () => {
+test('H3, X7: killed between any two requests, a consumer never both dead-letters a message and commits its result', async () => {
   const ends: string[] = [];
   while (ends.at(-1) !== 'lived') {
     const group = new SimulatedGroup(1, { topics });
@@ -63,7 +63,7 @@ test('H3, X7: killed between any two requests, a consumer has not both parked a 
   expect(ends.length).toBeGreaterThan(20);
 }, 120_000);
 
-test('H1, X7: while the parking topic is missing, the other partitions get their transactions', async () => {
+test('H1, X7: while the dead-letter topic is missing, the other partitions get their transactions', async () => {
   const group = new SimulatedGroup(2, { topics: { payments: { partitions: 2 }, invoices: {} } });
   await group.play(async () => {
     await group.send(['bad']);
@@ -92,7 +92,7 @@ test('H1, X7: while the parking topic is missing, the other partitions get their
   });
 });
 
-test('X2, H3: when no answer comes to the commit that parks a message, it is parked once', async () => {
+test('X2, H3: when the commit of a dead-letter write gets no response, the message is dead-lettered once', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['bad', 'good']);

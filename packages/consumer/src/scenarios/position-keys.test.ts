@@ -68,7 +68,7 @@ test.each([
   },
 );
 
-test('a message that a group without a deduplicator parks is a duplicate when it returns, also to a recreated topic', async () => {
+test('a message that a group without a deduplicator dead-letters is a duplicate when redriven, even to a recreated topic', async () => {
   const { group, dedup } = setUp();
   const handled: string[] = [];
   await group.play(async () => {

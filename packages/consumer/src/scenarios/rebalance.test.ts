@@ -59,7 +59,7 @@ test.each(groupProtocols)(
 );
 
 test.each(groupProtocols)(
-  'H5: heartbeats go on while a handler awaits for longer than the session (%s)',
+  'H5: heartbeats continue while a handler outlasts the session timeout (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(1);
     let handled = 0;
@@ -106,7 +106,7 @@ test.each(groupProtocols)(
   },
 );
 
-test('H1: one that was frozen and has kept its partitions goes on, though nothing else happens', async () => {
+test('H1: a frozen member that has kept its partitions resumes without any other event', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -127,7 +127,7 @@ test('H1: one that was frozen and has kept its partitions goes on, though nothin
   });
 });
 
-test('H5: one that closes while the group is dealt anew has its last messages committed all the same', async () => {
+test('H5: a member that closes during a rebalance still commits its last messages', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   const handle = ({ value }: ConsumerMessage) => handled.push(String(value));
@@ -187,7 +187,7 @@ test.each(groupProtocols)(
 );
 
 test.each(groupProtocols)(
-  'H5: a member that hears nothing of its group for as long as a session lasts begins nothing that others may have (%s)',
+  'H5: a member that cannot reach its coordinator for a session timeout starts no new message (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(1);
     const handled: string[] = [];
@@ -221,7 +221,7 @@ test.each(groupProtocols)(
   },
 );
 
-test('H5: nor does one that can’t join again when the group is dealt anew', async () => {
+test('H5: nor does one that cannot rejoin in a rebalance', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   let isCutOff = false;

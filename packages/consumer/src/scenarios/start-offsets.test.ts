@@ -15,7 +15,7 @@ async function handleAndLeave(
   await consumer.close();
 }
 
-test('H1: messages that retention removed before they were handled are told, and the partition goes on', async () => {
+test('H1: messages that retention removed before they were handled are reported, and the partition continues', async () => {
   const group = new SimulatedGroup(1);
   const handled: number[] = [];
   const handle = (message: ConsumerMessage) => handled.push(offsetOf(message));
@@ -31,7 +31,7 @@ test('H1: messages that retention removed before they were handled are told, and
   expect(group.eventsOf('messages-missed')).toMatchObject([{ partition: 0, from: 3n, to: 8n }]);
 });
 
-test('H1: the partition waits instead where the caller said so', async () => {
+test('H1: the partition is blocked instead if the option says so', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     const handle = () => {};
@@ -63,7 +63,7 @@ test.each([
   expect(handled[0]).toBe(expected);
 });
 
-test('H1: a partition whose beginning nobody says holds up no other', async () => {
+test('H1: a partition whose start offset is unavailable blocks no other', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });
   const handled: number[] = [];
   const handle = (message: ConsumerMessage) => handled.push(offsetOf(message));
@@ -80,7 +80,7 @@ test('H1: a partition whose beginning nobody says holds up no other', async () =
   });
 });
 
-test('H2: who begins at the end and dies before a message comes has said where that was', async () => {
+test('H2: a start at the log end is committed, in case of a crash before the first message', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     await group.send(numbers(3));
@@ -89,7 +89,7 @@ test('H2: who begins at the end and dies before a message comes has said where t
   });
 });
 
-test('H1: a partition that nobody leads is told, and one that comes later begins at once', async () => {
+test('H1: a leaderless partition is reported, and one that is assigned later starts at once', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: { partitions: 1, replicationFactor: 1 } } });
   await group.play(async () => {
     const { leader } = group.cluster.partition('payments', 0);

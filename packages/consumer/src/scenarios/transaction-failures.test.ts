@@ -45,7 +45,7 @@ async function loseCommits(group: SimulatedGroup, isOver: () => boolean): Promis
 }
 
 test.each([0, 1, 2, 5, 8])(
-  'X7: members come and go while commits get no answer, and each result is there once (seed %i)',
+  'X7: members come and go while commits get no response, and each result is written once (seed %i)',
   async (seed) => {
     for (const groupProtocol of ['classic', 'consumer'] as const) {
       const topics = { payments: { partitions: partitions.length }, invoices: {} };

@@ -57,7 +57,7 @@ test('X7: what a batch brings about and how far the group got are committed toge
   });
 });
 
-test('X2, X7: when no answer comes to a commit the group says whether it was done, and nothing is done twice', async () => {
+test('X2, X7: when a commit gets no response the group’s offset resolves it, and nothing is done twice', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['only']);
@@ -82,7 +82,7 @@ test('X2, X7: when no answer comes to a commit the group says whether it was don
   });
 });
 
-test('X2, X7: a batch whose commit nobody answered is not halved and done again', async () => {
+test('X2, X7: a batch whose commit got no response is not bisected and repeated', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(numbers(4));
@@ -162,7 +162,7 @@ test('X7: what no transaction commits, since it was passed over, the consumer do
   });
 });
 
-test('H6: messages of a transaction that was aborted don’t appear, unless they are asked for', async () => {
+test('H6: messages of an aborted transaction are delivered only with read_uncommitted', async () => {
   const group = new SimulatedGroup(1, { topics });
   const all: string[] = [];
   await group.play(async () => {
@@ -206,7 +206,7 @@ test('26: aborted messages don’t appear, in whatever order the broker names th
   }
 });
 
-test('28: behind the last message lies a marker, and the lag comes to nothing all the same', async () => {
+test('the lag reaches 0 although a transaction marker follows the last message', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     const producer = await transactional(group);
@@ -251,34 +251,37 @@ const skip = () => ({ outcome: 'skipped' }) as const;
 test.each([
   ['a coordinator that is away', 'txnOffsetCommit', protocolErrorCodes.COORDINATOR_NOT_AVAILABLE, 30],
   ['a partition without enough replicas', 'produce', protocolErrorCodes.NOT_ENOUGH_REPLICAS, 30],
-  ['a group that is dealt anew', 'txnOffsetCommit', protocolErrorCodes.ILLEGAL_GENERATION, 3],
+  ['a rebalance', 'txnOffsetCommit', protocolErrorCodes.ILLEGAL_GENERATION, 3],
   ['a commit that is refused', 'endTxn', protocolErrorCodes.TRANSACTION_ABORTABLE, 3],
   ['a record that its transaction is refused for', 'produce', protocolErrorCodes.TRANSACTION_ABORTABLE, 3],
-] as const)('X7: %s is no failure of a message: it waits, and no policy is asked', async (_, api, errorCode, times) => {
-  const group = new SimulatedGroup(1, { topics });
-  await group.play(async () => {
-    await group.send(['only']);
-    const producer = await impatient(group);
-    const attempts = new Set<number>();
-    // Only the producer of the transactions is refused: the payment is there already.
-    const refused = group.cluster.faults.answerWith(errorCode, { api, times });
-    const consumer = await group.consume({
-      transactions: producer,
-      handle: async ({ value }, { tx, attempt }) => {
-        attempts.add(attempt);
-        await tx.send({ topic: 'invoices', value: `for ${value}` });
-      },
-      onFailure: skip,
+] as const)(
+  'X7: %s is not a message failure: the message waits, and the policy is not called',
+  async (_, api, errorCode, times) => {
+    const group = new SimulatedGroup(1, { topics });
+    await group.play(async () => {
+      await group.send(['only']);
+      const producer = await impatient(group);
+      const attempts = new Set<number>();
+      // Only the producer of the transactions is refused: the payment is there already.
+      const refused = group.cluster.faults.answerWith(errorCode, { api, times });
+      const consumer = await group.consume({
+        transactions: producer,
+        handle: async ({ value }, { tx, attempt }) => {
+          attempts.add(attempt);
+          await tx.send({ topic: 'invoices', value: `for ${value}` });
+        },
+        onFailure: skip,
+      });
+      await group.until(() => group.committed() === 1);
+      expect(refused.strikes).toBe(times);
+      expect([...attempts]).toEqual([1]);
+      await group.until(() => consumer.health().blocked.length === 0);
+      expect(group.eventsOf('message-skipped')).toEqual([]);
+      expect(await readAll(group, 'invoices', 1)).toEqual(['for only']);
+      await producer.close();
     });
-    await group.until(() => group.committed() === 1);
-    expect(refused.strikes).toBe(times);
-    expect([...attempts]).toEqual([1]);
-    await group.until(() => consumer.health().blocked.length === 0);
-    expect(group.eventsOf('message-skipped')).toEqual([]);
-    expect(await readAll(group, 'invoices', 1)).toEqual(['for only']);
-    await producer.close();
-  });
-});
+  },
+);
 
 test.each(['fenced', 'closed'])(
   'X7: with a producer that was %s nothing is passed over, and health says why',
@@ -309,7 +312,7 @@ test.each(['fenced', 'closed'])(
   },
 );
 
-test('X7: a message waits for a transaction that somebody else has open', async () => {
+test('X7: a message waits for a transaction that other code has open', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['only']);
@@ -353,7 +356,7 @@ test.each([
   });
 });
 
-test('X7: a handler that outlives its transaction hears it, has failed, and ends before it runs again', async () => {
+test('X7: a handler that outlives its transaction is signalled, fails, and ends before it runs again', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['only']);
@@ -457,7 +460,7 @@ test('X7: a commit of where it began that was refused is not repeated beside the
   });
 });
 
-test('X7: a commit that nobody answered doesn’t make the group forget its place', async () => {
+test('X7: a commit without a response does not erase the group’s offset', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     const producer = await transactional(group, { ...hasty, ...quiet });

@@ -96,7 +96,7 @@ test('H5: with concurrency, what is done in time is committed as far as nothing 
   });
 });
 
-test('H1: with concurrency, too, a handler that does not return is told', async () => {
+test('H1: a handler that does not return is also reported with concurrency', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     for (const value of numbers(10)) await group.send([value], 0, { key: value });

@@ -15,13 +15,13 @@ test('a broker that is slow gets more time, and less again when it is quick', ()
   expect(timeout.ms).toBe(3_000);
 });
 
-test('refused connections, however many, make no answer be waited for any longer', () => {
+test('refused connections, however many, do not extend the timeout', () => {
   const timeout = new AdaptiveTimeout();
   for (let failures = 0; failures < 20; failures++) timeout.failed(1);
   expect(timeout.ms).toBe(3_000);
 });
 
-test('the first answer after some that did not come tells whether the broker is slow', () => {
+test('the first response after timeouts shows whether the broker is slow', () => {
   const timeout = new AdaptiveTimeout();
   for (let failures = 0; failures < 4; failures++) timeout.failed(30_000);
   expect(timeout.ms).toBe(24_000);

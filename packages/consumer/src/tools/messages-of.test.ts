@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { messagesOf } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
-test('a script reads what is there, ends, and goes on behind it the next time', async () => {
+test('a script reads to the end, and continues from there the next time', async () => {
   const group = new SimulatedGroup(2);
   const read = async (): Promise<string[]> => {
     const found: string[] = [];

@@ -53,7 +53,7 @@ async function readAll(group: SimulatedGroup, read = 'payments'): Promise<Consum
 
 const valuesOf = (messages: readonly ConsumerMessage[]): string[] => messages.map(({ value }) => String(value));
 
-test('H3: parked messages go back to where they came from, as they were, and say how often they did', async () => {
+test('H3: dead-lettered messages are redriven to their origin unchanged, with a count of their redrives', async () => {
   const group = createGroup();
   await group.play(async () => {
     await group.send(numbers(3), 2, { key: 'k', headers: { trace: 't' } });
@@ -79,7 +79,7 @@ test('H3: parked messages go back to where they came from, as they were, and say
   });
 });
 
-test('what select passes over, and what has no way back, stays parked and is offered again', async () => {
+test('messages that select rejects, or that have no origin, stay and are offered again', async () => {
   const group = createGroup();
   await group.play(async () => {
     await park(group, ['a', 'b'], 0, { 'parked-error-code': 'E_ACCOUNT' });
@@ -126,7 +126,7 @@ test('X1, H3: killed between any two requests, it loses nothing, and the next ru
   expect(outcomes.length).toBeGreaterThan(20);
 }, 120_000);
 
-test('a run that is aborted ends at once, and the next one goes on', async () => {
+test('an aborted run ends at once, and the next one continues', async () => {
   const group = createGroup();
   await group.play(async () => {
     await park(group, numbers(600));
@@ -143,7 +143,7 @@ test('a run that is aborted ends at once, and the next one goes on', async () =>
   });
 });
 
-test('a message that its topic refuses ends the run, and those before it are back', async () => {
+test('a message that its topic rejects ends the run, and those before it are redriven', async () => {
   const group = createGroup();
   await group.play(async () => {
     await park(group, ['a', 'b', 'x'.repeat(5_000), 'c']);
@@ -158,7 +158,7 @@ test('a message that its topic refuses ends the run, and those before it are bac
   });
 });
 
-test('what can’t work is told at once', async () => {
+test('an invalid setup is rejected at once', async () => {
   const group = createGroup();
   await group.play(async () => {
     await park(group, ['a']);

@@ -82,8 +82,7 @@ const readers: FieldReaders<Given> = {
   producer: (given, field) => {
     if (typeof (given as Partial<ReturningProducer> | undefined)?.transaction === 'function')
       return given as ReturningProducer;
-    const advice =
-      'Use createProducer({ transport, transactionalId }); otherwise messages could be ' + 'redriven twice.';
+    const advice = 'Use createProducer({ transport, transactionalId }); otherwise messages could be redriven twice.';
     throw new ConfigError(`${field} must be transactional. ${advice}`, [field]);
   },
   topic: text,
@@ -216,7 +215,7 @@ class Redrive {
   #judge({ message, error, attempt }: Failure): Verdict {
     const isPassing = error instanceof SendonceError && error.retriable;
     if (isPassing || attempt < attempts) return { outcome: 'retry' };
-    const what = `Cannot redrive the message at offset ${message.offset} of ${nameOf(message)}: ` + `${textOf(error)}`;
+    const what = `Cannot redrive the message at offset ${message.offset} of ${nameOf(message)}: ${textOf(error)}`;
     const advice = 'Fix the cause, or exclude the message with select.';
     const refusal = new SendonceError(`${what} ${advice}`, { code: 'NOT_RETURNED', cause: error });
     this.stop(outcomeOf(error) === undefined ? refusal : error);

@@ -25,7 +25,7 @@ class PartitionContext implements MessageContext {
   get group(): GroupMetadata {
     if (!this.#partition.isInOrder) {
       throw new ConfigError(
-        'With concurrency, a handler cannot commit offsets in a transaction: earlier ' + 'messages that are still in progress would be skipped. Use handleBatch, or remove ' + 'concurrency.',
+        'With concurrency, a handler cannot commit offsets in a transaction: earlier messages that are still in progress would be skipped. Use handleBatch, or remove concurrency.',
         ['concurrency'],
       );
     }

@@ -170,7 +170,7 @@ export class FailureHandler {
           if (!this.#isInterrupted(interruptions, error)) this.#partition.resetToCommitted();
           return null;
         }
-        const what = `The message at offset ${failure.message.offset} failed (${textOf(failure.error)}), ` + `and onFailure also failed: ${textOf(error)}`;
+        const what = `The message at offset ${failure.message.offset} failed (${textOf(failure.error)}), and onFailure also failed: ${textOf(error)}`;
         if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions))) return null;
       }
     }
@@ -182,7 +182,7 @@ export class FailureHandler {
     const timer = runtime.schedule(slowVerdictMs, () => {
       // A revoked partition's errors are left to its next owner.
       if (!this.#partition.isWorkedOn) return;
-      const what = `The message at offset ${message.offset} failed (${textOf(error)}) and is not ` + 'dead-lettered yet: onFailure has not returned. Check that the topic it writes to ' + 'exists and accepts writes.';
+      const what = `The message at offset ${message.offset} failed (${textOf(error)}) and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
       this.#failed(what, 'NOT_PARKED', error);
     });
     try {
@@ -210,5 +210,5 @@ export class FailureHandler {
 }
 
 function invalidVerdictText(returned: unknown): string {
-  return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is not a ` + "valid Verdict. Return { outcome: 'retry' }, optionally with afterMs as a number, or { " + "outcome: 'parked' } or { outcome: 'skipped' }.";
+  return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is not a valid Verdict. Return { outcome: 'retry' }, optionally with afterMs as a number, or { outcome: 'parked' } or { outcome: 'skipped' }.`;
 }

@@ -44,7 +44,9 @@ export class HandlerLimit {
       if (waiter.hasSlot) this.#release();
       while (partition.isPaused && isWanted()) await partition.alarm.wait();
       if (!isWanted())
-        throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, { code: 'PARTITION_REVOKED' });
+        throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, {
+          code: 'PARTITION_REVOKED',
+        });
     }
     this.#free--;
   }

@@ -72,7 +72,7 @@ export class StallWatch {
       if (known !== undefined) this.#errors.ended(place);
       return;
     }
-    const what = `A handler has not returned for ${Math.round(stillMs / 1_000)} s, blocking the partition ` + `at offset ${partition.handledTo}.`;
+    const what = `A handler has not returned for ${Math.round(stillMs / 1_000)} s, blocking the partition at offset ${partition.handledTo}.`;
     this.#errors.failed(place, new SendonceError(what, { code: stallCode }));
   }
 }

@@ -100,7 +100,7 @@ export class Worker {
       const read = error === null ? this.#read() : { batch, error };
       if ('error' in read) {
         const { baseOffset, nextOffset } = read.batch;
-        const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ` + `${textOf(read.error)}${adviceOn(read.error)}`;
+        const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ${textOf(read.error)}${adviceOn(read.error)}`;
         this.#begun = null;
         const goesOn = await this.#failureHandler.block(what, 'UNREADABLE', read.error, ++failures, interruptions);
         if (goesOn) partition.refetch(baseOffset);

@@ -284,7 +284,9 @@ describe('what is counted of messages', () => {
     const at = { topic: 'payments', partition: 1 };
     const eachMessage = dedup.eachMessage(() => undefined, { onUncommittable: () => 'throw' });
     await eachMessage({ ...at, message: message('a') });
-    await expect(eachMessage({ ...at, message: message('a', { value: 'other' }) })).rejects.toThrow(/stands still/);
+    await expect(eachMessage({ ...at, message: message('a', { value: 'other' }) })).rejects.toThrow(
+      /is blocked at offset/,
+    );
     telemetry.dedupHooks.onClaimsForgotten!({ namespace: 'ledger', keys: [Buffer.from('a'), Buffer.from('b')] });
     const { sum } = await collect();
     const ofConflicts = { 'messaging.destination.name': 'payments', 'sendonce.dedup.outcome': 'conflict' };

@@ -7,18 +7,18 @@ import { withTimeout } from './timeout.ts';
 
 /** Resolves in the very turn in which an answer has come to lie in the socket, with what resolves when it is read. */
 async function answerInSocket(): Promise<{ readonly read: Promise<unknown> }> {
-  const answered = Promise.withResolvers<void>();
+  const onResponse = Promise.withResolvers<void>();
   const server = createServer((socket) =>
     socket.once('data', () => {
       socket.end('answer');
-      answered.resolve();
+      onResponse.resolve();
     }),
   );
   await once(server.listen(0, '127.0.0.1'), 'listening');
   const socket = connect((server.address() as AddressInfo).port, '127.0.0.1');
   const read = once(socket, 'data').finally(() => server.close());
   socket.write('question');
-  await answered.promise;
+  await onResponse.promise;
   return { read };
 }
 
@@ -27,14 +27,14 @@ function blockEventLoop(ms: number): void {
   while (Date.now() <= untilMs);
 }
 
-test('D6: a store whose answer has arrived is not taken for unreachable because the event loop was blocked', async () => {
+test('D6: a response that arrived while the event loop was blocked does not time out', async () => {
   const { read } = await answerInSocket();
   const commit = withTimeout(read, 1, 'a commit');
   blockEventLoop(5);
   await expect(commit).resolves.toBeDefined();
 });
 
-test('D4: nor is a lease lost whose renewal has been answered', async () => {
+test('D4: nor is a lease lost whose renewal was acknowledged', async () => {
   vi.useFakeTimers({ toFake: ['performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const leaseMs = 90;

@@ -1,25 +1,28 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { fail, given, wholeNumber } from '../model/option-values.ts';
 
-const turnsOfPool = new WeakMap<object, PoolTurns>();
+const limiters = new WeakMap<object, PoolLimiter>();
 
 /**
  * Limits how many connections of a pool deduplication transactions hold at once. If they held all of them, handlers that also use the
  * pool would wait for each other for ever.
  */
-export class PoolTurns {
+export class PoolLimiter {
   #limit = Number.POSITIVE_INFINITY;
   #running = 0;
   readonly #waiting: (() => void)[] = [];
   readonly #current = new AsyncLocalStorage<{ isRunning: boolean }>();
 
-  /** The same for all stores on one pool; the largest reserve applies. `size` is `null` where the pool does not tell it. */
-  static of(pool: object, size: number | null, reserved: number | undefined): PoolTurns {
+  /**
+   * Shared by all stores on one pool; the largest reserve applies. `size` is `null` if the pool
+   * does not expose it.
+   */
+  static of(pool: object, size: number | null, reserved: number | undefined): PoolLimiter {
     const limit = limitOf(size, reserved);
-    const turns = turnsOfPool.get(pool) ?? new PoolTurns();
-    turnsOfPool.set(pool, turns);
-    turns.#limit = Math.min(turns.#limit, limit);
-    return turns;
+    const limiter = limiters.get(pool) ?? new PoolLimiter();
+    limiters.set(pool, limiter);
+    limiter.#limit = Math.min(limiter.#limit, limit);
+    return limiter;
   }
 
   /** Runs `work` when it is its turn. That wait has no timeout: the database is fine, and busy with other handlers. */
@@ -43,6 +46,6 @@ export class PoolTurns {
 function limitOf(size: number | null, reserved: number | undefined): number {
   if (size !== null)
     return size - wholeNumber('reservedConnections', reserved, Math.min(size - 1, Math.ceil(size / 5)), 0, size - 1);
-  if (given(reserved) !== undefined) fail('reservedConnections', 'needs a pool that tells its size in options.max');
+  if (given(reserved) !== undefined) fail('reservedConnections', 'needs a pool that exposes its size as options.max');
   return Number.POSITIVE_INFINITY;
 }

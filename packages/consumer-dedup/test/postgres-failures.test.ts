@@ -83,7 +83,7 @@ describe('a handler that is careless with its client', () => {
   });
 });
 
-describe('when the database goes away', () => {
+describe('when the database is unavailable', () => {
   it('D6: a message is not processed while it is down, and the outcome says why', async () => {
     const name = uniqueName('down');
     const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: name });
@@ -123,7 +123,7 @@ describe('when the database goes away', () => {
     expect(await effects(name)).toBe(1);
   });
 
-  it('D6: a connection lost at COMMIT leaves the fate unknown, says so, and the retry settles it', async () => {
+  it('D6: a connection lost at COMMIT is reported as an unknown commit, which the retry resolves', async () => {
     const name = uniqueName('commit');
     const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: name });
     const apply = async (_: unknown, { client }: { client: pg.PoolClient }) => {
@@ -261,7 +261,7 @@ describe('a pool that handlers use too', () => {
   });
 });
 
-describe('when the database hears nothing of a consumer', () => {
+describe('when a consumer’s transaction is idle', () => {
   const statusAndReason = (outcome: Outcome) => [reasonOf(outcome), outcome.status === 'failed' ? outcome.error : null];
 
   it('D3: its host vanished in the middle of the handler: another one processes the message after leaseMs', async () => {
@@ -307,7 +307,7 @@ describe('when the database hears nothing of a consumer', () => {
     expect(outcome).toMatchObject({ status: 'failed', reason: 'store' });
   });
 
-  it('D3: a handler that takes many times leaseMs, and asks the database nothing, is let finish', async () => {
+  it('D3: a handler that takes many times leaseMs without a query is allowed to finish', async () => {
     const name = uniqueName('slow');
     const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: name, leaseMs: 800 });
     const outcome = await dedup.process(messageOf('a'), async (_, { client }) => {
@@ -323,7 +323,7 @@ describe('when the database hears nothing of a consumer', () => {
     expect(reasonOf(await dedup.process(messageOf('a'), () => delay(1_200)))).toBe('processed');
   });
 
-  it('D3, D7: a handler that stops the event loop for longer loses its claim, is told so, and its retry is processed', async () => {
+  it('D3, D7: a handler that blocks the event loop for longer loses its claim, and its retry is processed', async () => {
     const name = uniqueName('blocked');
     const lost: string[] = [];
     const hooks = { onLeaseLost: ({ keys }: LeaseLostEvent) => void lost.push(String(keys)) };
@@ -473,7 +473,7 @@ describe('commits', () => {
     expect(seen).toEqual({ off: 'on', local: 'on', remote_write: 'on', on: 'on', remote_apply: 'remote_apply' });
   });
 
-  it('D9: replicas that get commits later are told of at the start, and those who read the log for something else are not', async () => {
+  it('D9: asynchronous replicas cause a warning at startup, and logical replication slots do not', async () => {
     const warningsAtStart = async (): Promise<string[]> => {
       const warnings: string[] = [];
       const logger = { warn: (message: string) => void warnings.push(message) };
@@ -546,7 +546,7 @@ describe('tables', () => {
     });
   });
 
-  it('D8: the longest retention that any deduplicator asked for holds, for as long as its last keys need it', async () => {
+  it('D8: the longest retention that any deduplicator requested applies for as long as its last keys need it', async () => {
     const store = postgresStore({ pool, table: 'longest' });
     await store.ensureSchema();
     for (const days of [10, 3]) {

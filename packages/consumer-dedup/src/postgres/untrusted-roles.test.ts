@@ -135,7 +135,7 @@ describe('a role that may create things where the tables are', () => {
 });
 
 describe('the migration', () => {
-  it('refuses a table that a stranger put there first, and says whose it is', async () => {
+  it('rejects a table that an untrusted role created first, and names its owner', async () => {
     await asStranger('CREATE TABLE public.early_keys_1 (namespace text, key bytea)');
     await expect(pgliteStore({ db, table: 'early' }).ensureSchema()).rejects.toMatchObject({
       code: 'STORE_SETUP',
@@ -143,7 +143,7 @@ describe('the migration', () => {
     });
   });
 
-  it('refuses a function that a stranger put there first', async () => {
+  it('rejects a function that an untrusted role created first', async () => {
     await asStranger(
       'CREATE FUNCTION public.first_claim_0(' +
         claimTypes.join(', ') +
@@ -154,7 +154,7 @@ describe('the migration', () => {
     );
   });
 
-  it('forgets no keys that an earlier version found by search_path: it says where they are', async () => {
+  it('reports tables that an earlier version found by search_path, instead of losing their keys', async () => {
     await db.exec('CREATE SCHEMA app; SET search_path = app, public');
     await pgliteStore({ db, table: 'app.moved' }).ensureSchema();
     await expect(pgliteStore({ db, table: 'moved' }).ensureSchema()).rejects.toThrow(/app\.moved_state.*option table/);

@@ -1,7 +1,7 @@
 import { inspect } from 'node:util';
 import { expect, it } from 'vitest';
 import { StoreSetupError } from '../model/errors.ts';
-import { withoutCommand } from './refusal.ts';
+import { withoutCommand } from './client-errors.ts';
 
 const signIn = { name: 'hello', args: ['3', 'AUTH', 'default', 'swordfish'] };
 
