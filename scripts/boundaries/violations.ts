@@ -129,8 +129,10 @@ export function boundaryViolations({ rules, workspaces, files, rootDependencies 
     [layerArrows, 'folders'],
   ] as const) {
     const cycle = firstCycle(graph);
-    if (cycle !== undefined)
-      violations.push(`a cycle of ${kind}: ${cycle.join(' → ')}; move what both need into a third`);
+    if (cycle === undefined) continue;
+    violations.push(`a cycle of ${kind}: ${cycle.join(' → ')}; move what both need into a third`);
+    // A cycle of files may also be one of folders, and one report is enough.
+    if (kind === 'files') break;
   }
   return violations;
 }
