@@ -178,8 +178,9 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
   }
   const { tenant, originalTopics = {} } = options;
   const scope = choice('scope', options.scope, ['topic', 'namespace']);
+  const onMissingKey = choice('onMissingKey', options.onMissingKey, ['fail', 'use-position']);
   checkOriginalTopics(originalTopics);
-  if (scope === 'namespace' && options.originalTopics !== undefined && options.onMissingKey !== 'use-position') {
+  if (scope === 'namespace' && options.originalTopics !== undefined && onMissingKey !== 'use-position') {
     fail('originalTopics', "has no effect with scope: 'namespace'; remove one of them", 'scope');
   }
   const retentionMs = wholeNumber('retentionMs', options.retentionMs, 7 * dayMs, 1000, maxRetentionMs);
@@ -197,7 +198,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
     legacyKeys: flagOrAuto('legacyKeys', options.legacyKeys),
     fingerprint: (given(options.fingerprint) ?? 'value') as FingerprintSource,
     retentionMs,
-    onMissingKey: choice('onMissingKey', options.onMissingKey, ['fail', 'use-position']),
+    onMissingKey,
     waitMs: onInProgress === 'report' ? 0 : wholeNumber('waitMs', options.waitMs, 30_000, 1, maxTimerMs),
     keepResult: flag('keepResult', options.keepResult),
     storeTimeoutMs: wholeNumber('storeTimeoutMs', options.storeTimeoutMs, 30_000, 1, maxTimerMs),
