@@ -394,7 +394,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       }
       if (businessKey === null) {
         throw new KeyError(
-          "the message has no key, or a blank one, at the location given by the `key` option; set it in the producer, or use onMissingKey: 'use-position'",
+          "the message has no key for deduplication, or a blank one, in the header idempotency-key or wherever the `key` option points; set it in the producer, or use onMissingKey: 'use-position'",
           'MISSING_KEY',
         );
       }

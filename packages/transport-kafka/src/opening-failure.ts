@@ -68,7 +68,7 @@ function hint(error: Error, usesTls: boolean): string {
       code === 'EPROTO' ||
       error.message.includes('before secure TLS connection'))
   )
-    return '. The listener does not use TLS: remove `ssl`, or use the port of the TLS listener';
+    return '. The listener does not use TLS: remove `ssl` and any SSL:// in `brokers`, or use the port of the TLS listener';
   if ((error.message.includes('closed') || code === 'ECONNRESET') && !usesTls)
     return '. TLS listeners close plaintext connections: if this listener requires TLS, set `ssl`';
   return '';
