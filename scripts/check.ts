@@ -10,9 +10,9 @@ interface Step {
 }
 
 const steps: readonly Step[] = [
-  { script: 'build', fix: 'mend the type errors above, the first one first' },
-  { script: 'lint', fix: '"npm run format" mends what can be mended by itself' },
-  { script: 'typecheck', fix: 'mend the type errors above' },
+  { script: 'build', fix: 'fix the type errors above, starting with the first' },
+  { script: 'lint', fix: '"npm run format" applies the automatic fixes' },
+  { script: 'typecheck', fix: 'fix the type errors above' },
   { script: 'unused', fix: 'remove what nobody uses, or list the dependency where it is used' },
   { script: 'boundaries', fix: 'scripts/boundaries/rules.ts says who may import whom' },
   { script: 'examples', fix: 'fix the document at the place named above; docs/rules.md explains the rule numbers' },
