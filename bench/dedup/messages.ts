@@ -1,4 +1,8 @@
 const hundredBytes = Buffer.alloc(100, 'v');
+/** Of the same size, with its members out of order, so that the deduplicator has to normalize it. */
+export const jsonValue = Buffer.from(
+  JSON.stringify({ from: 'account-1234567', to: 'account-7654321', amountMinor: 2000, currency: 'EUR', note: 'may' }),
+);
 let next = 0;
 
 export interface BenchMessage {
@@ -10,14 +14,14 @@ export interface BenchMessage {
 }
 
 /** Messages with keys never used before. */
-export function freshMessages(count: number): BenchMessage[] {
+export function freshMessages(count: number, value: Buffer = hundredBytes): BenchMessage[] {
   return Array.from({ length: count }, () => {
     const offset = next++;
     return {
       topic: 'payments',
       partition: 0,
       offset,
-      value: hundredBytes,
+      value,
       headers: { 'idempotency-key': freshKey(offset) },
     };
   });

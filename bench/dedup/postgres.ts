@@ -1,7 +1,7 @@
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import pg from 'pg';
-import { freshMessages } from './messages.ts';
+import { freshMessages, jsonValue } from './messages.ts';
 import type { Comparison } from './report.ts';
 import { inTurns, type Subject } from './turns.ts';
 
@@ -16,14 +16,15 @@ export async function benchPostgres(url: string, seconds: number): Promise<Compa
   const comparisons: Comparison[] = [];
   for (const size of [batchSize, 1]) {
     const name = size === 1 ? 'one message at a time' : `batches of ${size}`;
-    for (const [table, fingerprint] of [
-      ['compared', 'value'],
-      ['uncompared', false],
+    for (const [table, variant, fingerprint, value] of [
+      ['compared', '', 'value', undefined],
+      ['json', ', JSON payloads', 'value', jsonValue],
+      ['uncompared', ', payloads not compared', false, undefined],
     ] as const) {
-      const subjects = [bareSubject(pool, size), await ourSubject(pool, size, table, fingerprint)];
+      const subjects = [bareSubject(pool, size), await ourSubject(pool, size, table, fingerprint, value)];
       const [bare, ours] = await inTurns(subjects, seconds);
       comparisons.push({
-        name: fingerprint === false ? `${name}, payloads not compared` : name,
+        name: `${name}${variant}`,
         other: bare!,
         ours: ours!,
       });
@@ -69,6 +70,7 @@ async function ourSubject(
   size: number,
   table: string,
   fingerprint: 'value' | false = 'value',
+  value?: Buffer,
 ): Promise<Subject> {
   const store = postgresStore({ pool, table: `${table}_${size}` });
   await store.ensureSchema();
@@ -77,7 +79,7 @@ async function ourSubject(
     name: 'ours',
     units: size,
     async work() {
-      const messages = freshMessages(size);
+      const messages = freshMessages(size, value);
       if (size === 1) {
         await dedup.process(messages[0]!, (_, { client }) => client.query('INSERT INTO effects VALUES ($1)', ['ours']));
       } else {
