@@ -1,5 +1,6 @@
 import { isAscii } from 'node:buffer';
 import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer } from '../model/store.ts';
+import { allEnded } from '../run/all-ended.ts';
 import { keyHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
 import { withoutCommand } from './client-errors.ts';
 import { claimLetGo, claimScript, completeScript, releaseScript, renewScript } from './key-scripts.ts';
@@ -129,7 +130,7 @@ export class RedisLeases {
       );
       for (const [at, { place }] of keys.entries()) responses[place] = looked[at]!;
     });
-    await all(looking);
+    await allEnded(looking);
     const letGo = responses.flatMap((response, place) => (response.state === 'let-go' ? [{ place, ...response }] : []));
     await this.#inCalls(letGo, async (part) => {
       const args: RedisArgument[] = [lengthDigits(leaseMs), retentionMs];
@@ -182,7 +183,7 @@ export class RedisLeases {
       const results = (await requestAlone(part.map(({ lease }) => lease))) as Integer[];
       for (const [at, { place }] of part.entries()) responses[place] = integerOf(results[at]!) === 1;
     });
-    await all<unknown>([...sharedRequests, aloneRequests]);
+    await allEnded<unknown>([...sharedRequests, aloneRequests]);
     return responses;
   }
 
@@ -192,7 +193,7 @@ export class RedisLeases {
     for (let from = 0; from < items.length; from += this.#keysPerCall) {
       calls.push(call(items.slice(from, from + this.#keysPerCall)));
     }
-    return all(calls);
+    return allEnded(calls);
   }
 
   #namesOf(namespace: string, items: readonly { readonly key: Buffer }[]): RedisArgument[] {
@@ -233,13 +234,4 @@ function isFinal(response: ClaimResponse | SharedResponse): response is ClaimRes
 /** ioredis writes a command that is all text several times as fast as one with bytes in it. */
 function nameOf(head: string, key: Buffer): RedisArgument {
   return isAscii(key) ? head + key.toString('latin1') : Buffer.concat([Buffer.from(head), key]);
-}
-
-/** Waits for every call, so that none is still running after an error is reported. */
-async function all<T>(calls: readonly Promise<T>[]): Promise<T[]> {
-  const settled = await Promise.allSettled(calls);
-  return settled.map((result) => {
-    if (result.status === 'rejected') throw result.reason;
-    return result.value;
-  });
 }

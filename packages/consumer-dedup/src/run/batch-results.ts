@@ -1,4 +1,5 @@
 import { ResultError } from '../model/errors.ts';
+import { allEnded } from './all-ended.ts';
 
 /**
  * One result for each of `fresh`, from what a batch handler returned. `given` is the handler's own copy of `fresh` as it left it: if it
@@ -10,6 +11,7 @@ export async function batchResults<M, R>(
   returned: unknown,
 ): Promise<readonly (R | undefined)[]> {
   if (!Array.isArray(returned)) return fresh.map(() => undefined);
+  // `messages.map(async …)` without `Promise.all` must end before the claim is committed or rolled back.
   const results: readonly R[] = returned.some(isThenable) ? await allEnded(returned) : returned;
   if (results.length !== fresh.length) {
     throw new ResultError(
@@ -24,12 +26,4 @@ export async function batchResults<M, R>(
 
 function isThenable(value: unknown): boolean {
   return typeof (value as Partial<PromiseLike<unknown>> | null | undefined)?.then === 'function';
-}
-
-/** For `messages.map(async …)` without `Promise.all`. None may still run when the claim is committed or rolled back. */
-async function allEnded<R>(promises: readonly PromiseLike<R>[]): Promise<R[]> {
-  return (await Promise.allSettled(promises)).map((result) => {
-    if (result.status === 'rejected') throw result.reason;
-    return result.value;
-  });
 }

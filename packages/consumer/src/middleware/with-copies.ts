@@ -3,6 +3,7 @@ import { retryForever } from '../model/failure-policy.ts';
 import type { BatchMarks, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf, shallowCopyOf } from '../model/message.ts';
 import type { ResolvedOptions } from '../options.ts';
+import { allEnded } from '../time/all-ended.ts';
 import { changedContext } from '../work/context.ts';
 
 /**
@@ -21,7 +22,9 @@ export function withCopies(options: ResolvedOptions): ResolvedOptions {
       handleBatch &&
       (async (messages, context) => {
         const copies = messages.map(copyOf);
-        await awaitEach(await handleBatch([...copies], markingOriginals(context, copies, messages)));
+        const returned = await handleBatch([...copies], markingOriginals(context, copies, messages));
+        // `messages.map(async …)` without `Promise.all` would otherwise be committed, or retried, while it runs.
+        if (Array.isArray(returned)) await allEnded(returned);
       }),
     onFailure: (failure) =>
       onFailure({
@@ -46,12 +49,4 @@ function markingOriginals(
     throw new ConfigError('markDone takes one of the message objects that the handler was given.', ['markDone']);
   };
   return changedContext(context, { ...context, markDone });
-}
-
-/** `messages.map(async …)` without `Promise.all` would otherwise be committed before it has run. */
-async function awaitEach(returned: unknown): Promise<void> {
-  if (!Array.isArray(returned)) return;
-  // All of them end before a failure counts, or the retry would run beside them.
-  const failed = (await Promise.allSettled(returned)).find((result) => result.status === 'rejected');
-  if (failed !== undefined) throw failed.reason;
 }

@@ -9,6 +9,7 @@ import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
+import { allEnded } from '../time/all-ended.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { within } from '../time/within.ts';
 import { initialCountOf } from './initial-count.ts';
@@ -53,12 +54,6 @@ function verifiable(offset: number, committed: Position | undefined, end: Positi
   const { leaderEpoch } = committed;
   const hasNewLeader = leaderEpoch >= 0 && leaderEpoch < end.leaderEpoch;
   return { offset: hasNewLeader ? Math.min(offset, committed.offset) : offset, leaderEpoch };
-}
-
-/** Rejects with the first failure, but not before the others have ended. */
-async function allEnded(lookups: readonly Promise<void>[]): Promise<void> {
-  await Promise.allSettled(lookups);
-  await Promise.all(lookups);
 }
 
 const place = 'finding out where partitions begin';
