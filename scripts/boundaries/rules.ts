@@ -33,6 +33,12 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@opentelemetry/api',
     ],
   },
+  '@sendonce/kafkajs': { imports: [] },
+
+  '@sendonce/nestjs': { imports: [] },
+
+  '@sendonce/outbox': { imports: [] },
+
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.
   '@sendonce/test-services': { imports: ['kafkajs', 'ioredis', 'pg'] },
   // Producer and memory broker under random faults. Private: nobody installs it.
