@@ -362,6 +362,8 @@ export class Fetcher {
     const { highWatermark, lastStableOffset, logStartOffset, abortedTransactions, records } = response;
     const isCommittedOnly = this.#options.isolation === 'read_committed' && lastStableOffset >= 0n;
     partition.readableTo = Number(isCommittedOnly ? lastStableOffset : highWatermark);
+    partition.highWatermark = Number(highWatermark);
+    partition.lastStableOffset = Number(lastStableOffset >= 0n ? lastStableOffset : highWatermark);
     partition.logStartOffset = Number(logStartOffset);
     if (records !== null && records.length > 0) partition.filledAt = ++this.#fills;
     for (const piece of records ?? []) {

@@ -80,6 +80,15 @@ export class Partition implements TopicPartition {
   committedTo = -1;
   /** The high watermark or last stable offset from the last fetch; -1 if unknown. */
   readableTo = -1;
+  /** As last seen; -1 if unknown. The last stable offset is lower while a transaction is open. */
+  highWatermark = -1;
+  lastStableOffset = -1;
+  /** Until when, on the monotonic clock, its broker withholds fetches because of a quota. */
+  throttledUntilMs = Number.NEGATIVE_INFINITY;
+  /** Its records cannot be fetched or decoded until other partitions free some of the memory budget. */
+  isWaitingForMemory = false;
+  /** When bytes of a pending fetch response for it last arrived, on the monotonic clock: a slow link is not a stall. */
+  receivingAtMs = Number.NEGATIVE_INFINITY;
   logStartOffset = -1;
   /** Set if a deduplicator stores offsets. Each start and seek creates a new one. */
   reading: Reading | null = null;
