@@ -5,14 +5,18 @@ export type { Field, FieldOptions, Fields, Given, PrimitiveName, PrimitiveTypes,
 export { FrameSplitter } from './frames.ts';
 export { addOffsetsToTxn } from './messages/add-offsets-to-txn.ts';
 export { addPartitionsToTxn } from './messages/add-partitions-to-txn.ts';
+export { alterConfigs } from './messages/alter-configs.ts';
 export { alterPartitionReassignments } from './messages/alter-partition-reassignments.ts';
 export { apiVersions } from './messages/api-versions.ts';
 export { consumerGroupDescribe } from './messages/consumer-group-describe.ts';
 export { consumerGroupHeartbeat } from './messages/consumer-group-heartbeat.ts';
 export { consumerAssignment, consumerSubscription } from './messages/consumer-protocol.ts';
+export { createPartitions } from './messages/create-partitions.ts';
 export { createTopics } from './messages/create-topics.ts';
 export { deleteGroups } from './messages/delete-groups.ts';
+export { deleteRecords } from './messages/delete-records.ts';
 export { deleteTopics } from './messages/delete-topics.ts';
+export { describeConfigs } from './messages/describe-configs.ts';
 export { describeGroups } from './messages/describe-groups.ts';
 export { describeProducers } from './messages/describe-producers.ts';
 export { describeTransactions } from './messages/describe-transactions.ts';
@@ -39,6 +43,7 @@ export {
   offsetCommitValue,
 } from './messages/group-log.ts';
 export { heartbeat } from './messages/heartbeat.ts';
+export { incrementalAlterConfigs } from './messages/incremental-alter-configs.ts';
 export { initProducerId } from './messages/init-producer-id.ts';
 export { joinGroup } from './messages/join-group.ts';
 export { leaveGroup } from './messages/leave-group.ts';
