@@ -71,7 +71,7 @@ function readNow(
     const { logStartOffset } = log;
     const end = isReadCommitted ? lastStableOffset : highWatermark;
     if (fetchOffset < logStartOffset || fetchOffset > log.logEndOffset)
-      return { ...nothing, logStartOffset, errorCode: OFFSET_OUT_OF_RANGE };
+      return { ...nothing, errorCode: OFFSET_OUT_OF_RANGE };
     const batches: Uint8Array[] = [];
     let readTo = fetchOffset;
     let left = Math.min(partitionMaxBytes, maxBytes - bytes);

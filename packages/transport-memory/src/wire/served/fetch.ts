@@ -1,5 +1,7 @@
-import { fetch, listOffsets, offsetForLeaderEpoch } from '@sendonce/kafka-protocol';
+import { fetch, listOffsets, offsetForLeaderEpoch, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
+
+const { NONE, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
 const readCommitted = 1;
 /** The first version that returns the current leader and its endpoint. */
@@ -56,8 +58,9 @@ export const servedFetch = serve({
             highWatermark: BigInt(highWatermark),
             lastStableOffset: BigInt(lastStableOffset),
             logStartOffset: BigInt(logStartOffset),
+            // Kafka's list is null unless a committed read succeeded, but empty for a partition that does not exist.
             abortedTransactions:
-              isolationLevel === readCommitted
+              (isolationLevel === readCommitted && errorCode === NONE) || errorCode === UNKNOWN_TOPIC_OR_PARTITION
                 ? aborted.map(({ producerId, firstOffset }) => ({ producerId, firstOffset: BigInt(firstOffset) }))
                 : null,
             records: batches,
