@@ -1,4 +1,4 @@
-import { type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { outsideCallers, type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect } from './connect.ts';
 import { Fetcher } from './fetch/fetcher.ts';
@@ -9,6 +9,7 @@ import { Coordinator } from './group/coordinator.ts';
 import type { GroupMember } from './group/group-member.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
+import { withAttemptHooks } from './middleware/with-attempt-hooks.ts';
 import { withCopies } from './middleware/with-copies.ts';
 import { withDedup } from './middleware/with-dedup.ts';
 import { withDelays } from './middleware/with-delays.ts';
@@ -109,12 +110,14 @@ export class Consumer implements AsyncDisposable {
     this.#member = groupProtocol === 'auto' ? new ChoosingMember(coordinator, members) : members[groupProtocol];
     // Every partition state change wakes all of them: one that missed a change could stall for
     // ever.
-    const onChange = (): void => {
+    const wakeAll = (): void => {
       void this.#starts.locate();
       this.#fetcher.wake();
       this.#committer.schedule();
       this.#changes.ring();
     };
+    // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
+    const onChange = (): void => outsideCallers(wakeAll);
     this.#fetcher = new Fetcher(transport, runtime, cluster, observer, this.#errors, options, partitions);
     this.#starts = new StartFinder(
       transport,
@@ -128,7 +131,7 @@ export class Consumer implements AsyncDisposable {
     );
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
     // Another group's message is refused before it can claim a key.
-    const layered = withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch)));
+    const layered = withAttemptHooks(withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch))));
     this.#committer = new Committer(
       coordinator,
       groupId,
@@ -160,6 +163,7 @@ export class Consumer implements AsyncDisposable {
       this.#changes,
     );
     this.#stalls = new StallWatch(runtime, this.#errors, partitions);
+    options.hooks.started({ groupId, health: () => this.health() });
     this.#running = Promise.all([this.#group.run(), this.#stalls.run(), this.#storeWatch.run()]);
   }
 
@@ -197,7 +201,9 @@ export class Consumer implements AsyncDisposable {
     const uncommitted = this.#assigned.list.filter(
       ({ committedTo, initialCount }) => committedTo < 0 && (initialCount !== null || this.#options.transactions),
     );
-    if (uncommitted.length > 0) await within(startCommitMaxMs, this.#committer.commit(uncommitted), this.#runtime);
+    if (uncommitted.length === 0) return;
+    const committing = outsideCallers(() => this.#committer.commit(uncommitted));
+    await within(startCommitMaxMs, committing, this.#runtime);
   }
 
   /**
@@ -281,7 +287,7 @@ export class Consumer implements AsyncDisposable {
    * leaves the group and closes the transport. Idempotent; never rejects.
    */
   close({ timeoutMs = this.#options.drainTimeoutMs }: CloseOptions = {}): Promise<void> {
-    this.#closing ??= this.#close(timeoutMs);
+    this.#closing ??= outsideCallers(() => this.#close(timeoutMs));
     return this.#closing;
   }
 
@@ -327,6 +333,7 @@ export class Consumer implements AsyncDisposable {
     await this.#transport.close();
     await this.#running;
     this.#isClosed = true;
+    this.#options.hooks.closed();
   }
 }
 
@@ -350,6 +357,9 @@ export async function createConsumer<
   const { transport, waitForBrokersMs, runtime, hooks, logger } = resolved;
   const observer = new Observer(hooks, logger);
   for (const warning of paddedIdWarnings(resolved)) observer.warn(warning, 'SENDONCE_PADDED_ID');
-  await connect(transport, waitForBrokersMs, runtime, observer);
-  return new Consumer(withMarks(withCopies(resolved)));
+  // Otherwise every handler would inherit the caller's async context, such as a start-up span or the request that created the consumer.
+  return await outsideCallers(async () => {
+    await connect(transport, waitForBrokersMs, runtime, observer);
+    return new Consumer(withMarks(withCopies(resolved)));
+  });
 }

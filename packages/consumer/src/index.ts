@@ -2,6 +2,8 @@ export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './
 export { type DelayThenParkOptions, delayThenPark } from './failure/delay-then-park.ts';
 export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-park.ts';
 export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth } from './health.ts';
+export { combineConsumerHooks } from './hooks/combine-hooks.ts';
+export type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks/hooks.ts';
 export type { DedupOutcome, EffectOffset, LogPosition, MessageDeduplicator, ReadPlace } from './model/deduplicator.ts';
 export type { DelayTopic } from './model/delay-topic.ts';
 export {
@@ -17,7 +19,8 @@ export type { MovedRecord, ParkingProducer } from './model/moved-record.ts';
 export type { TopicPartition } from './model/topic-partition.ts';
 export type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 export { UnprocessableError, type UnprocessableErrorOptions } from './model/unprocessable-error.ts';
-export type { ConsumerEvent, ConsumerHooks, ConsumerLogger } from './observe/events.ts';
+export type { AttemptInfo, AttemptWatch } from './model/watch.ts';
+export type { ConsumerEvent, ConsumerLogger } from './observe/events.ts';
 export type { ConsumerOptions, InTransaction } from './options.ts';
 export type { PartitionState } from './partition/partition.ts';
 export type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';

@@ -23,12 +23,15 @@ import {
 } from '@sendonce/producer-core/option-reader';
 import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
 import { ConfigError, type ProtocolTransport, type Runtime } from '@sendonce/producer-core/transport';
+import { HookCaller } from './hooks/hook-caller.ts';
+import type { ConsumerHooks } from './hooks/hooks.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
 import { type DelayTopic, delayTopics } from './model/delay-topic.ts';
 import { type FailurePolicy, retryForever } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
-import type { ConsumerHooks, ConsumerLogger } from './observe/events.ts';
+import type { AttemptPreview } from './model/watch.ts';
+import type { ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
 
 /** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. */
@@ -179,7 +182,7 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
    * @defaultValue `67_108_864`
    */
   readonly maxDecompressedBytes?: number | undefined;
-  /** Callbacks for consumer events. */
+  /** Callbacks for the consumer's events and attempts, such as `telemetry.consumerHooks`. */
   readonly hooks?: ConsumerHooks | undefined;
   /**
    * Receives log lines.
@@ -197,7 +200,10 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
 export type InTransaction<Transaction> = [Transaction] extends [never] ? unknown : { readonly tx: Transaction };
 
 /** Options with every default filled in. */
-export interface ResolvedOptions extends GivenOptions {
+export interface ResolvedOptions extends Omit<GivenOptions, 'hooks'> {
+  readonly hooks: HookCaller;
+  /** Set by a middleware whose handler calls are not all attempts of all their messages. */
+  readonly previewAttempt?: AttemptPreview;
   /** The failure policy's retry topics, which `topics` includes. */
   readonly delays: readonly DelayTopic[];
 }
@@ -238,9 +244,10 @@ function handler<T extends (...args: never[]) => unknown>(signature: string): Fi
 }
 
 const readHooks: FieldReader<ConsumerHooks> = (given = {}, field) => {
-  checkFields(field, given, ['onEvent']);
+  checkFields(field, given, ['onEvent', 'onConsumerStarted']);
   const hooks = given as ConsumerHooks;
   if (hooks.onEvent !== undefined) callback('(event) => …')(hooks.onEvent, `${field}.onEvent`);
+  optional(callback('(consumer) => watch'))(hooks.onConsumerStarted, `${field}.onConsumerStarted`);
   return hooks;
 };
 
@@ -344,7 +351,14 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   // has to wait for it to expire.
   const reliesOnClassic = options.sessionTimeoutMs !== undefined || options.groupInstanceId !== undefined;
   const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
-  return { ...resolved, groupProtocol, delays, topics: [...resolved.topics, ...delays.map(({ topic }) => topic)] };
+  const hooks = new HookCaller(resolved.hooks);
+  return {
+    ...resolved,
+    hooks,
+    groupProtocol,
+    delays,
+    topics: [...resolved.topics, ...delays.map(({ topic }) => topic)],
+  };
 }
 
 /** An id is never trimmed, since offsets may already be committed under it. */

@@ -45,6 +45,11 @@ export class Waits {
     if (wait !== undefined && wait.attempt === attempt) throw wait.error;
   }
 
+  /** The number of the attempt that is about to start; `null` if {@link passOn} will throw instead. */
+  nextTry(first: ConsumerMessage, attempt: number): number | null {
+    return this.#waits.get(first)?.attempt === attempt ? null : this.triesOf(first, attempt);
+  }
+
   judge(failure: Failure, onFailure: FailurePolicy): Verdict | Promise<Verdict> {
     const { message, error, attempt } = failure;
     const wait = this.#waits.get(message);

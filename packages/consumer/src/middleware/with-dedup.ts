@@ -7,6 +7,7 @@ import type { BatchHandler, MessageContext, MessageHandler } from '../model/hand
 import { type ConsumerMessage, shallowCopyOf } from '../model/message.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
+import type { AttemptPreview } from '../model/watch.ts';
 import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -29,6 +30,7 @@ export function withDedup(options: ResolvedOptions, cluster: ClusterView, storeW
     ...options,
     handle: handle && ((message, context) => deduplication.handle(message, context, handle)),
     handleBatch: handleBatch && ((messages, context) => deduplication.handleBatch(messages, context, handleBatch)),
+    previewAttempt: (messages, attempt) => deduplication.preview(messages, attempt),
     onFailure: (failure) => deduplication.waits.judge(failure, onFailure),
   };
 }
@@ -82,9 +84,7 @@ class Deduplication {
   }
 
   async handleBatch(messages: readonly ConsumerMessage[], given: MessageContext, handle: BatchHandler): Promise<void> {
-    // A stored offset stops at a rejected message, and advances past later ones only if they are
-    // submitted again.
-    const open = this.#guard === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
+    const open = this.#openOf(messages);
     const [first] = open;
     if (first === undefined) return;
     const known = this.#failedAlone.get(first);
@@ -118,6 +118,19 @@ class Deduplication {
     const waiting = refused.find(mustWait);
     if (waiting !== undefined) this.waits.add(first, waiting.error, given.attempt);
     if (refused.length > 0) throw errorOf(waiting ?? refused[0]!);
+  }
+
+  preview(given: readonly ConsumerMessage[], attemptWithWaits: number): ReturnType<AttemptPreview> {
+    const messages = this.#openOf(given);
+    const [first] = messages;
+    if (first === undefined || this.#failedAlone.has(first)) return null;
+    const attempt = this.waits.nextTry(first, attemptWithWaits);
+    return attempt === null ? null : { messages, attempt };
+  }
+
+  /** A stored offset stops at a rejected message, and advances past later ones only if they are submitted again. */
+  #openOf(messages: readonly ConsumerMessage[]): readonly ConsumerMessage[] {
+    return this.#guard === null ? messages.filter((message) => !this.#passed.has(message)) : messages;
   }
 
   #guarded(

@@ -20,8 +20,17 @@ export function withMarks(options: ResolvedOptions): ResolvedOptions {
   if (handleBatch === undefined) return options;
   const observer = new Observer(hooks, logger);
   if (dedup !== undefined) return { ...options, handleBatch: markedInStore(handleBatch, observer) };
-  if (transactions === undefined) return { ...options, handleBatch: markedInMemory(handleBatch, observer) };
-  return { ...options, handleBatch: (messages, context) => handleBatch(messages, marking(context, ignored)) };
+  if (transactions !== undefined)
+    return { ...options, handleBatch: (messages, context) => handleBatch(messages, marking(context, ignored)) };
+  const done = new WeakSet<ConsumerMessage>();
+  return {
+    ...options,
+    handleBatch: markedInMemory(handleBatch, done, observer),
+    previewAttempt: (given, attempt) => {
+      const messages = given.filter((message) => !done.has(message));
+      return messages.length === 0 ? null : { messages, attempt };
+    },
+  };
 }
 
 function marking(context: MessageContext, markDone: BatchMarks['markDone']): MessageContext {
@@ -51,8 +60,7 @@ function markedInStore(handle: BatchHandler, observer: Observer): BatchHandler {
   };
 }
 
-function markedInMemory(handle: BatchHandler, observer: Observer): BatchHandler {
-  const done = new WeakSet<ConsumerMessage>();
+function markedInMemory(handle: BatchHandler, done: WeakSet<ConsumerMessage>, observer: Observer): BatchHandler {
   return async (messages, context) => {
     const partition = partitionOf(context)!;
     const { interruptions } = partition;

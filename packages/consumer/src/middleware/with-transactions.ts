@@ -25,6 +25,10 @@ export function withTransactions(options: ResolvedOptions): ResolvedOptions {
     handle: handle && ((message, context) => around.work([message], context, (given) => handle(message, given))),
     handleBatch:
       handleBatch && ((messages, context) => around.work(messages, context, (given) => handleBatch(messages, given))),
+    previewAttempt: (messages, attemptWithWaits) => {
+      const attempt = around.waits.nextTry(messages[0]!, attemptWithWaits);
+      return attempt === null ? null : { messages, attempt };
+    },
     onFailure: (failure) =>
       around.waits.judge(failure, (judged) =>
         onFailure({ ...judged, move: (record) => around.move(judged.message, record) }),

@@ -97,8 +97,7 @@ export type ConsumerEvent =
     }
   | { readonly type: 'trouble-ended'; readonly place: string; readonly lastedMs: number };
 
-/** Called synchronously, so keep them short. Their errors are ignored. */
-export interface ConsumerHooks {
+export interface EventHooks {
   onEvent?: ((event: ConsumerEvent) => void) | undefined;
 }
 

@@ -1,5 +1,5 @@
 import { inOneLine } from '@sendonce/producer-core/transport';
-import type { ConsumerEvent, ConsumerHooks, ConsumerLogger } from './events.ts';
+import type { ConsumerEvent, ConsumerLogger, EventHooks } from './events.ts';
 
 const lineMax = 2_000;
 
@@ -8,10 +8,10 @@ const lineMax = 2_000;
  * other members, so it is kept to one line (see `SECURITY.md`).
  */
 export class Observer {
-  readonly #hooks: ConsumerHooks;
+  readonly #hooks: EventHooks;
   readonly #logger: ConsumerLogger | undefined;
 
-  constructor(hooks: ConsumerHooks, logger: ConsumerLogger | undefined) {
+  constructor(hooks: EventHooks, logger: ConsumerLogger | undefined) {
     this.#hooks = hooks;
     this.#logger = logger;
   }

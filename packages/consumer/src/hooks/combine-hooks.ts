@@ -1,0 +1,38 @@
+import type { AttemptWatch } from '../model/watch.ts';
+import { guarded, runWrapped } from './guarded.ts';
+import type { ConsumerHooks, ConsumerWatch } from './hooks.ts';
+
+/**
+ * Combines several sets of hooks, called in the given order: `hooks: combineConsumerHooks(telemetry.consumerHooks, own)`. Each is called even
+ * if another throws. A later `run` runs inside an earlier one.
+ */
+export function combineConsumerHooks(...all: readonly ConsumerHooks[]): ConsumerHooks {
+  return {
+    onEvent: (event) => void callEach(all, (hooks) => hooks.onEvent?.(event)),
+    onConsumerStarted: (consumer) => joinConsumerWatches(callEach(all, (hooks) => hooks.onConsumerStarted?.(consumer))),
+  };
+}
+
+function joinConsumerWatches(watches: readonly ConsumerWatch[]): ConsumerWatch {
+  return {
+    onEvent: (event) => void callEach(watches, (watch) => watch.onEvent?.(event)),
+    onAttempt: (attempt) => joinAttemptWatches(callEach(watches, (watch) => watch.onAttempt?.(attempt))),
+    onClosed: () => void callEach(watches, (watch) => watch.onClosed?.()),
+  };
+}
+
+function joinAttemptWatches(watches: readonly AttemptWatch[]): AttemptWatch | undefined {
+  if (watches.length < 2) return watches[0];
+  const nested = (work: () => void, wrap: (watch: AttemptWatch, inner: () => void) => unknown): void =>
+    watches.reduceRight((inner, watch) => () => runWrapped((start) => wrap(watch, start), inner), work)();
+  return {
+    run: (work) => nested(work, (watch, inner) => watch.run?.(inner)),
+    onEnded: (failure) => void callEach(watches, (watch) => watch.onEnded?.(failure)),
+    runPolicy: (work, message) => nested(work, (watch, inner) => watch.runPolicy?.(inner, message)),
+  };
+}
+
+/** Returns the results of those that have one. */
+function callEach<T, Result>(all: readonly T[], call: (each: T) => Result | undefined): Result[] {
+  return all.map((each) => guarded(() => call(each))).filter((result) => result !== undefined);
+}

@@ -1,0 +1,36 @@
+import type { AttemptInfo, AttemptWatch } from '../model/watch.ts';
+import type { ConsumerEvent } from '../observe/events.ts';
+import { guarded } from './guarded.ts';
+import type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks.ts';
+
+/** Calls one consumer's hooks and the watch that they returned for it. Never throws. */
+export class HookCaller {
+  readonly #hooks: ConsumerHooks;
+  #watch: ConsumerWatch | undefined;
+
+  constructor(hooks: ConsumerHooks) {
+    this.#hooks = hooks;
+  }
+
+  /** Known before the consumer starts, so that handlers are left unwrapped otherwise. */
+  get mayWatch(): boolean {
+    return this.#hooks.onConsumerStarted !== undefined;
+  }
+
+  started(consumer: ConsumerInfo): void {
+    this.#watch = guarded(() => this.#hooks.onConsumerStarted?.(consumer));
+  }
+
+  onEvent(event: ConsumerEvent): void {
+    guarded(() => this.#watch?.onEvent?.(event));
+    guarded(() => this.#hooks.onEvent?.(event));
+  }
+
+  attemptStarted(attempt: AttemptInfo): AttemptWatch | undefined {
+    return guarded(() => this.#watch?.onAttempt?.(attempt)) ?? undefined;
+  }
+
+  closed(): void {
+    guarded(() => this.#watch?.onClosed?.());
+  }
+}

@@ -1,0 +1,25 @@
+import type { ConsumerHealth } from '../health.ts';
+import type { AttemptInfo, AttemptWatch } from '../model/watch.ts';
+import type { ConsumerEvent } from '../observe/events.ts';
+
+/** Called synchronously, so keep them short. Their errors are ignored. One object may serve several consumers. */
+export interface ConsumerHooks {
+  onEvent?: ((event: ConsumerEvent) => void) | undefined;
+  /** Called once per consumer, when it is connected and before it joins its group. */
+  onConsumerStarted?: ((consumer: ConsumerInfo) => ConsumerWatch | undefined) | undefined;
+}
+
+/** A consumer, as hooks see it. */
+export interface ConsumerInfo {
+  readonly groupId: string;
+  health(): ConsumerHealth;
+}
+
+/** Returned by `onConsumerStarted` to follow one consumer. */
+export interface ConsumerWatch {
+  onEvent?(event: ConsumerEvent): void;
+  /** Called before each attempt, first attempts and retries alike. */
+  onAttempt?(attempt: AttemptInfo): AttemptWatch | undefined;
+  /** Called once, when `close` has finished. A handler that outlasted its timeout may still be running. */
+  onClosed?(): void;
+}
