@@ -1,7 +1,5 @@
-import type { Figures } from './load.ts';
-
-export type Load = '2000' | '10' | '1' | 'enqueue';
-export type Row = Partial<Figures> & { readonly recordsPerSecond: number; readonly brokerCores?: number };
+import type { Load } from './load.ts';
+import type { Row } from './report.ts';
 
 interface Bar {
   readonly load: Load;
@@ -15,7 +13,12 @@ interface Bar {
 const rate = (ours: Row, other: Row) => ours.recordsPerSecond / other.recordsPerSecond;
 const latency = (ours: Row, other: Row) => (other.latencyUs ?? Number.NaN) / (ours.latencyUs ?? Number.NaN);
 
-const all: readonly Bar[] = [
+const replicated: readonly Bar[] = [
+  { load: '2000', other: 'kafka-ts', text: 'send(), 2,000 callers: at least 1.5 × kafka-ts', share: rate, least: 1.5 },
+  { load: '10', other: 'kafka-ts', text: 'send(), 10 callers: not behind kafka-ts', share: rate, least: 1 },
+];
+
+const unreplicated: readonly Bar[] = [
   { load: '2000', other: 'probe', text: 'send(), 2,000 callers: at least 70 % of the probe', share: rate, least: 0.7 },
   { load: '2000', other: 'kafka-ts', text: 'send(), 2,000 callers: at least 5 × kafka-ts', share: rate, least: 5 },
   { load: '10', other: 'probe', text: 'send(), 10 callers: at least 70 % of the probe', share: rate, least: 0.7 },
@@ -30,8 +33,8 @@ const all: readonly Bar[] = [
 ];
 
 /** One line for each bar of which both sides were measured. */
-export function bars(rows: ReadonlyMap<Load, ReadonlyMap<string, Row>>): string[] {
-  return all.flatMap(({ load, other, text, share, least }) => {
+export function bars(rows: ReadonlyMap<Load, ReadonlyMap<string, Row>>, brokers: number): string[] {
+  return (brokers > 1 ? replicated : unreplicated).flatMap(({ load, other, text, share, least }) => {
     const [ours, theirs] = [rows.get(load)?.get('sendonce'), rows.get(load)?.get(other)];
     if (!ours || !theirs) return [];
     const reached = share(ours, theirs);

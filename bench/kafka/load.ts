@@ -1,3 +1,5 @@
+import { setTimeout as delay } from 'node:timers/promises';
+
 /** What a client under test offers. `send` resolves at the acknowledgement. */
 export interface Subject {
   send(): Promise<unknown>;
@@ -15,70 +17,100 @@ export interface Figures {
   readonly cpuNsPerRecord: number;
   /** The most that the process ever held. */
   readonly rssMiB: number;
-  /** The median, where there is one caller. */
+  /** The median and the 99th percentile, for few callers or a fixed rate. */
   readonly latencyUs?: number;
+  readonly p99LatencyUs?: number;
 }
 
+/** `'10'`: callers that each await their record. `'5000/s'`: a fixed rate, whatever the latency. `'enqueue'`: one loop that does not wait. */
+export type Load = `${number}` | `${number}/s` | 'enqueue';
+
+/** With more callers, keeping every latency would slow the fastest client down. */
+const timedCallersMax = 100;
 const recordsPerTurn = 1_000;
 const turn = () => new Promise<void>((resolve) => setImmediate(resolve));
 
-/** `callers` loops, each with one record on its way; or one loop that does not wait, when `callers` is `enqueue`. */
-export async function measure(subject: Subject, callers: number | 'enqueue', seconds: number): Promise<Figures> {
+interface Tally {
+  acknowledged: number;
+  refused: number;
+  readonly latenciesMs: number[];
+}
+
+async function enqueueUntil(endMs: number, subject: Subject, tally: Tally): Promise<void> {
+  if (!subject.enqueue || !subject.flush || !subject.acknowledged)
+    throw new Error('This client can only send and wait.');
+  const acknowledgedBefore = subject.acknowledged();
+  while (performance.now() < endMs) {
+    for (let i = 0; i < recordsPerTurn; i++) await subject.enqueue();
+    await turn();
+  }
+  await subject.flush();
+  tally.acknowledged = subject.acknowledged() - acknowledgedBefore;
+}
+
+async function callUntil(endMs: number, subject: Subject, tally: Tally, isTimed: boolean): Promise<void> {
+  let nowMs = performance.now();
+  while (nowMs < endMs) {
+    try {
+      await subject.send();
+      tally.acknowledged++;
+    } catch {
+      tally.refused++;
+    }
+    const beforeMs = nowMs;
+    nowMs = performance.now();
+    if (isTimed) tally.latenciesMs.push(nowMs - beforeMs);
+  }
+}
+
+/** Latency counts from when a record was due, so a client that blocks the event loop is charged for it. */
+async function sendAtRateUntil(endMs: number, subject: Subject, tally: Tally, perSecond: number): Promise<void> {
+  const sends: Promise<unknown>[] = [];
+  const send = (dueMs: number): Promise<unknown> =>
+    subject.send().then(
+      () => {
+        tally.acknowledged++;
+        tally.latenciesMs.push(performance.now() - dueMs);
+      },
+      () => tally.refused++,
+    );
+  for (let dueMs = performance.now(); dueMs < endMs; await delay(1)) {
+    const untilMs = Math.min(endMs, performance.now());
+    for (; dueMs <= untilMs; dueMs += 1_000 / perSecond) sends.push(send(dueMs));
+  }
+  await Promise.all(sends);
+}
+
+export async function measure(subject: Subject, load: Load, seconds: number): Promise<Figures> {
   const before = process.cpuUsage();
   const startedMs = performance.now();
   const endMs = startedMs + seconds * 1000;
-  let acknowledged = 0;
-  let refused = 0;
-  const latenciesMs: number[] = [];
-  if (callers === 'enqueue') {
-    if (!subject.enqueue || !subject.flush || !subject.acknowledged)
-      throw new Error('This client can only send and wait.');
-    const acknowledgedBefore = subject.acknowledged();
-    while (performance.now() < endMs) {
-      for (let i = 0; i < recordsPerTurn; i++) await subject.enqueue();
-      await turn();
-    }
-    await subject.flush();
-    acknowledged = subject.acknowledged() - acknowledgedBefore;
-  } else {
-    await Promise.all(
-      Array.from({ length: callers }, async () => {
-        let nowMs = performance.now();
-        while (nowMs < endMs) {
-          try {
-            await subject.send();
-            acknowledged++;
-          } catch {
-            refused++;
-          }
-          const beforeMs = nowMs;
-          nowMs = performance.now();
-          if (callers === 1) latenciesMs.push(nowMs - beforeMs);
-        }
-      }),
-    );
-  }
+  const tally: Tally = { acknowledged: 0, refused: 0, latenciesMs: [] };
+  const size = Number.parseInt(load, 10);
+  if (load === 'enqueue') await enqueueUntil(endMs, subject, tally);
+  else if (load.endsWith('/s')) await sendAtRateUntil(endMs, subject, tally, size);
+  else await Promise.all(Array.from({ length: size }, () => callUntil(endMs, subject, tally, size <= timedCallersMax)));
   const elapsedMs = performance.now() - startedMs;
   const { user, system } = process.cpuUsage(before);
+  const { acknowledged, refused, latenciesMs } = tally;
+  const latencyUs = (share: number): number => Math.round(quantile(latenciesMs, share) * 1000);
   return {
     recordsPerSecond: Math.round(acknowledged / (elapsedMs / 1000)),
     refused,
     cpuNsPerRecord: Math.round(((user + system) * 1000) / Math.max(1, acknowledged)),
     rssMiB: Math.round(process.resourceUsage().maxRSS / 1024),
-    ...(callers === 1 ? { latencyUs: Math.round(median(latenciesMs) * 1000) } : {}),
+    ...(latenciesMs.length > 0 && { latencyUs: latencyUs(0.5), p99LatencyUs: latencyUs(0.99) }),
   };
 }
 
-const median = (figures: readonly number[]): number =>
-  figures.toSorted((a, b) => a - b)[figures.length >> 1] ?? Number.NaN;
-
-const windowSeconds = 1;
+export const quantile = (figures: readonly number[], share: number): number =>
+  figures.toSorted((a, b) => a - b)[Math.floor(figures.length * share)] ?? Number.NaN;
 
 /** Several windows of a second in a row; the one with the most records counts, since others use the machine, too. */
-export async function measureBest(subject: Subject, callers: number | 'enqueue', seconds: number): Promise<Figures> {
+export async function measureBest(subject: Subject, load: Load, seconds: number): Promise<Figures> {
   let best: Figures | undefined;
-  for (let passed = 0; passed < seconds; passed += windowSeconds) {
-    const figures = await measure(subject, callers, windowSeconds);
+  for (let passed = 0; passed < seconds; passed++) {
+    const figures = await measure(subject, load, 1);
     if (figures.recordsPerSecond >= (best?.recordsPerSecond ?? 0)) best = figures;
   }
   return best!;

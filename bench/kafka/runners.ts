@@ -4,8 +4,8 @@ import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { provideGo } from '@sendonce/test-services';
 import { findProgram, programs } from '@sendonce/test-services/programs';
-import type { Load, Row } from './bars.ts';
-import type { Figures } from './load.ts';
+import type { Figures, Load } from './load.ts';
+import type { Row } from './report.ts';
 import type { SubjectSetup } from './subjects.ts';
 import type { Target } from './target.ts';
 
@@ -28,7 +28,7 @@ export interface RunnersOptions {
 }
 
 /** What a command prints in its last line. */
-export async function figuresOf([program, ...args]: readonly string[]): Promise<Figures> {
+async function figuresOf([program, ...args]: readonly string[]): Promise<Figures> {
   const { stdout } = await run(program!, args, { timeout: clientTimeoutMs });
   return JSON.parse(stdout.trim().split('\n').at(-1)!) as Figures;
 }

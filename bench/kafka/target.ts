@@ -2,11 +2,14 @@ import { type ChildProcess, spawn } from 'node:child_process';
 import { once } from 'node:events';
 import { join } from 'node:path';
 import { type KafkaCluster, startKafka, withAdmin } from '@sendonce/test-services';
+import type { DelayingProxy } from './delaying-proxy.ts';
 
 export interface TargetOptions {
   readonly brokers: 1 | 3;
   readonly partitions: number;
   readonly tls: boolean;
+  /** Clients reach the brokers through it. */
+  readonly proxy?: DelayingProxy | undefined;
 }
 
 /** What the clients send to. */
@@ -24,16 +27,18 @@ export interface Target extends AsyncDisposable {
 
 const jvmArgs = { 1: ['-Xms1g', '-Xmx1g', '-XX:+UseG1GC'], 3: ['-Xms512m', '-Xmx768m', '-XX:+UseG1GC'] } as const;
 
-export async function startKafkaTarget({ brokers, partitions, tls }: TargetOptions): Promise<Target> {
+export async function startKafkaTarget({ brokers, partitions, tls, proxy }: TargetOptions): Promise<Target> {
   const kafka = await startKafka({
     brokers,
     jvmArgs: jvmArgs[brokers],
     config: { 'log.segment.delete.delay.ms': 100 },
     ...(tls ? { secured: { users: { bench: 'bench-secret' } } } : {}),
+    ...(proxy && { advertise: proxy.ports }),
   });
+  proxy?.leadTo(kafka.proxiedPorts);
   return {
     name: brokers === 1 ? '1 broker' : `${brokers} brokers, ${brokers} replicas`,
-    bootstrap: kafka.secured?.tls ?? kafka.bootstrap,
+    bootstrap: proxy?.bootstrap ?? kafka.secured?.tls ?? kafka.bootstrap,
     ca: kafka.secured?.ca,
     kafka,
     pids: kafka.brokerIds.map((brokerId) => kafka.pid(brokerId)),

@@ -29,36 +29,55 @@ export async function serveTurns(measure: (ms: number) => Promise<Speed>): Promi
   process.exit(0);
 }
 
-function answerOf(child: ChildProcess): Promise<Speed> {
-  return new Promise((answer, fail) => {
-    const onExit = (): void => fail(new Error(`It ended before its turns did: ${child.spawnargs.join(' ')}`));
-    child.once('exit', onExit).once('message', (speed: Speed) => {
-      child.off('exit', onExit);
-      answer(speed);
+/** A warm program that measures when asked. */
+export class TurnTaker<Figures> implements Disposable {
+  readonly #child: ChildProcess;
+
+  private constructor(child: ChildProcess) {
+    this.#child = child;
+  }
+
+  /** Resolves when the program has warmed up and called {@link serveTurns}. */
+  static async start<Figures>([program, ...args]: readonly string[]): Promise<TurnTaker<Figures>> {
+    const taker = new TurnTaker<Figures>(spawn(program!, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] }));
+    await taker.#nextMessage();
+    return taker;
+  }
+
+  measure(ms: number): Promise<Figures> {
+    this.#child.send(ms);
+    return this.#nextMessage();
+  }
+
+  #nextMessage(): Promise<Figures> {
+    const child = this.#child;
+    return new Promise((resolve, reject) => {
+      const onExit = (): void => reject(new Error(`It ended before its turns did: ${child.spawnargs.join(' ')}`));
+      child.once('exit', onExit).once('message', (figures: Figures) => {
+        child.off('exit', onExit);
+        resolve(figures);
+      });
     });
-  });
+  }
+
+  [Symbol.dispose](): void {
+    this.#child.kill();
+  }
 }
+
+/** Back and forth, so that none always follows the same one. */
+export const inTurn = <T>(turn: number, programs: readonly T[]): readonly T[] =>
+  turn % 2 === 0 ? programs : programs.toReversed();
 
 /** Each command's speed over all of its turns, which add up to `seconds`. */
 export async function takeTurns(commands: readonly (readonly string[])[], seconds: number): Promise<Speed[]> {
-  const programs: { readonly child: ChildProcess; readonly turns: Speed[] }[] = [];
-  try {
-    for (const [program, ...args] of commands) {
-      const child = spawn(program!, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] });
-      programs.push({ child, turns: [] });
-      await answerOf(child);
-    }
-    for (let turn = 0; turn * turnMs < seconds * 1_000; turn++) {
-      // Back and forth, so that none always follows the same one.
-      for (const { child, turns } of turn % 2 === 0 ? programs : programs.toReversed()) {
-        child.send(turnMs);
-        turns.push(await answerOf(child));
-      }
-    }
-    return programs.map(({ turns }) => overall(turns));
-  } finally {
-    for (const { child } of programs) child.kill();
+  using running = new DisposableStack();
+  const programs: { readonly taker: TurnTaker<Speed>; readonly turns: Speed[] }[] = [];
+  for (const command of commands) programs.push({ taker: running.use(await TurnTaker.start(command)), turns: [] });
+  for (let turn = 0; turn * turnMs < seconds * 1_000; turn++) {
+    for (const { taker, turns } of inTurn(turn, programs)) turns.push(await taker.measure(turnMs));
   }
+  return programs.map(({ turns }) => overall(turns));
 }
 
 /** Of stretches that are equally long. */

@@ -1,0 +1,44 @@
+import { tableHead, tableRow } from '../side-by-side/turns.ts';
+import { type Figures, type Load, quantile } from './load.ts';
+
+export interface Row extends Partial<Figures> {
+  readonly recordsPerSecond: number;
+  readonly recordsPerBatch?: number;
+  readonly brokerCpuNsPerRecord?: number;
+}
+
+const columns: readonly (readonly [head: string, field: keyof Row])[] = [
+  ['records/s', 'recordsPerSecond'],
+  ['p50 µs', 'latencyUs'],
+  ['p99 µs', 'p99LatencyUs'],
+  ['records/batch', 'recordsPerBatch'],
+  ['broker CPU ns/record', 'brokerCpuNsPerRecord'],
+  ['client CPU ns/record', 'cpuNsPerRecord'],
+  ['client RSS MiB', 'rssMiB'],
+  ['refused', 'refused'],
+];
+
+/** The median of each figure; of refused records, the sum. */
+export function summaryOf(turns: readonly Row[]): Row {
+  const figuresOf = (field: keyof Row): number[] => turns.flatMap((turn) => turn[field] ?? []);
+  const medians = Object.fromEntries(columns.map(([, field]) => [field, quantile(figuresOf(field), 0.5)]));
+  return { ...(medians as unknown as Row), refused: figuresOf('refused').reduce((sum, count) => sum + count, 0) };
+}
+
+const shown = (figure = Number.NaN): string =>
+  Number.isNaN(figure) ? '' : figure.toLocaleString('en', { maximumFractionDigits: figure < 100 ? 1 : 0 });
+
+function nameOf(load: Load): string {
+  if (load === 'enqueue') return 'no wait';
+  return load.endsWith('/s') ? load : `${load} caller${load === '1' ? '' : 's'}`;
+}
+
+export const head: string = tableHead(['load', 'client', 'sendonce / client', ...columns.map(([name]) => name)]);
+
+export function linesOf(load: Load, rows: ReadonlyMap<string, Row>): string[] {
+  const ours = rows.get('sendonce')?.recordsPerSecond;
+  return Array.from(rows, ([name, row]) => {
+    const ratio = ours === undefined ? '' : (ours / row.recordsPerSecond).toFixed(2);
+    return tableRow([nameOf(load), name, ratio, ...columns.map(([, field]) => shown(row[field]))]);
+  });
+}
