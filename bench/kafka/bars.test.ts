@@ -1,12 +1,14 @@
 import { expect, test } from 'vitest';
-import { bars, type Load, type Row } from './bars.ts';
+import { bars } from './bars.ts';
+import type { Load } from './load.ts';
+import type { Row } from './report.ts';
 
 const row = (recordsPerSecond: number, latencyUs?: number): Row => ({
   recordsPerSecond,
   ...(latencyUs === undefined ? {} : { latencyUs }),
 });
 
-test('a bar is told where both sides were measured, and says by how much', () => {
+test('a bar is reported where both sides were measured, and says by how much', () => {
   const rows = new Map<Load, ReadonlyMap<string, Row>>([
     [
       '2000',
@@ -25,7 +27,8 @@ test('a bar is told where both sides were measured, and says by how much', () =>
     ],
     ['enqueue', new Map([['sendonce', row(1_000)]])],
   ]);
-  expect(bars(rows)).toEqual([
+  expect(bars(rows, 3)).toEqual(['holds     send(), 2,000 callers: at least 1.5 × kafka-ts (4.96)']);
+  expect(bars(rows, 1)).toEqual([
     'holds     send(), 2,000 callers: at least 70 % of the probe (0.70)',
     'NOT HELD  send(), 2,000 callers: at least 5 × kafka-ts (4.96)',
     'NOT HELD  one caller: median latency within 10 % of the probe (0.90)',

@@ -6,6 +6,11 @@ import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 
+const send = (producer: Producer, partition: number, value: string) =>
+  watch(producer.send({ topic: 'payments', partition, value }));
+const partitionsOf = (transport: ScriptedTransport) =>
+  transport.take().map(({ brokerId, batches }) => [brokerId, batches.map(({ partition }) => partition)]);
+
 describe('C18: linger is a bound, not a wait', () => {
   test('one caller pays no wait, and what comes while a batch is out shares the next', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 100 });
@@ -45,11 +50,6 @@ describe('C18: linger is a bound, not a wait', () => {
 });
 
 describe('C18: partitions of one broker', () => {
-  const send = (producer: Producer, partition: number, value: string) =>
-    watch(producer.send({ topic: 'payments', partition, value }));
-  const partitionsOf = (transport: ScriptedTransport) =>
-    transport.take().map(({ brokerId, batches }) => [brokerId, batches.map(({ partition }) => partition)]);
-
   /** Lets the broker answer a batch of partition 0 after each of these times. */
   async function answeredAfter(
     answersMs: readonly number[],
@@ -242,4 +242,75 @@ describe('a request has each partition once', () => {
       expect(transport.only().batch.partition).toBe(0);
     },
   );
+});
+
+describe('C18: partitions of several brokers', () => {
+  /** Partitions 0 and 1 are on broker 1, 2 and 3 on broker 2. Each broker has responded once, and has a request in flight. */
+  async function withTwoRequests({ partitions = [0, 1, 2, 3], secondBrokerMs = 10, lingerMs = 20 } = {}) {
+    const transport = new ScriptedTransport({ payments: [1, 1, 2, 2] });
+    const { producer, runtime } = await bench({ lingerMs }, transport);
+    for (const [partition, responseMs] of [
+      [0, 10],
+      [2, secondBrokerMs],
+    ] as const) {
+      send(producer, partition, 'a');
+      await runtime.advance(responseMs);
+      transport.only().answer();
+      await runtime.settle();
+    }
+    const sends = partitions.map((partition) => producer.send({ topic: 'payments', partition, value: 'b' }));
+    sends.forEach(watch);
+    await runtime.advance(10);
+    const [first, second] = transport.take().toSorted((one, other) => one.brokerId - other.brokerId);
+    return { producer, runtime, transport, sends, first: first!, second: second! };
+  }
+
+  test('leave together, with the next records of the callers that the responses released', async () => {
+    const { producer, runtime, transport, sends, first, second } = await withTwoRequests();
+    watch(sends[0]!.then(() => send(producer, 0, 'c')));
+    watch(sends[2]!.then(() => send(producer, 0, 'd')));
+    first.answer();
+    await runtime.advance(3);
+    expect(transport.take()).toEqual([]);
+    second.answer();
+    await runtime.settle();
+    expect(transport.only().batch.values).toEqual(['c', 'd']);
+  });
+
+  test('wait at most lingerMs for a broker that stops responding, and only once', async () => {
+    const { producer, runtime, transport, first } = await withTwoRequests();
+    first.answer();
+    for (const partition of [0, 1]) send(producer, partition, 'c');
+    await runtime.advance(19);
+    expect(transport.take()).toEqual([]);
+    await runtime.advance(1);
+    const next = transport.only();
+    await runtime.advance(10);
+    next.answer();
+    send(producer, 0, 'd');
+    await runtime.settle();
+    expect(partitionsOf(transport)).toEqual([[1, [0]]]);
+  });
+
+  test.each([
+    ['for a broker that is much slower', { secondBrokerMs: 500 }],
+    ['after a request of one batch', { partitions: [0, 2, 3] }],
+    ['when lingerMs is 0', { lingerMs: 0 }],
+  ])('do not wait %s', async (_, setup) => {
+    const { producer, runtime, transport, first } = await withTwoRequests(setup);
+    first.answer();
+    send(producer, 0, 'c');
+    await runtime.settle();
+    expect(partitionsOf(transport)).toEqual([[1, [0]]]);
+  });
+
+  test('do not wait when flushed', async () => {
+    const { producer, runtime, transport, first } = await withTwoRequests();
+    first.answer();
+    send(producer, 0, 'c');
+    await runtime.settle();
+    watch(producer.flush());
+    await runtime.settle();
+    expect(partitionsOf(transport)).toEqual([[1, [0]]]);
+  });
 });

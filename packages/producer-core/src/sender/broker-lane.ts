@@ -8,6 +8,10 @@ export class BrokerLane {
   partitions = 0;
   /** Requests in flight, at most `maxInFlight` (C5). */
   inFlight = 0;
+  /** When the last request was sent. */
+  sentAtMs = 0;
+  /** Idle, but its batches linger until other brokers respond: see `BrokerLanes.hold`. */
+  isHeld = false;
   /** Partitions that may have something to send, in turn. A partition is in it at most once. */
   ready: Partition[] = [];
   /** Partitions whose open batch lingers until a response arrives (C18). */
@@ -18,6 +22,11 @@ export class BrokerLane {
 
   constructor(brokerId: number) {
     this.brokerId = brokerId;
+  }
+
+  /** Whether open batches linger (C18). */
+  get isBusy(): boolean {
+    return this.inFlight > 0 || this.isHeld;
   }
 
   linger(partition: Partition): void {

@@ -5,6 +5,7 @@ import { BrokerLane } from './broker-lane.ts';
 export class BrokerLanes {
   readonly #lanes = new Map<number, BrokerLane>();
   readonly #touched: BrokerLane[] = [];
+  readonly #held = new Set<BrokerLane>();
 
   /** The lane of the partition's leader; `null` while none is known. */
   of({ leaderId }: Partition): BrokerLane | null {
@@ -22,6 +23,43 @@ export class BrokerLanes {
     let count = 0;
     for (const lane of this.#lanes.values()) count += lane.inFlight;
     return count;
+  }
+
+  dispatched(lane: BrokerLane, nowMs: number): void {
+    lane.inFlight++;
+    lane.sentAtMs = nowMs;
+    if (lane.isHeld) this.#endHold(lane);
+  }
+
+  /**
+   * Rule C18. A broker's cost is per batch, and each response releases callers whose next records spread over all brokers. If every
+   * lane sent as soon as it was idle, each request would carry only part of them. Held lanes send together, in fuller batches.
+   */
+  hold(lane: BrokerLane): void {
+    lane.isHeld = true;
+    this.#held.add(lane);
+  }
+
+  get someIsHeld(): boolean {
+    return this.#held.size > 0;
+  }
+
+  /** Ends the holds that have no broker to wait for. Nobody waits for one that is slower than themselves, overdue or pipelining. */
+  release(nowMs: number, lingerMs: number): BrokerLane[] {
+    let quickestMs = Number.POSITIVE_INFINITY;
+    for (const { inFlight, sentAtMs, responseTimes } of this.#lanes.values()) {
+      if (inFlight === 1) quickestMs = Math.min(quickestMs, Math.max(responseTimes.usualMs, nowMs - sentAtMs));
+    }
+    const released = [...this.#held].filter(
+      ({ responseTimes: { usualMs, backlogMs } }) => quickestMs > usualMs + backlogMs + lingerMs,
+    );
+    for (const lane of released) this.#endHold(lane);
+    return released;
+  }
+
+  #endHold(lane: BrokerLane): void {
+    lane.isHeld = false;
+    this.#held.delete(lane);
   }
 
   /** The partition has another leader now; -1 while none is known. */

@@ -22,6 +22,11 @@ export class ResponseTimes {
     else this.#quickestMs += (tookMs - this.#quickestMs) * quickestWeight;
   }
 
+  /** The average response time. Infinite before the first response. */
+  get usualMs(): number {
+    return this.#usualMs;
+  }
+
   /** How long the broker is likely to stay busy. 0 before the first response. */
   get backlogMs(): number {
     if (this.#usualMs === Number.POSITIVE_INFINITY) return 0;

@@ -47,6 +47,7 @@ export class Sender implements PartitionTimes {
   readonly #lanes = new BrokerLanes();
   readonly #partitions = new Set<Partition>();
   #turn: Partition[] = [];
+  #isEndOfTurnSet = false;
   #isPassing = false;
   #stopped = false;
   #quietWaiters: (() => void)[] = [];
@@ -82,15 +83,24 @@ export class Sender implements PartitionTimes {
   recordAppended(partition: Partition): void {
     if (partition.isInTurn) return;
     partition.isInTurn = true;
-    if (this.#turn.push(partition) === 1) {
-      outsideCallers(() => this.#ports.options.runtime.endOfTurn(this.#onEndOfTurn));
-    }
+    this.#turn.push(partition);
+    this.#awaitEndOfTurn();
+  }
+
+  #awaitEndOfTurn(): void {
+    if (this.#isEndOfTurnSet) return;
+    this.#isEndOfTurnSet = true;
+    outsideCallers(() => this.#ports.options.runtime.endOfTurn(this.#onEndOfTurn));
   }
 
   readonly #onEndOfTurn = (): void => {
     const turn = this.#turn;
     this.#turn = [];
+    this.#isEndOfTurnSet = false;
     this.pass(() => {
+      if (this.#lanes.someIsHeld) {
+        for (const lane of this.#lanes.release(this.#now(), this.#ports.options.lingerMs)) this.#endLingering(lane);
+      }
       for (const partition of turn) {
         partition.isInTurn = false;
         this.#leaveOrLinger(partition);
@@ -108,7 +118,7 @@ export class Sender implements PartitionTimes {
     if (open === null) return;
     const lane = this.#lanes.of(partition);
     const { deliveryTimeoutMs, lingerMs, requestTimeoutMs } = this.#ports.options;
-    if (partition.openIsDue || lingerMs === 0 || !(partition.isBusy || (lane !== null && lane.inFlight > 0))) {
+    if (partition.openIsDue || lingerMs === 0 || !(partition.isBusy || lane?.isBusy === true)) {
       this.#openIsDue(partition);
       return;
     }
@@ -337,7 +347,7 @@ export class Sender implements PartitionTimes {
   #dispatch(lane: BrokerLane, request: readonly Sent[]): void {
     const { options, stats, deferred, transaction } = this.#ports;
     const { transport, acks, requestTimeoutMs } = options;
-    lane.inFlight++;
+    this.#lanes.dispatched(lane, request[0]!.attempt.startedAtMs);
     stats.requests++;
     deferred.runAll();
     let reply: Promise<PartitionResult[]>;
@@ -370,6 +380,7 @@ export class Sender implements PartitionTimes {
     lane.responseTimes.record(nowMs - request[0]!.attempt.startedAtMs);
     this.#ports.outages.respondedAtMs = nowMs;
     this.pass(() => {
+      if (lane.inFlight === 0 && request.length > 1) this.#lanes.hold(lane);
       this.#requestEnded(lane);
       for (let index = 0; index < request.length; index++) {
         const { partition, attempt } = request[index]!;
@@ -412,11 +423,13 @@ export class Sender implements PartitionTimes {
     });
   }
 
-  /** C18: once nothing is in flight to the broker, lingering batches are sent. */
+  /** C18: once nothing is in flight to the broker, lingering batches are sent, unless its lane is held. */
   #requestEnded(lane: BrokerLane): void {
     this.#lanes.touch(lane);
     if (lane.inFlight > 0) return;
-    this.#endLingering(lane);
+    if (!lane.isHeld) this.#endLingering(lane);
+    // By then, the callers that this response released have sent their next records.
+    if (this.#lanes.someIsHeld) this.#awaitEndOfTurn();
     this.#lanes.forgetIfUnused(lane);
     if (this.#quietWaiters.length > 0 && this.requestsInFlight === 0) {
       for (const resolve of this.#quietWaiters.splice(0)) this.#ports.deferred.add(resolve);
