@@ -42,6 +42,7 @@ export type {
 export type { IdempotencyKeyReader } from './idempotency-key.ts';
 export type { Partitioner, ProducerOptions, TransactionalProducerOptions } from './options.ts';
 export type { OnSettled } from './partition/settler.ts';
+export { partitionForKey } from './partitioner/murmur2.ts';
 export { createProducerPool, type ProducerPool, type ProducerPoolOptions } from './producer-pool.ts';
 export type { ProducerRecord, RecordBytes, RecordHeaders, RecordMetadata } from './record.ts';
 export type { CompressionCodec, CompressionName } from './record-batch/index.ts';

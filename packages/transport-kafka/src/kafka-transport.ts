@@ -182,6 +182,7 @@ export class KafkaTransport implements ProtocolTransport {
       openTimeoutMs: connectionTimeoutMs + (mayAuthenticate ? authenticationTimeoutMs : 0),
       usesSasl: mayAuthenticate,
       reauthenticationThresholdMs,
+      onRequest: this.#options.onRequest,
     });
   }
 
@@ -194,7 +195,7 @@ function limitsOf({ ssl, sasl, unencryptedCredentialsTo }: ResolvedOptions): str
   const limits: string[] = [];
   if (sasl && !ssl && showsCredentials(sasl)) {
     limits.push(
-      `SASL credentials are sent unencrypted to ${unencryptedCredentialsTo.join(', ')}: anyone on the network path can read and use them.`,
+      `SASL credentials are sent unencrypted to ${unencryptedCredentialsTo.includes('*') ? 'every broker' : unencryptedCredentialsTo.join(', ')}: anyone on the network path can read and use them.`,
     );
   }
   const { rejectUnauthorized, checkServerIdentity } = typeof ssl === 'object' ? ssl : {};

@@ -27,6 +27,7 @@ import {
   requiresTls,
 } from './bootstrap-brokers.ts';
 import type { BrokerAddress, ConnectionOpener } from './connection/connection-opener.ts';
+import type { RequestEvent } from './connection/request-events.ts';
 import type { SocketFactory } from './dial.ts';
 import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
@@ -63,8 +64,8 @@ export interface KafkaTransportOptions {
   readonly sasl?: SaslOptions | SaslPlugIn | undefined;
   /**
    * Hosts that may receive SASL credentials without TLS, as named in `brokers` and in the cluster's metadata.
-   * `.example.net` matches every name with that suffix. Without `ssl`, every mechanism except SCRAM requires this
-   * option.
+   * `.example.net` matches every name with that suffix, and `*` every host. Without `ssl`, every mechanism except
+   * SCRAM requires this option.
    * @defaultValue none
    */
   readonly unencryptedCredentialsTo?: readonly string[] | undefined;
@@ -105,6 +106,11 @@ export interface KafkaTransportOptions {
    * @defaultValue the built-in opener
    */
   readonly connectionOpener?: ConnectionOpener | undefined;
+  /**
+   * Called when a request completes or times out, and when the queue of a connection changes. Its errors are ignored.
+   * @defaultValue none
+   */
+  readonly onRequest?: ((event: RequestEvent) => void) | undefined;
   /**
    * The clock and timers, replaceable in tests.
    * @defaultValue the platform's clock and timers
@@ -166,6 +172,7 @@ export interface ResolvedOptions {
   readonly requestTimeoutMs: number;
   readonly allowAutoTopicCreation: boolean;
   readonly connectionOpener: ConnectionOpener | undefined;
+  readonly onRequest: KafkaTransportOptions['onRequest'];
   readonly runtime: Runtime;
 }
 
@@ -204,6 +211,7 @@ const readers = {
   requestTimeoutMs: timer(1),
   allowAutoTopicCreation: withDefault(false, flag),
   connectionOpener: optional(withMethods<ConnectionOpener>('open')),
+  onRequest: optional(callback<(event: RequestEvent) => void>('(event) => void')),
   runtime,
   connectionTimeout: timer(1),
   authenticationTimeout: timer(1),
@@ -246,6 +254,7 @@ export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions 
     requestTimeoutMs: eitherName(read, 'requestTimeoutMs', 'requestTimeout') ?? 5_000,
     allowAutoTopicCreation,
     connectionOpener,
+    onRequest: read.onRequest,
     runtime,
   };
 }

@@ -78,7 +78,7 @@ function checkMayLogIn(
   sasl: SaslOptions | SaslPlugIn,
   { ssl, unencryptedCredentialsTo }: SocketOpenerOptions,
 ): void {
-  if (ssl || !showsCredentials(sasl)) return;
+  if (ssl || !showsCredentials(sasl) || unencryptedCredentialsTo.includes('*')) return;
   const host = address.host.toLowerCase();
   // An IPv6 zone ID can be any text without changing the destination, so suffixes match only host names.
   const isName = !/[:%]/.test(host);

@@ -37,6 +37,8 @@ export interface ProduceRequest {
    * timeout closes the connection (T4).
    */
   readonly timeoutMs: number;
+  /** The time that the broker may wait for replicas, if it differs from `timeoutMs`. A transport may ignore it. */
+  readonly replicationTimeoutMs?: number | undefined;
   readonly partitions: readonly ProducePartition[];
   /** Absent when the batches belong to no transaction. */
   readonly transaction?: ProduceTransaction | undefined;
@@ -73,6 +75,10 @@ export interface PartitionMetadata {
   readonly leader: number;
   /** Grows with each election; -1 where the broker does not say. */
   readonly leaderEpoch: number;
+  /** Broker IDs, if the transport reports them. The producer does not use these three lists. */
+  readonly replicas?: readonly number[] | undefined;
+  readonly inSyncReplicas?: readonly number[] | undefined;
+  readonly offlineReplicas?: readonly number[] | undefined;
 }
 
 /**

@@ -6,17 +6,19 @@ import type { Call, EncodeTarget } from './call.ts';
 
 /** Encodes a request and settles its caller's promise with the response. */
 export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
+  readonly api: Call['api'];
   readonly expectsResponse: boolean;
   readonly mayWait: boolean;
   readonly maxResponseBytes: number;
+  version = 0;
   deadlineMs = 0;
   correlationId = 0;
   readonly #spec: RequestSpec<Q, R, T>;
   readonly #resolve: (value: T) => void;
   readonly #reject: (error: Error) => void;
-  #version = 0;
 
   constructor(spec: RequestSpec<Q, R, T>, resolve: (value: T) => void, reject: (error: Error) => void) {
+    this.api = spec.api;
     this.expectsResponse = spec.withoutResponse === undefined;
     this.mayWait = spec.mayWait ?? false;
     this.maxResponseBytes = spec.maxResponseBytes ?? maxFrameBytes;
@@ -27,15 +29,15 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
 
   encode({ pieces, clientId, brokerVersions }: EncodeTarget, correlationId: number): void {
     const { api, versions, body } = this.#spec;
-    this.#version = agreedVersion(api, versions, brokerVersions.get(api.key));
-    for (const piece of api.encodeRequest(this.#version, { correlationId, clientId }, body)) pieces.push(piece);
+    this.version = agreedVersion(api, versions, brokerVersions.get(api.key));
+    for (const piece of api.encodeRequest(this.version, { correlationId, clientId }, body)) pieces.push(piece);
   }
 
   onResponse(frame: Buffer, ownsBytes: boolean): number {
     const { api, keepsBytes } = this.#spec;
-    const { body } = api.decodeResponse(this.#version, keepsBytes && !ownsBytes ? Buffer.from(frame) : frame);
+    const { body } = api.decodeResponse(this.version, keepsBytes && !ownsBytes ? Buffer.from(frame) : frame);
     try {
-      this.#resolve(this.#spec.read(body, this.#version));
+      this.#resolve(this.#spec.read(body, this.version));
     } catch (error) {
       if (!(error instanceof ProtocolError)) throw error;
       this.#reject(error);
@@ -44,7 +46,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   }
 
   onWritten(): void {
-    const value = this.#spec.withoutResponse?.(this.#version);
+    const value = this.#spec.withoutResponse?.(this.version);
     this.#resolve(value as T);
   }
 

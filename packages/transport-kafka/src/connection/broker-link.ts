@@ -4,6 +4,7 @@ import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';
 import { negotiateVersions } from './handshake.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
+import { type RequestEvent, RequestEvents } from './request-events.ts';
 import { renewAfterMs, retryRenewalAfterMs } from './session-renewal.ts';
 import { SilenceWatch } from './silence-watch.ts';
 
@@ -17,6 +18,7 @@ export interface LinkOptions {
   readonly usesSasl: boolean;
   /** The longest time before a SASL session expires at which its replacement is opened. */
   readonly reauthenticationThresholdMs: number;
+  readonly onRequest?: ((event: RequestEvent) => void) | undefined;
 }
 
 /** Renewal is postponed by this long while the connection is being probed. */
@@ -39,6 +41,7 @@ export class BrokerLink {
   #deadlineTimerAtMs = Number.POSITIVE_INFINITY;
   #renewalTimer: TimerHandle | null = null;
   readonly #silence: SilenceWatch;
+  readonly #events: RequestEvents | undefined;
 
   constructor(options: LinkOptions) {
     this.#options = options;
@@ -48,6 +51,7 @@ export class BrokerLink {
       (connection, silenceMs) => this.#onSilent(connection, silenceMs),
     );
     this.address = addressText(options.address);
+    this.#events = options.onRequest && new RequestEvents(options.onRequest, this.address, options.runtime);
   }
 
   get isConnected(): boolean {
@@ -74,6 +78,7 @@ export class BrokerLink {
       return;
     }
     this.#waiting.push(call);
+    this.#events?.queued(call, this.#waiting.length);
     if (state.name === 'idle') void this.#track(this.#openFirst());
   }
 
@@ -185,6 +190,7 @@ export class BrokerLink {
       clientId,
       runtime,
       usesSasl,
+      events: this.#events,
       onClosed: (error) => this.#onClosed(connection, error),
       onProgress: () => this.#onProgress(connection),
     });
@@ -203,6 +209,7 @@ export class BrokerLink {
     let sent = 0;
     while (sent < this.#waiting.length && connection.canSend) connection.send(this.#waiting[sent++]!);
     this.#waiting.splice(0, sent);
+    this.#events?.queueSizeIs(this.#waiting.length);
     if (sent > 0) this.#silence.start();
   }
 
@@ -237,6 +244,7 @@ export class BrokerLink {
 
   #failWaiting(error: TransportError): void {
     for (const call of this.#waiting.splice(0)) call.fail(error);
+    this.#events?.queueSizeIs(0);
   }
 
   // ---- deadlines
@@ -262,6 +270,7 @@ export class BrokerLink {
     const overdue = this.#waiting.filter(({ deadlineMs }) => deadlineMs <= nowMs);
     if (overdue.length > 0) {
       this.#waiting = this.#waiting.filter(({ deadlineMs }) => deadlineMs > nowMs);
+      this.#events?.queueSizeIs(this.#waiting.length);
       for (const call of overdue) call.fail(this.#timeoutError('no'));
       if (connection?.isThrottled && connection.inFlight === 0) connection.close(this.#throttledTooLongError());
     }
@@ -278,6 +287,7 @@ export class BrokerLink {
         code: 'CONNECTION_LOST',
       },
     );
+    for (const call of connection.overdue(nowMs)) this.#events?.timedOut(call);
     connection.close(bystander, ({ deadlineMs }) => (deadlineMs <= nowMs ? this.#timeoutError('maybe') : bystander));
   }
 

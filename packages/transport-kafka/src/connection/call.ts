@@ -11,6 +11,9 @@ export interface EncodeTarget {
 
 /** One request, settled exactly once by `onResponse`, `onWritten` or `fail`. */
 export interface Call {
+  readonly api: { readonly key: number; readonly name: string };
+  /** The API version; set by `encode`. */
+  readonly version: number;
   /** False for acks=0: there is no response, and `onWritten` is called once the socket has taken the request. */
   readonly expectsResponse: boolean;
   /** Whether the broker may legitimately delay the response, so that silence does not indicate a dead connection. */

@@ -4,6 +4,7 @@ import type { BrokerVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxFrameBytes } from '../protocol/frame-reader.ts';
 import type { Call, EncodeTarget } from './call.ts';
 import { isTlsSocket, type OpenConnection } from './connection-opener.ts';
+import type { RequestEvents } from './request-events.ts';
 import { reset } from './reset.ts';
 
 /**
@@ -19,6 +20,7 @@ export interface ConnectionOptions {
   readonly clientId: string;
   readonly runtime: Runtime;
   readonly usesSasl: boolean;
+  readonly events: RequestEvents | undefined;
   /** Called once, after in-flight calls have failed, and never from inside `send`. */
   readonly onClosed: (error: TransportError) => void;
   /** A response arrived or the connection became writable. */
@@ -109,6 +111,11 @@ export class Connection {
     return earliest;
   }
 
+  /** The calls in flight whose deadline has passed. */
+  overdue(nowMs: number): Call[] {
+    return this.#inFlight.filter(({ deadlineMs }) => deadlineMs <= nowMs);
+  }
+
   send(call: Call): void {
     if (this.#closedWith) {
       call.fail(this.#closedWith);
@@ -123,6 +130,7 @@ export class Connection {
       call.fail(error as Error);
       return;
     }
+    this.#options.events?.sent(call);
     if (call.expectsResponse) this.#inFlight.push(call);
     else {
       this.#pendingWrites.push(call);
@@ -199,6 +207,7 @@ export class Connection {
     const throttleTimeMs = call.onResponse(frame, ownsBytes);
     this.#inFlight.shift();
     this.#replies++;
+    this.#options.events?.completed(call, frame.length);
     if (throttleTimeMs > 0) this.#throttle(throttleTimeMs);
   }
 

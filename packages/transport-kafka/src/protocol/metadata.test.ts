@@ -13,7 +13,15 @@ function read(answer: Answer, version = 12) {
 }
 
 test('brokers, ids, epochs, partitions in order, errors of topics', () => {
-  const partition = (partitionIndex: number, leaderId: number) => ({ partitionIndex, leaderId, leaderEpoch: 7 });
+  const partition = (partitionIndex: number, leaderId: number) => ({
+    partitionIndex,
+    leaderId,
+    leaderEpoch: 7,
+    replicaNodes: [2, 3],
+    isrNodes: [2],
+    offlineReplicas: [3],
+  });
+  const replicas = { replicas: [2, 3], inSyncReplicas: [2], offlineReplicas: [3] };
   expect(
     read({
       brokers: [{ nodeId: 2, host: 'h', port: 9092 }],
@@ -30,8 +38,8 @@ test('brokers, ids, epochs, partitions in order, errors of topics', () => {
         errorCode: 0,
         topicId,
         partitions: [
-          { partition: 0, errorCode: 0, leader: -1, leaderEpoch: 7 },
-          { partition: 1, errorCode: 0, leader: 2, leaderEpoch: 7 },
+          { partition: 0, errorCode: 0, leader: -1, leaderEpoch: 7, ...replicas },
+          { partition: 1, errorCode: 0, leader: 2, leaderEpoch: 7, ...replicas },
         ],
       },
       { topic: 'x', errorCode: 3, partitions: [] },

@@ -59,10 +59,13 @@ function readTopic({ errorCode, name, topicId, partitions }: TopicResponse): Top
 
 const inOrder = (partitions: TopicResponse['partitions']): PartitionMetadata[] =>
   partitions
-    .map(({ errorCode, partitionIndex, leaderId, leaderEpoch }) => ({
+    .map(({ errorCode, partitionIndex, leaderId, leaderEpoch, replicaNodes, isrNodes, offlineReplicas }) => ({
       partition: partitionIndex,
       errorCode,
       leader: leaderId,
       leaderEpoch,
+      replicas: replicaNodes,
+      inSyncReplicas: isrNodes,
+      offlineReplicas,
     }))
     .sort((a, b) => a.partition - b.partition);

@@ -51,7 +51,7 @@ export function produceRequest(
     body: {
       transactionalId: request.transaction?.transactionalId ?? null,
       acks: acksOnTheWire[request.acks],
-      timeoutMs: request.timeoutMs,
+      timeoutMs: request.replicationTimeoutMs ?? request.timeoutMs,
       topicData: groups.map(({ name, topicId, positions }) => ({
         name,
         topicId,
