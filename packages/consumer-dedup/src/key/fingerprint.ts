@@ -3,11 +3,11 @@ import { DedupConfigError } from '../model/errors.ts';
 import type { ConsumedMessage } from '../model/message.ts';
 import { notAsync } from '../model/option-values.ts';
 import type { StoredRecord } from '../model/store.ts';
-import { jsonDocument, normalizeJson } from './json-text.ts';
+import { decodedAsJson, jsonDocument, normalizeJson } from './json-text.ts';
 
 /**
  * What is compared to distinguish a duplicate from a different payload with the same key: the value
- * (for JSON, ignoring member order and whitespace), nothing (`false`), or what a function returns,
+ * (for JSON, ignoring member order and whitespace; for another format, its `decodedValue`), nothing (`false`), or what a function returns,
  * for payloads with a varying field such as the send time.
  */
 export type FingerprintSource<M extends ConsumedMessage = ConsumedMessage> =
@@ -50,9 +50,13 @@ export interface Payload {
   readonly note: string | null;
 }
 
-/** Adds the digest of a JSON value to a note, unless the value is normalized already and its fingerprint is that digest. */
-export function withJsonDigest(note: string | null, { value }: ConsumedMessage, fingerprint: Buffer): string | null {
-  const text = value === null || value === undefined ? null : jsonDocument(value);
+/**
+ * Adds the digest of a JSON value to a note, unless the value is normalized already and its fingerprint is that digest. Another format has a
+ * digest if it was decoded.
+ */
+export function withJsonDigest(note: string | null, message: ConsumedMessage, fingerprint: Buffer): string | null {
+  const { value, decodedValue } = message;
+  const text = value === null || value === undefined ? null : (jsonDocument(value) ?? decodedAsJson(decodedValue));
   if (text === null) return note;
   const digest = jsonDigest(normalizeJson(text));
   if (digest === digestOf(fingerprint)) return note;

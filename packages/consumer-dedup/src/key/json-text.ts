@@ -37,6 +37,29 @@ export function jsonDocument(value: Uint8Array | string): string | null {
   }
 }
 
+/**
+ * A decoded value as JSON in which different values stay different; `null` if there is none, or JSON cannot show all of it. A member that is
+ * `null` counts as absent, since that is what a new optional field of a schema decodes to.
+ */
+export function decodedAsJson(decoded: unknown): string | null {
+  if (decoded === undefined) return null;
+  try {
+    return JSON.stringify(decoded, comparable) ?? null;
+  } catch {
+    return null;
+  }
+}
+
+function comparable(_: string, field: unknown): unknown {
+  if (typeof field === 'bigint' || (typeof field === 'number' && !Number.isFinite(field))) return String(field);
+  if (typeof field !== 'object') return field;
+  if (field === null) return undefined;
+  if (field instanceof Map || field instanceof Set) return [...field];
+  const isPlain = Array.isArray(field) || [Object.prototype, null].includes(Object.getPrototypeOf(field));
+  if (isPlain || Object.keys(field).length > 0) return field;
+  throw new TypeError('The object keeps its state in private fields.');
+}
+
 interface Container {
   readonly isObject: boolean;
   readonly members: { readonly name: string; readonly value: string }[];

@@ -9,7 +9,7 @@ import {
 } from '../model/message.ts';
 import { given, notAsync } from '../model/option-values.ts';
 import { parseJsonPointer, resolveJsonPointer } from './json-pointer.ts';
-import { hasRegistryFrame, jsonText } from './json-text.ts';
+import { hasRegistryFrame, jsonDocument, jsonText } from './json-text.ts';
 
 /** The default header for the business key. A producer can set it from the record. */
 export const idempotencyKeyHeader = 'idempotency-key';
@@ -75,8 +75,12 @@ function createSourceReader(
     }
     if ('jsonPointer' in source && typeof source.jsonPointer === 'string') {
       const tokens = parseJsonPointer(source.jsonPointer, option);
-      return ({ value }) =>
-        value === null || value === undefined ? null : readJson(value, source.jsonPointer, tokens);
+      return ({ value, decodedValue }) => {
+        if (value === null || value === undefined) return null;
+        // JSON is read from its text, so that a decoder changes no stored key and rounds no number.
+        const isDecoded = typeof decodedValue === 'object' && jsonDocument(value) === null;
+        return isDecoded ? resolveJsonPointer(decodedValue, tokens) : readJson(value, source.jsonPointer, tokens);
+      };
     }
   }
   throw new DedupConfigError(
@@ -129,7 +133,7 @@ function isBlank(key: Buffer): boolean {
 function readJson(value: Uint8Array | string, pointer: string, tokens: readonly string[]): unknown {
   const unreadable = (problem: string, cause: unknown): KeyError => {
     const framed = hasRegistryFrame(value)
-      ? ' after its schema registry frame (Avro or Protobuf needs a function as key)'
+      ? ' after its schema registry frame (Avro or Protobuf needs the decode option of the consumer, or a function as key)'
       : '';
     const message = `the value is not ${problem}${framed}, so the key at ${JSON.stringify(pointer)} can't be read`;
     return new KeyError(message, 'UNUSABLE_KEY', { cause });

@@ -22,6 +22,11 @@ export interface ConsumedMessage {
   readonly offset?: string | number | bigint | undefined;
   readonly key?: Uint8Array | string | null | undefined;
   readonly value?: Uint8Array | string | null | undefined;
+  /**
+   * The value after decoding, which `@sendonce/consumer` sets with its `decode` option. Where `value` is not JSON, as with Avro, JSON pointers
+   * are resolved in this, and two values that decode to the same are the same payload.
+   */
+  readonly decodedValue?: unknown;
   readonly headers?: MessageHeaders | null | undefined;
   readonly timestamp?: unknown;
 }
