@@ -11,6 +11,7 @@ import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
 import { withAttemptHooks } from './middleware/with-attempt-hooks.ts';
 import { withCopies } from './middleware/with-copies.ts';
+import { withDecoding } from './middleware/with-decoding.ts';
 import { withDedup } from './middleware/with-dedup.ts';
 import { withDelays } from './middleware/with-delays.ts';
 import { withMarks } from './middleware/with-marks.ts';
@@ -131,7 +132,9 @@ export class Consumer implements AsyncDisposable {
     );
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
     // Another group's message is refused before it can claim a key.
-    const layered = withAttemptHooks(withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch))));
+    const layered = withAttemptHooks(
+      withDecoding(withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch)))),
+    );
     this.#committer = new Committer(
       coordinator,
       groupId,
@@ -348,11 +351,19 @@ function closedError(): SendonceError {
  * @throws {TransportError} if no broker is reachable within `waitForBrokersMs`, or authentication
  * fails. Once started, only `close` stops the consumer.
  */
-export async function createConsumer<
+export function createConsumer<
   Claim = unknown,
   BatchClaim = unknown,
   Transaction extends OffsetTransaction = never,
->(options: ConsumerOptions<Claim, BatchClaim, Transaction>): Promise<Consumer> {
+  Value = Buffer | null,
+>(options: ConsumerOptions<Claim, BatchClaim, Transaction, Value>): Promise<Consumer>;
+/** Without `decode`. As the last signature, it keeps values as bytes in `Parameters<typeof createConsumer>`. */
+export function createConsumer<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never>(
+  options: ConsumerOptions<Claim, BatchClaim, Transaction>,
+): Promise<Consumer>;
+export async function createConsumer<Claim, BatchClaim, Transaction extends OffsetTransaction, Value>(
+  options: ConsumerOptions<Claim, BatchClaim, Transaction, Value>,
+): Promise<Consumer> {
   const resolved = resolveOptions(options);
   const { transport, waitForBrokersMs, runtime, hooks, logger } = resolved;
   const observer = new Observer(hooks, logger);

@@ -4,6 +4,14 @@ export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-p
 export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth } from './health.ts';
 export { combineConsumerHooks } from './hooks/combine-hooks.ts';
 export type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks/hooks.ts';
+export type {
+  DecodeContext,
+  DecodeFunction,
+  Decoder,
+  SchemaIssue,
+  SchemaResult,
+  ValueSchema,
+} from './model/decoder.ts';
 export type { DedupOutcome, EffectOffset, LogPosition, MessageDeduplicator, ReadPlace } from './model/deduplicator.ts';
 export type { DelayTopic } from './model/delay-topic.ts';
 export {

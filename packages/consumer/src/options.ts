@@ -23,8 +23,10 @@ import {
 } from '@sendonce/producer-core/option-reader';
 import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
 import { ConfigError, type ProtocolTransport, type Runtime } from '@sendonce/producer-core/transport';
+import { decodeFunction } from './decode/decode-function.ts';
 import { HookCaller } from './hooks/hook-caller.ts';
 import type { ConsumerHooks } from './hooks/hooks.ts';
+import type { DecodeFunction, Decoder } from './model/decoder.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
 import { type DelayTopic, delayTopics } from './model/delay-topic.ts';
 import { type FailurePolicy, retryForever } from './model/failure-policy.ts';
@@ -35,7 +37,12 @@ import type { ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
 
 /** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. */
-export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never> {
+export interface ConsumerOptions<
+  Claim = unknown,
+  BatchClaim = unknown,
+  Transaction extends OffsetTransaction = never,
+  Value = Buffer | null,
+> {
   /** The connection to the cluster. The consumer connects and closes it. */
   readonly transport: ProtocolTransport;
   /**
@@ -45,10 +52,16 @@ export interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, Transact
   readonly groupId: string;
   /** Topic names, as a list or a comma-separated string. */
   readonly topics: string | readonly string[];
+  /**
+   * Decodes and validates each value, and sets its type for the handler: a Standard Schema, which gets the value parsed as JSON, or a
+   * function of the bytes. An invalid value is dead-lettered without retries; during an outage of a schema registry the message waits.
+   * @defaultValue none: values are bytes
+   */
+  readonly decode?: Decoder<Value> | undefined;
   /** Handles one message per call. Set either this or `handleBatch`. */
-  readonly handle?: MessageHandler<Claim & InTransaction<Transaction>> | undefined;
+  readonly handle?: MessageHandler<Claim & InTransaction<Transaction>, NoInfer<Value>> | undefined;
   /** Handles a batch of messages from one partition per call. */
-  readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks & InTransaction<Transaction>> | undefined;
+  readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks & InTransaction<Transaction>, NoInfer<Value>> | undefined;
   /**
    * The maximum number of messages per `handleBatch` call (`max.poll.records`).
    * @defaultValue `500`
@@ -211,9 +224,10 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'hooks'> {
 interface GivenOptions
   extends Omit<
     Resolved<ConsumerOptions>,
-    'dedup' | 'groupInstanceId' | 'handle' | 'handleBatch' | 'logger' | 'topics' | 'transactions'
+    'decode' | 'dedup' | 'groupInstanceId' | 'handle' | 'handleBatch' | 'logger' | 'topics' | 'transactions'
   > {
   readonly topics: readonly string[];
+  readonly decode: DecodeFunction<unknown> | undefined;
   readonly dedup: MessageDeduplicator<object, object> | undefined;
   /** Exactly one of the two is set. */
   readonly handle: MessageHandler | undefined;
@@ -261,6 +275,7 @@ const readers: FieldReaders<GivenOptions> = {
   },
   groupId: text,
   topics: (given, field) => [...new Set(listOf('topic names', text, { min: 1 })(given, field))],
+  decode: optional(decodeFunction),
   handle: optional(handler('(message, context) => …')),
   handleBatch: optional(handler('(messages, context) => …')),
   maxBatchMessages: wholeNumber(500, { min: 1 }),
@@ -296,8 +311,8 @@ const readers: FieldReaders<GivenOptions> = {
  * Validates options and fills in defaults.
  * @throws {ConfigError} naming each invalid option and how to fix it.
  */
-export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTransaction>(
-  options: ConsumerOptions<Claim, BatchClaim, Transaction>,
+export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTransaction, Value = Buffer | null>(
+  options: ConsumerOptions<Claim, BatchClaim, Transaction, Value>,
 ): ResolvedOptions {
   const resolved = readOptions<GivenOptions>('createConsumer', options, readers);
   const { handle, handleBatch, concurrency, dedup, transactions, heartbeatIntervalMs, sessionTimeoutMs } = resolved;

@@ -35,7 +35,7 @@ type Place = Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'timestamp
  * A message's original position. Headers are trusted only in a retry topic; elsewhere any producer
  * could forge them.
  */
-function firstPlaceOf(message: ConsumerMessage, delays: readonly DelayTopic[]): Place {
+export function firstPlaceOf(message: ConsumerMessage, delays: readonly DelayTopic[]): Place {
   if (!delays.some(({ topic }) => topic === message.topic)) return message;
   const origin = originIn(message, delayedPrefix);
   const offset = numberIn(message, `${delayedPrefix}offset`);

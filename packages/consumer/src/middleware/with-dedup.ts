@@ -4,7 +4,7 @@ import { Waits } from '../failure/waits.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPlace } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import type { BatchHandler, MessageContext, MessageHandler } from '../model/handler.ts';
-import { type ConsumerMessage, shallowCopyOf } from '../model/message.ts';
+import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { AttemptPreview } from '../model/watch.ts';
@@ -69,7 +69,7 @@ class Deduplication {
   async handle(message: ConsumerMessage, given: MessageContext, handle: MessageHandler): Promise<void> {
     const context = this.#contextOf(message, given);
     // The deduplicator shows it to the application's key functions and hooks.
-    const copy = shallowCopyOf(message);
+    const copy = copyWithDecodedValue(message);
     const outcomes = await this.#guarded([message], given, async (at) => [
       await this.#dedup.process(
         copy,
@@ -95,7 +95,7 @@ class Deduplication {
     this.waits.passOn(first, given.attempt);
     let last: readonly ConsumerMessage[] = [];
     const context = this.#contextOf(first, given);
-    const copies = open.map(shallowCopyOf);
+    const copies = open.map(copyWithDecodedValue);
     const outcomes = await this.#guarded(open, given, (at) =>
       this.#dedup.processBatch(
         copies,

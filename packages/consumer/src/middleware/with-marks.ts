@@ -22,7 +22,7 @@ export function withMarks(options: ResolvedOptions): ResolvedOptions {
   if (dedup !== undefined) return { ...options, handleBatch: markedInStore(handleBatch, observer) };
   if (transactions !== undefined)
     return { ...options, handleBatch: (messages, context) => handleBatch(messages, marking(context, ignored)) };
-  const done = new WeakSet<ConsumerMessage>();
+  const done = new WeakSet<object>();
   return {
     ...options,
     handleBatch: markedInMemory(handleBatch, done, observer),
@@ -60,13 +60,13 @@ function markedInStore(handle: BatchHandler, observer: Observer): BatchHandler {
   };
 }
 
-function markedInMemory(handle: BatchHandler, done: WeakSet<ConsumerMessage>, observer: Observer): BatchHandler {
+function markedInMemory(handle: BatchHandler, done: WeakSet<object>, observer: Observer): BatchHandler {
   return async (messages, context) => {
     const partition = partitionOf(context)!;
     const { interruptions } = partition;
     const open = messages.filter((message) => !done.has(message));
     if (open.length === 0) return;
-    const marked = new Set<ConsumerMessage>();
+    const marked = new Set<ConsumerMessage<unknown>>();
     const mark: BatchMarks['markDone'] = (message) => {
       marked.add(message);
       return Promise.resolve();

@@ -31,7 +31,7 @@ export function withTransactions(options: ResolvedOptions): ResolvedOptions {
     },
     onFailure: (failure) =>
       around.waits.judge(failure, (judged) =>
-        onFailure({ ...judged, move: (record) => around.move(judged.message, record) }),
+        onFailure({ ...judged, move: (record) => around.move(judged.message, judged.context!, record) }),
       ),
   };
 }
@@ -40,10 +40,6 @@ class InTransactions {
   readonly waits: Waits;
   readonly #transactions: TransactionRunner;
   readonly #transport: ProtocolTransport;
-  /**
-   * The context of each attempted message (for a batch, its first), needed to commit its offset.
-   */
-  readonly #contexts = new WeakMap<ConsumerMessage, MessageContext>();
   /** The tail of the queue, where transactions run one at a time. */
   #last: Promise<unknown> = Promise.resolve();
 
@@ -59,7 +55,6 @@ class InTransactions {
     handle: (context: MessageContext) => unknown,
   ): Promise<void> {
     const [first] = messages;
-    this.#contexts.set(first!, context);
     this.waits.passOn(first!, context.attempt);
     const attempt = this.waits.triesOf(first!, context.attempt);
     let run: Promise<Run> | null = null;
@@ -85,14 +80,13 @@ class InTransactions {
    * Writes a failed message to another topic and commits its offset atomically, so that a crash
    * cannot duplicate or lose it.
    */
-  async move(message: ConsumerMessage, record: MovedRecord): Promise<void> {
+  async move(message: ConsumerMessage, context: MessageContext, record: MovedRecord): Promise<void> {
     const { topic } = record;
     // Checked first: a transaction that waits for a missing topic blocks the other partitions.
     const cluster = new ClusterView(this.#transport, [topic]);
     await cluster.refresh();
     const fault = cluster.faultOf(topic);
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
-    const context = this.#contexts.get(message)!;
     await this.run(async (tx) => {
       context.signal.throwIfAborted();
       await tx.send(record);

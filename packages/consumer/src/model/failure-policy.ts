@@ -1,9 +1,11 @@
 import type { DelayTopic } from './delay-topic.ts';
+import type { MessageContext } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
 
 /** A message whose handler threw. */
 export interface Failure {
+  /** With its original bytes, also with the `decode` option. */
   readonly message: ConsumerMessage;
   /** What the handler threw. */
   readonly error: unknown;
@@ -21,6 +23,8 @@ export interface Failure {
    * offset.
    */
   readonly move?: ((record: MovedRecord) => Promise<void>) | undefined;
+  /** @internal The context of the failed attempt, for middleware. Policies do not get it. */
+  readonly context?: MessageContext | undefined;
 }
 
 /** Exponential backoff between a message's attempts, as in the producer. */

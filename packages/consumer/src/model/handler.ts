@@ -33,9 +33,12 @@ export interface MessageContext {
 /**
  * Handles one message. Its offset is committed after the returned promise resolves; a throw or
  * rejection goes to the failure policy (rule H3). `Claim` is what the `dedup` option adds to the
- * context.
+ * context, and `Value` what the `decode` option returns.
  */
-export type MessageHandler<Claim = unknown> = (message: ConsumerMessage, context: MessageContext & Claim) => unknown;
+export type MessageHandler<Claim = unknown, Value = Buffer | null> = (
+  message: ConsumerMessage<Value>,
+  context: MessageContext & Claim,
+) => unknown;
 
 /** Additional context for `handleBatch`. */
 export interface BatchMarks {
@@ -45,7 +48,7 @@ export interface BatchMarks {
    * repeat the message either. In a Postgres or Kafka transaction this does nothing, since the
    * effects roll back. A call after the handler has ended is ignored.
    */
-  markDone(message: ConsumerMessage): Promise<void>;
+  markDone(message: ConsumerMessage<unknown>): Promise<void>;
 }
 
 /**
@@ -55,7 +58,7 @@ export interface BatchMarks {
  * {@link BatchMarks.markDone}. With `dedup` it gets only new messages, and a conflicting or missing
  * key does not block the rest of the batch.
  */
-export type BatchHandler<Claim = unknown> = (
-  messages: readonly ConsumerMessage[],
+export type BatchHandler<Claim = unknown, Value = Buffer | null> = (
+  messages: readonly ConsumerMessage<Value>[],
   context: MessageContext & Claim,
 ) => unknown;

@@ -1,3 +1,5 @@
+import { bigintAsString } from './thrown.ts';
+
 /**
  * Record headers in their original order: an array of pairs that a producer accepts unchanged, with
  * lookup by name.
@@ -21,8 +23,8 @@ export class MessageHeaders extends Array<readonly [name: string, value: Buffer 
   }
 }
 
-/** A consumed record, the same for every transport (rule H6). */
-export interface ConsumerMessage {
+/** A consumed record, the same for every transport (rule H6). `JSON.stringify` accepts it, and writes the offset as a string. */
+export interface ConsumerMessage<Value = Buffer | null> {
   readonly topic: string;
   readonly partition: number;
   readonly offset: bigint;
@@ -38,23 +40,73 @@ export interface ConsumerMessage {
    * response, and a retry sees what the handler overwrote in it.
    */
   readonly key: Buffer | null;
-  /** As `key`. `null` is a tombstone. */
-  readonly value: Buffer | null;
+  /** As `key`; `null` is a tombstone. With the `decode` option, a handler gets the decoded value instead. */
+  readonly value: Value;
   readonly headers: MessageHeaders;
+}
+
+/** With the `decode` option, the layers between the decoder and the handler see the value in both forms. */
+export interface DecodedMessage extends ConsumerMessage {
+  decodedValue?: unknown;
+}
+
+/** A message as application code gets it. */
+class Message<Value> implements ConsumerMessage<Value> {
+  declare readonly topic: string;
+  declare readonly partition: number;
+  declare readonly offset: bigint;
+  declare readonly leaderEpoch: number | undefined;
+  declare readonly timestamp: number;
+  declare readonly key: Buffer | null;
+  declare readonly value: Value;
+  declare readonly headers: MessageHeaders;
+
+  constructor(message: ConsumerMessage, value: Value) {
+    // Spelled out, since a spread is slower and this runs for each record.
+    this.topic = message.topic;
+    this.partition = message.partition;
+    this.offset = message.offset;
+    this.leaderEpoch = message.leaderEpoch;
+    this.timestamp = message.timestamp;
+    this.key = message.key;
+    this.value = value;
+    this.headers = message.headers;
+  }
+
+  /** JSON has no bigint, so the offset and any in a decoded value become strings. Buffers keep their own JSON form, which loses nothing. */
+  toJSON(): object {
+    const fields = Object.entries(this).map(([name, field]) => {
+      const isBytes = name === 'headers' || field instanceof Uint8Array;
+      return [name, isBytes ? field : JSON.parse(JSON.stringify(field, bigintAsString) ?? 'null')];
+    });
+    return Object.fromEntries(fields);
+  }
 }
 
 /** Shares headers and bytes with the original. */
 export function shallowCopyOf(message: ConsumerMessage): ConsumerMessage {
-  // Spelled out, since a spread is slower and this runs for each record.
-  const { topic, partition, offset, leaderEpoch, timestamp, key, value, headers } = message;
-  return { topic, partition, offset, leaderEpoch, timestamp, key, value, headers };
+  return new Message(message, message.value);
+}
+
+/** As {@link shallowCopyOf}, with the decoded value if there is one. */
+export function copyWithDecodedValue(message: DecodedMessage): DecodedMessage {
+  const copy: DecodedMessage = shallowCopyOf(message);
+  if ('decodedValue' in message) copy.decodedValue = message.decodedValue;
+  return copy;
 }
 
 /** Shares no bytes with the original. Keeps what a deduplicator's key function has added or decoded for the handler. */
 export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
+  return deepCopyWith(message, copied(message.value));
+}
+
+/** As {@link deepCopyOf}, with another value. */
+export function deepCopyWith<Value>(message: ConsumerMessage, value: Value): ConsumerMessage<Value> {
   const headers = new MessageHeaders();
   for (const [name, bytes] of message.headers) headers.push([name, copied(bytes)]);
-  return { ...message, key: copied(message.key), value: copied(message.value), headers };
+  const copy = new Message({ ...message, key: copied(message.key), headers }, value);
+  for (const name in message) if (!Object.hasOwn(copy, name)) Reflect.set(copy, name, Reflect.get(message, name));
+  return copy;
 }
 
 function copied(bytes: Buffer | null): Buffer | null {

@@ -8,11 +8,44 @@ export function fieldOf(thrown: unknown, field: PropertyKey): unknown {
   }
 }
 
+/** Also ends a chain that getters make endless. */
+const causesMax = 16;
+
+/** The errors behind one: its `cause` and an AggregateError's `errors`, then theirs, depth first and each once. */
+export function causesOf(thrown: unknown): unknown[] {
+  const seen = new Set([thrown]);
+  const visit = (error: unknown): void => {
+    const errors = fieldOf(error, 'errors');
+    const count = Math.min(isArray(errors) ? Number(fieldOf(errors, 'length')) : 0, causesMax);
+    const members = Array.from({ length: count }, (_, index) => fieldOf(errors, index));
+    for (const cause of [fieldOf(error, 'cause'), ...members]) {
+      if (cause === undefined || cause === null || seen.has(cause) || seen.size > causesMax) continue;
+      seen.add(cause);
+      visit(cause);
+    }
+  };
+  visit(thrown);
+  return [...seen].slice(1);
+}
+
+function isArray(value: unknown): boolean {
+  try {
+    return Array.isArray(value);
+  } catch {
+    return false;
+  }
+}
+
+/** A replacer for `JSON.stringify`. */
+export function bigintAsString(_: string, field: unknown): unknown {
+  return typeof field === 'bigint' ? String(field) : field;
+}
+
 /** Any value as text. Objects become JSON, which says more than `[object Object]`. */
 export function printed(value: unknown): string {
   try {
     if (typeof value !== 'object' || value === null) return String(value);
-    return JSON.stringify(value, (_, field: unknown) => (typeof field === 'bigint' ? String(field) : field)) ?? '{}';
+    return JSON.stringify(value, bigintAsString) ?? '{}';
   } catch {
     return 'an object that cannot be printed';
   }

@@ -1,6 +1,14 @@
 import { createProducer } from '@sendonce/producer-core';
-import { type ReturnParkedOptions, returnParked } from '../index.ts';
+import { type ConsumerMessage, messagesOf, type ReturnParkedOptions, returnParked } from '../index.ts';
 import type { SimulatedGroup } from './simulated-group.testkit.ts';
+
+/** The committed messages of a topic that no earlier call has returned. */
+export async function readAll({ cluster, runtime }: SimulatedGroup, topic: string): Promise<ConsumerMessage[]> {
+  const options = { transport: cluster.transport(), groupId: `${topic}.reader`, topics: [topic], runtime };
+  const messages: ConsumerMessage[] = [];
+  for await (const message of messagesOf({ ...options, untilEnd: true })) messages.push(message);
+  return messages;
+}
 
 /** Runs `returnParked` on a dead-letter topic of the group's cluster. */
 export async function returnFrom(

@@ -9,8 +9,8 @@ import {
   type OffsetTransaction,
 } from '../index.ts';
 
-type Given<Claim, BatchClaim, Transaction extends OffsetTransaction> = Partial<
-  ConsumerOptions<Claim, BatchClaim, Transaction>
+type Given<Claim, BatchClaim, Transaction extends OffsetTransaction, Value> = Partial<
+  ConsumerOptions<Claim, BatchClaim, Transaction, Value>
 >;
 
 /** A cluster in memory on virtual time, a producer, and consumers of the group `ledger` that read `payments`. */
@@ -32,9 +32,12 @@ export class SimulatedGroup {
     });
   }
 
-  async consume<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never>(
-    options: Given<Claim, BatchClaim, Transaction>,
-  ): Promise<Consumer> {
+  async consume<
+    Claim = unknown,
+    BatchClaim = unknown,
+    Transaction extends OffsetTransaction = never,
+    Value = Buffer | null,
+  >(options: Given<Claim, BatchClaim, Transaction, Value>): Promise<Consumer> {
     const consumer = await createConsumer({
       transport: this.cluster.transport(),
       groupId: 'ledger',

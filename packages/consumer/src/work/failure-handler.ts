@@ -106,7 +106,9 @@ export class FailureHandler {
         this.#partition.resetToCommitted();
         return false;
       }
-      const result = await this.#runPolicy({ message, error, attempt, groupId, topicId, delays }, interruptions);
+      const context = contextOf(this.#partition, attempt);
+      const failure = { message, error, attempt, groupId, topicId, delays, context };
+      const result = await this.#runPolicy(failure, interruptions);
       if (result === null) return false;
       const valid = readVerdict(result.returned);
       const verdict = valid ?? { outcome: 'retry' };

@@ -1,0 +1,73 @@
+import { type FieldReader, fail } from '@sendonce/producer-core/option-reader';
+import type { DecodeFunction, SchemaIssue, SchemaResult, ValueSchema } from '../model/decoder.ts';
+import { fieldOf, messageOf } from '../model/thrown.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
+
+const issuesMax = 10;
+/** A schema registry's JSON serializer writes a zero byte and a schema id of four bytes first. */
+const frameBytes = 5;
+// Fatal, since a replacement character would pass for the sender's text. Each drops its byte order mark.
+const utf8 = new TextDecoder('utf-8', { fatal: true });
+const utf16le = new TextDecoder('utf-16le', { fatal: true });
+const utf16be = new TextDecoder('utf-16be', { fatal: true });
+
+/** Reads the `decode` option. Some libraries' schemas are functions too, so a schema is looked for first. */
+export const decodeFunction: FieldReader<DecodeFunction<unknown>> = (given, field) => {
+  if (typeof fieldOf(fieldOf(given, '~standard'), 'validate') === 'function')
+    return validating(given as ValueSchema<unknown>);
+  if (typeof given === 'function') return given as DecodeFunction<unknown>;
+  return fail(field, 'a function, (value, context) => …, or a Standard Schema such as one from Zod or Valibot', given);
+};
+
+/** The error for a value that a decoder has rejected by throwing. */
+export function invalidValueError(thrown: unknown): UnprocessableError {
+  if (thrown instanceof UnprocessableError) return thrown;
+  // The message of a ZodError is a JSON document, and that of a ValiError has no path.
+  const issues = fieldOf(thrown, 'issues');
+  return invalid(`is invalid: ${Array.isArray(issues) ? issuesText(issues) : messageOf(thrown)}`, thrown);
+}
+
+function validating({ '~standard': schema }: ValueSchema<unknown>): DecodeFunction<unknown> {
+  return (bytes) => {
+    const outputOf = (result: SchemaResult<unknown>): unknown => {
+      if (result.issues === undefined) return result.value;
+      const what = bytes === null ? 'is a tombstone (null), which the schema does not allow' : 'is invalid';
+      throw invalid(`${what}: ${issuesText(result.issues)}`);
+    };
+    const result = schema.validate(bytes === null ? null : parsedJson(bytes));
+    return 'then' in result ? result.then(outputOf) : outputOf(result);
+  };
+}
+
+function parsedJson(value: Buffer): unknown {
+  const bytes = value[0] === 0 ? value.subarray(frameBytes) : value;
+  const mark = bytes.length < 2 ? 0 : bytes.readUInt16BE();
+  const decoder = mark === 0xfffe ? utf16le : mark === 0xfeff ? utf16be : utf8;
+  let text: string | undefined;
+  try {
+    text = decoder.decode(bytes);
+    return JSON.parse(text);
+  } catch (cause) {
+    const format = text === undefined ? decoder.encoding.toUpperCase() : 'JSON';
+    const hint =
+      bytes === value ? '' : ' after its schema registry frame (Avro and Protobuf need a function as decode)';
+    throw invalid(`is not ${format}${hint}: ${messageOf(cause)}`, cause);
+  }
+}
+
+function issuesText(issues: readonly SchemaIssue[]): string {
+  const texts = issues.slice(0, issuesMax).map((issue) => {
+    const path = fieldOf(issue, 'path');
+    const keys = Array.isArray(path) ? path.map((segment) => String(fieldOf(segment, 'key') ?? segment)) : [];
+    return keys.length === 0 ? messageOf(issue) : `${keys.join('.')}: ${messageOf(issue)}`;
+  });
+  if (issues.length > issuesMax) texts.push(`and ${issues.length - issuesMax} more`);
+  return texts.join('; ');
+}
+
+function invalid(problem: string, cause?: unknown): UnprocessableError {
+  return new UnprocessableError(`The value ${problem}`, {
+    code: 'INVALID_VALUE',
+    ...(cause !== undefined && { cause }),
+  });
+}

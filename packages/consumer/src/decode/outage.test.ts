@@ -1,0 +1,27 @@
+import { expect, test } from 'vitest';
+import { isOutage } from './outage.ts';
+
+const errorWith = (fields: object): Error => Object.assign(new Error('failed'), fields);
+
+test.for<[string, unknown]>([
+  ['a DNS failure', errorWith({ code: 'EAI_AGAIN' })],
+  ['an expired certificate', errorWith({ code: 'CERT_HAS_EXPIRED' })],
+  ['a failed fetch', new TypeError('fetch failed')],
+  ['a timeout', new DOMException('timed out', 'TimeoutError')],
+  ['refusals from all addresses', new AggregateError([errorWith({ code: 'ECONNREFUSED' })])],
+  ['status 503 from axios', errorWith({ response: { status: 503 } })],
+  ['expired credentials', errorWith({ statusCode: 401 })],
+  ['an error that is marked as retriable', { retriable: true }],
+])('%s is an outage', ([, error]) => {
+  expect(isOutage(error)).toBe(true);
+});
+
+test.for<[string, unknown]>([
+  ['a syntax error that quotes the value', new SyntaxError('"ECONNREFUSED" is not valid JSON')],
+  ['a read past the end of the value', errorWith({ code: 'ERR_BUFFER_OUT_OF_BOUNDS' })],
+  ["a validator's status 400", errorWith({ status: 400 })],
+  ['an unknown schema id', errorWith({ status: 404, url: 'get /schemas/ids/9' })],
+  ['undefined', undefined],
+])('%s is not', ([, error]) => {
+  expect(isOutage(error)).toBe(false);
+});
