@@ -1,4 +1,4 @@
-import { cancelTimeout, endOfTurn } from '#platform';
+import { cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } from '#platform';
 
 /** A pending timer, to be handed back to {@link Runtime.cancel}. */
 export type TimerHandle = unknown;
@@ -32,31 +32,31 @@ export const longestTimerMs = 2 ** 31 - 1;
 
 /** A timer of more than the platform's longest: several, one after the other. */
 class LongTimer {
-  #timer: NodeJS.Timeout;
+  #timer: Timeout;
 
   constructor(delayMs: number, callback: () => void) {
     this.#timer = this.#next(delayMs, callback);
   }
 
-  #next(delayMs: number, callback: () => void): NodeJS.Timeout {
-    if (delayMs <= longestTimerMs) return setTimeout(callback, delayMs);
-    return setTimeout(() => {
+  #next(delayMs: number, callback: () => void): Timeout {
+    if (delayMs <= longestTimerMs) return startTimeout(callback, delayMs);
+    return startTimeout(() => {
       this.#timer = this.#next(delayMs - longestTimerMs, callback);
     }, longestTimerMs);
   }
 
   cancel(): void {
-    clearTimeout(this.#timer);
+    cancelTimeout(this.#timer);
   }
 }
 
 /** The platform's clock, timers and randomness. */
 export const platformRuntime: Runtime = {
-  monotonicMs: () => performance.now(),
+  monotonicMs,
   wallClockMs: () => Date.now(),
   schedule: (delayMs, callback) =>
-    delayMs > longestTimerMs ? new LongTimer(delayMs, callback) : setTimeout(callback, Math.max(0, delayMs)),
-  cancel: (timer) => (timer instanceof LongTimer ? timer.cancel() : cancelTimeout(timer as NodeJS.Timeout)),
+    delayMs > longestTimerMs ? new LongTimer(delayMs, callback) : startTimeout(callback, Math.max(0, delayMs)),
+  cancel: (timer) => (timer instanceof LongTimer ? timer.cancel() : cancelTimeout(timer as Timeout)),
   endOfTurn,
   random: () => Math.random(),
 };

@@ -14,7 +14,11 @@ export const createCallerContext: typeof node.createCallerContext = () => ({
   disable() {},
 });
 
-export const cancelTimeout: typeof node.cancelTimeout = (timer) => clearTimeout(timer);
+export const monotonicMs: typeof node.monotonicMs = () => performance.now();
+
+export const startTimeout: typeof node.startTimeout = (callback, delayMs) => setTimeout(callback, delayMs);
+
+export const cancelTimeout: typeof node.cancelTimeout = (timer) => clearTimeout(timer as NodeJS.Timeout);
 
 const waiting: (() => void)[] = [];
 /** The types here are Node's, whose ports have other handlers. */

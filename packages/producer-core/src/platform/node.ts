@@ -2,6 +2,7 @@ import { AsyncLocalStorage, AsyncResource } from 'node:async_hooks';
 import { createRequire } from 'node:module';
 
 export { channel } from 'node:diagnostics_channel';
+export { afterMicrotasks, cancelTimeout, endOfTurn, monotonicMs, startTimeout, type Timeout } from './node-timers.ts';
 
 /** Runs work outside the async context of whoever calls. */
 export type OutsideCallers = <T>(work: () => T) => T;
@@ -25,24 +26,6 @@ export interface CallerContext<Value> {
 }
 
 export const createCallerContext = <Value>(): CallerContext<Value> => new AsyncLocalStorage<Value>();
-
-/**
- * A producer with few callers sets and clears a timer of the same length for each request. Node keeps its list for that length when the
- * timer was let go first, instead of building it anew: 240 ns for both, against 710. Where a test plays a browser, timers are numbers.
- */
-export function cancelTimeout(timer: NodeJS.Timeout | number): void {
-  (timer as Partial<NodeJS.Timeout> | null)?.unref?.();
-  clearTimeout(timer);
-}
-
-/** Calls `callback` at the end of the event loop's turn. */
-export const endOfTurn = (callback: () => void): void => void setImmediate(callback);
-
-/**
- * Calls `callback` when the microtask queue is empty, however long the chains of promises in it are. To be asked for from a microtask.
- * An `endOfTurn` would do the same for ten times the price.
- */
-export const afterMicrotasks = (callback: () => void): void => process.nextTick(callback);
 
 interface WritesUtf8 {
   utf8Write(text: string, at: number, bytesMax: number): number;

@@ -209,10 +209,12 @@ export class SimulatedRuntime implements Runtime {
         return;
       }
       if (this.#steps % this.#realTurnEverySteps === 0) endOfTurn(step);
-      else queueMicrotask(nextTick);
+      else void resolved.then(nextTick);
     };
+    // Not queueMicrotask, which fake timers replace.
+    const resolved = Promise.resolve();
     const nextTick = (): void => afterMicrotasks(step);
-    queueMicrotask(nextTick);
+    void resolved.then(nextTick);
   }
 
   /** False at the end of the run; then the clock shows it. */

@@ -1,7 +1,7 @@
 /** The transport contract, for implementers of transports. */
 
 export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-export { type OutsideCallers, outsideCallers } from '#platform';
+export { afterMicrotasks, type OutsideCallers, outsideCallers } from '#platform';
 export { ConfigError, ProtocolError, SendonceError, TransportError, type TransportErrorKind } from '../errors.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from '../runtime.ts';
 export { scheduleLastCall } from '../time/last-call.ts';

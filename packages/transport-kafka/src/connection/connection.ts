@@ -1,5 +1,5 @@
 import { apiVersions } from '@sendonce/kafka-protocol';
-import { type Runtime, type TimerHandle, TransportError } from '@sendonce/producer-core/transport';
+import { afterMicrotasks, type Runtime, type TimerHandle, TransportError } from '@sendonce/producer-core/transport';
 import type { BrokerVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxFrameBytes } from '../protocol/frame-reader.ts';
 import type { Call, EncodeTarget } from './call.ts';
@@ -60,7 +60,7 @@ export class Connection {
     socket.on('close', () => this.close(this.#lost(null)));
     socket.on('drain', options.onProgress);
     opened.onData((chunk) => this.#onData(chunk));
-    if (socket.destroyed || socket.readableEnded) process.nextTick(() => this.close(this.#lost(null)));
+    if (socket.destroyed || socket.readableEnded) afterMicrotasks(() => this.close(this.#lost(null)));
   }
 
   /** Set after negotiation; until then only ApiVersions can be sent. */
@@ -139,7 +139,7 @@ export class Connection {
     if (this.#isFlushScheduled) return;
     this.#isFlushScheduled = true;
     // Coalesce the requests of one tick into one system call.
-    process.nextTick(this.#flush);
+    afterMicrotasks(this.#flush);
   }
 
   /**
