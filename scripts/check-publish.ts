@@ -4,7 +4,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { publint } from 'publint';
 import { formatMessage } from 'publint/utils';
-import { publishedWorkspaces, repositoryRoot, type Workspace } from './workspaces.ts';
+import { entryPointsOf, publishedWorkspaces, repositoryRoot, type Workspace } from './workspaces.ts';
 
 interface PackedPackage {
   readonly filename: string;
@@ -30,6 +30,9 @@ async function problemsOf({ folder, manifest }: Workspace, packFolder: string): 
   // Nothing is built here; whoever packs a fresh clone must not get a tarball without `dist`.
   if (manifest.scripts?.prepack !== 'npm run build') {
     problems.push('a fresh clone would be packed without dist; add "prepack": "npm run build" to its scripts');
+  }
+  for (const { subpath, commonjs } of entryPointsOf(manifest)) {
+    if (!commonjs.endsWith('.cjs')) problems.push(`Jest cannot load ${subpath}; export it as the other packages do`);
   }
   const paths = packed.files.map(({ path }) => path);
   if (!paths.some((path) => path.startsWith('dist/'))) problems.push('the tarball has no dist; run "npm run build"');

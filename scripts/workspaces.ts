@@ -1,11 +1,12 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
-import { join, relative } from 'node:path';
+import { join, relative, resolve } from 'node:path';
 
 /** The parts of a package.json that the scripts read. */
 export interface Manifest {
   readonly name: string;
   readonly version: string;
   readonly private?: boolean;
+  readonly files?: readonly string[];
   readonly bin?: Readonly<Record<string, string>>;
   readonly scripts?: Readonly<Record<string, string>>;
   readonly exports?: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
@@ -25,8 +26,23 @@ export interface Workspace {
 
 export const repositoryRoot = join(import.meta.dirname, '..');
 
-function readManifest(folder: string): Manifest {
-  return JSON.parse(readFileSync(join(repositoryRoot, folder, 'package.json'), 'utf8')) as Manifest;
+/** `folder` is absolute, or a path from the repository's root. */
+export function readManifest(folder: string): Manifest {
+  return JSON.parse(readFileSync(resolve(repositoryRoot, folder, 'package.json'), 'utf8')) as Manifest;
+}
+
+export interface EntryPoint {
+  /** `.` or `./testing`. */
+  readonly subpath: string;
+  readonly esm: string;
+  readonly commonjs: string;
+}
+
+/** The modules that a package exports, with their built files. */
+export function entryPointsOf({ exports = {} }: Manifest): EntryPoint[] {
+  return Object.entries(exports).flatMap(([subpath, target]) =>
+    typeof target === 'string' ? [] : [{ subpath, esm: target.default!, commonjs: target.require ?? target.default! }],
+  );
 }
 
 /** Every package of the repository, in a fixed order. A folder without a package.json (left over from another commit) is none. */
