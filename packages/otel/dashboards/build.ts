@@ -23,6 +23,7 @@ interface Row {
 }
 
 const topic = 'messaging_destination_name';
+const group = 'messaging_consumer_group_name';
 /** Every query is limited to what the variables at the top of the dashboard say. */
 const chosen = `job=~"$job", ${topic}=~"$topic"`;
 const inJob = 'job=~"$job"';
@@ -48,6 +49,11 @@ const alarm = (title: string, description: string, expr: string): Panel => ({
 /** Events of the dashboard's time range, those of a series that began within it included. */
 const events = (metric: string, matchers: string): string =>
   `sum((${metric}{${matchers}} unless ${metric}{${matchers}} offset $__range) or increase(${metric}{${matchers}}[$__range])) or vector(0)`;
+/** Rare events over time, including the first of a series, which `increase` misses. */
+const recent = (metric: string, matchers: string, labels: string): string =>
+  `sum by (${labels}) ((${metric}{${matchers}} unless ${metric}{${matchers}} offset $__rate_interval) or increase(${metric}{${matchers}}[$__rate_interval]))`;
+/** A service may only produce, or only consume. */
+const anyTraffic = '__name__=~"messaging_client_(sent|consumed)_messages_total"';
 
 const rows: readonly Row[] = [
   {
@@ -242,6 +248,69 @@ const rows: readonly Row[] = [
   {
     title: 'Consumers',
     panels: [
+      curve('Lag', 'short', 'Offsets left to handle. A gap means that no member knows its lag.', [
+        `sendonce:consumer_lag{${chosen}}`,
+        `{{${group}}} {{${topic}}}`,
+      ]),
+      curve(
+        'Partitions',
+        'short',
+        'Assigned partitions, those that are blocked, and those whose lag is unknown.',
+        [`sum by (${group}) (sendonce_consumer_partitions_assigned{${chosen}})`, `assigned {{${group}}}`],
+        [`sum by (${group}) (sendonce_consumer_partitions_blocked{${chosen}})`, `blocked {{${group}}}`],
+        [`sum by (${group}) (sendonce_consumer_partitions_lag_unknown{${chosen}})`, `lag unknown {{${group}}}`],
+      ),
+      curve(
+        'Members',
+        'short',
+        'Running consumers, and those that can handle a new message.',
+        [`sum by (${group}) (sendonce_consumer_active{${inJob}})`, `active {{${group}}}`],
+        [`sum by (${group}) (sendonce_consumer_ready{${inJob}})`, `ready {{${group}}}`],
+      ),
+      curve(
+        'Attempts and retries',
+        'cps',
+        'Messages passed to a handler, and retries in place or through a retry topic.',
+        [
+          `sum by (${group}) (rate(messaging_client_consumed_messages_total{${chosen}}[$__rate_interval]))`,
+          `attempts {{${group}}}`,
+        ],
+        [
+          `sum by (${group}, error_type) (rate(sendonce_consumer_retries_total{${chosen}}[$__rate_interval]))`,
+          `retries {{${group}}} {{error_type}}`,
+        ],
+      ),
+      curve(
+        'Dead letters and skipped messages',
+        'short',
+        'Messages that had no effect.',
+        [
+          recent('sendonce_consumer_dead_letters_total', chosen, `${group}, error_type`),
+          `dead-lettered {{${group}}} {{error_type}}`,
+        ],
+        [
+          recent('sendonce_consumer_skipped_total', chosen, `${group}, error_type`),
+          `skipped {{${group}}} {{error_type}}`,
+        ],
+      ),
+      curve(
+        'Rebalances',
+        'short',
+        "Changes to the members' assignments. After a loss, uncommitted messages are redelivered.",
+        [
+          recent('sendonce_consumer_rebalances_total', inJob, `${group}, sendonce_assignment_change`),
+          `{{${group}}} {{sendonce_assignment_change}}`,
+        ],
+      ),
+      curve('Processing time, p99', 's', 'One attempt, including its deduplication or transaction.', [
+        `sendonce:process_duration_seconds:p99{${chosen}}`,
+        `{{${topic}}}`,
+      ]),
+    ],
+  },
+  {
+    title: 'Deduplication',
+    panels: [
       curve('Messages by outcome', 'cps', 'The deduplication outcome of each message.', [
         `sum by (sendonce_dedup_namespace, sendonce_dedup_outcome) (sendonce:dedup_messages:rate5m{${inJob}})`,
         '{{sendonce_dedup_namespace}} {{sendonce_dedup_outcome}}',
@@ -252,10 +321,6 @@ const rows: readonly Row[] = [
         'These were skipped, but something produces or consumes messages twice.',
         [`sendonce:dedup_duplicate_ratio:rate5m{${inJob}}`, '{{sendonce_dedup_namespace}}'],
       ),
-      curve('Processing time, p99', 's', 'From the call to the outcome.', [
-        `sendonce:process_duration_seconds:p99{${chosen}}`,
-        `{{${topic}}}`,
-      ]),
       curve('Store latency, p99', 's', 'Duration of one request to the deduplication store.', [
         `sendonce:dedup_duration_seconds:p99{${inJob}}`,
         '{{sendonce_dedup_store}} {{sendonce_dedup_operation}}',
@@ -367,7 +432,7 @@ export function dashboard(): object {
   }
   return {
     uid: 'sendonce',
-    title: 'sendonce: producers and deduplication',
+    title: 'sendonce: producers, consumers and deduplication',
     description: 'Needs the recording rules of sendonce.rules.yml. How to read it: docs/runbook.md.',
     tags: ['kafka', 'sendonce'],
     schemaVersion: 39,
@@ -378,8 +443,8 @@ export function dashboard(): object {
     templating: {
       list: [
         { name: 'datasource', label: 'Data source', type: 'datasource', query: 'prometheus', current: {} },
-        variable('job', 'Job', 'label_values(messaging_client_sent_messages_total, job)'),
-        variable('topic', 'Topic', `label_values(messaging_client_sent_messages_total{job=~"$job"}, ${topic})`),
+        variable('job', 'Job', `label_values({${anyTraffic}}, job)`),
+        variable('topic', 'Topic', `label_values({${anyTraffic}, ${inJob}}, ${topic})`),
       ],
     },
     annotations: { list: [] },

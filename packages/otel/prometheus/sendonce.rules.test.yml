@@ -336,3 +336,124 @@ tests:
             exp_annotations:
               summary: 'ledger: 2% of the messages are duplicates'
               description: They were skipped, but something produces or consumes messages twice. See docs/runbook.md, "Duplicates".
+
+  - name: blocked partitions, consumers that are not ready and unknown lag alert only when they last
+    interval: 1m
+    input_series:
+      - series: 'sendonce_consumer_partitions_blocked{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
+        values: '1 1 0 0 0 1x30'
+      - series: 'sendonce_consumer_active{job="ledger", instance="a", messaging_consumer_group_name="ledger"}'
+        values: '1x35'
+      - series: 'sendonce_consumer_ready{job="ledger", instance="a", messaging_consumer_group_name="ledger"}'
+        values: '0 0 1 1 1 0x30'
+      - series: 'sendonce_consumer_active{job="ledger", instance="closed", messaging_consumer_group_name="ledger"}'
+        values: '0x35'
+      - series: 'sendonce_consumer_ready{job="ledger", instance="closed", messaging_consumer_group_name="ledger"}'
+        values: '0x35'
+      - series: 'sendonce_consumer_partitions_lag_unknown{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
+        values: '2 2 0 0 0 1x30'
+    alert_rule_test:
+      - { alertname: SendonceConsumerBlocked, eval_time: 8m, exp_alerts: [] }
+      - alertname: SendonceConsumerBlocked
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: page, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
+            exp_annotations:
+              summary: 'ledger: partitions of payments are blocked'
+              description: Their messages are not handled. See docs/runbook.md, "Consumer lag".
+      - { alertname: SendonceConsumerNotReady, eval_time: 8m, exp_alerts: [] }
+      - alertname: SendonceConsumerNotReady
+        eval_time: 11m
+        exp_alerts:
+          - exp_labels: { severity: page, job: ledger, messaging_consumer_group_name: ledger, instance: a }
+            exp_annotations:
+              summary: 'ledger: a consumer on a cannot handle messages'
+              description: Its health gives the reason. See docs/runbook.md, "Consumer lag".
+      - { alertname: SendonceConsumerLagUnknown, eval_time: 12m, exp_alerts: [] }
+      - alertname: SendonceConsumerLagUnknown
+        eval_time: 16m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
+            exp_annotations:
+              summary: 'ledger: the lag of partitions of payments is unknown'
+              description: The reported lag leaves them out. See docs/runbook.md, "Consumer lag".
+
+  - name: lag that does not shrink alerts, also beside a member without partitions; a backlog that is worked off does not
+    interval: 1m
+    input_series:
+      - series: 'sendonce_consumer_lag{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
+        values: '2000+100x30'
+      - series: 'sendonce_consumer_lag{job="ledger", instance="b", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
+        values: 'NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN'
+      - series: 'sendonce_consumer_lag{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="history"}'
+        values: '90000-1000x30'
+      - series: 'sendonce_consumer_lag{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="unknown"}'
+        values: 'NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN'
+    promql_expr_test:
+      - expr: sendonce:consumer_lag{messaging_destination_name!="history"}
+        eval_time: 10m
+        exp_samples:
+          - labels: 'sendonce:consumer_lag{job="ledger", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
+            value: 3000
+    alert_rule_test:
+      - { alertname: SendonceConsumerLagGrowing, eval_time: 10m, exp_alerts: [] }
+      - alertname: SendonceConsumerLagGrowing
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments }
+            exp_annotations:
+              summary: 'ledger: the lag in payments is high and not shrinking'
+              description: Adjust the threshold of 1,000 messages to your traffic. See docs/runbook.md, "Consumer lag".
+
+  - name: the first dead letter, skipped message and lost assignment alert, and the alerts end
+    interval: 1m
+    input_series:
+      - series: 'sendonce_consumer_dead_letters_total{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments", error_type="TypeError"}'
+        values: '_x5 1x30'
+      - series: 'sendonce_consumer_skipped_total{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments", error_type="TypeError"}'
+        values: '_x5 1x30'
+      - series: 'sendonce_consumer_rebalances_total{job="ledger", instance="a", messaging_consumer_group_name="ledger", sendonce_assignment_change="lost"}'
+        values: '_x5 1x30'
+      - series: 'sendonce_consumer_rebalances_total{job="ledger", instance="a", messaging_consumer_group_name="ledger", sendonce_assignment_change="assigned"}'
+        values: '0+1x5 5x30'
+    alert_rule_test:
+      - alertname: SendonceDeadLetters
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments, error_type: TypeError }
+            exp_annotations:
+              summary: 'ledger: messages of payments were dead-lettered with TypeError'
+              description: They have no effect until they are replayed. See docs/runbook.md, "Dead letters".
+      - alertname: SendonceMessagesSkipped
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger, messaging_destination_name: payments, error_type: TypeError }
+            exp_annotations:
+              summary: 'ledger: messages of payments were skipped with TypeError'
+              description: The failure policy dropped them. See docs/runbook.md, "Dead letters".
+      - alertname: SendoncePartitionsLost
+        eval_time: 6m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger }
+            exp_annotations:
+              summary: 'ledger: a member lost its partitions'
+              description: Its uncommitted messages are redelivered. See docs/runbook.md, "Rebalances".
+      - { alertname: SendonceDeadLetters, eval_time: 20m, exp_alerts: [] }
+      - { alertname: SendonceMessagesSkipped, eval_time: 20m, exp_alerts: [] }
+      - { alertname: SendoncePartitionsLost, eval_time: 20m, exp_alerts: [] }
+      - { alertname: SendonceRebalancesFrequent, eval_time: 20m, exp_alerts: [] }
+
+  - name: rebalances that outlast a deployment alert
+    interval: 1m
+    input_series:
+      - series: 'sendonce_consumer_rebalances_total{job="ledger", instance="a", messaging_consumer_group_name="ledger", sendonce_assignment_change="assigned"}'
+        values: '0+1x30'
+    alert_rule_test:
+      - { alertname: SendonceRebalancesFrequent, eval_time: 10m, exp_alerts: [] }
+      - alertname: SendonceRebalancesFrequent
+        eval_time: 25m
+        exp_alerts:
+          - exp_labels: { severity: warn, job: ledger, messaging_consumer_group_name: ledger }
+            exp_annotations:
+              summary: 'ledger keeps rebalancing'
+              description: This has lasted longer than a deployment. See docs/runbook.md, "Rebalances".

@@ -83,6 +83,9 @@ groups:
         expr: >-
           sum by (job, sendonce_dedup_namespace) (sendonce:dedup_messages:rate5m{sendonce_dedup_outcome="duplicate"})
           / (sum by (job, sendonce_dedup_namespace) (sendonce:dedup_messages:rate5m) > 0)
+      # A process that holds no partition, or does not know its lag, reports NaN, which the comparison leaves out.
+      - record: sendonce:consumer_lag
+        expr: sum by (job, messaging_consumer_group_name, messaging_destination_name) (sendonce_consumer_lag >= 0)
       - record: sendonce:process_duration_seconds:p99
         expr: >-
           histogram_quantile(0.99, sum by (job, messaging_destination_name, le)
@@ -218,6 +221,73 @@ groups:
 
   - name: sendonce-consumer-alerts
     rules:
+      - alert: SendonceConsumerBlocked
+        expr: sum by (job, messaging_consumer_group_name, messaging_destination_name) (sendonce_consumer_partitions_blocked) > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: partitions of {{ $labels.messaging_destination_name }} are blocked'
+          description: Their messages are not handled. See docs/runbook.md, "Consumer lag".
+      - alert: SendonceConsumerNotReady
+        expr: sum by (job, instance, messaging_consumer_group_name) (sendonce_consumer_active - sendonce_consumer_ready) > 0
+        for: 5m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: a consumer on {{ $labels.instance }} cannot handle messages'
+          description: Its health gives the reason. See docs/runbook.md, "Consumer lag".
+      - alert: SendonceConsumerLagGrowing
+        expr: sendonce:consumer_lag > 1000 and deriv(sendonce:consumer_lag[10m]) >= 0
+        for: 15m
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: the lag in {{ $labels.messaging_destination_name }} is high and not shrinking'
+          description: Adjust the threshold of 1,000 messages to your traffic. See docs/runbook.md, "Consumer lag".
+      - alert: SendonceConsumerLagUnknown
+        expr: sum by (job, messaging_consumer_group_name, messaging_destination_name) (sendonce_consumer_partitions_lag_unknown) > 0
+        for: 10m
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: the lag of partitions of {{ $labels.messaging_destination_name }} is unknown'
+          description: The reported lag leaves them out. See docs/runbook.md, "Consumer lag".
+      - alert: SendonceDeadLetters
+        expr: >-
+          sum by (job, messaging_consumer_group_name, messaging_destination_name, error_type) (
+          (sendonce_consumer_dead_letters_total
+          unless sendonce_consumer_dead_letters_total offset 5m)
+          or increase(sendonce_consumer_dead_letters_total[5m])) > 0
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: messages of {{ $labels.messaging_destination_name }} were dead-lettered with {{ $labels.error_type }}'
+          description: They have no effect until they are replayed. See docs/runbook.md, "Dead letters".
+      - alert: SendonceMessagesSkipped
+        expr: >-
+          sum by (job, messaging_consumer_group_name, messaging_destination_name, error_type) (
+          (sendonce_consumer_skipped_total
+          unless sendonce_consumer_skipped_total offset 5m)
+          or increase(sendonce_consumer_skipped_total[5m])) > 0
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: messages of {{ $labels.messaging_destination_name }} were skipped with {{ $labels.error_type }}'
+          description: The failure policy dropped them. See docs/runbook.md, "Dead letters".
+      - alert: SendoncePartitionsLost
+        expr: >-
+          sum by (job, messaging_consumer_group_name) (
+          (sendonce_consumer_rebalances_total{sendonce_assignment_change="lost"}
+          unless sendonce_consumer_rebalances_total{sendonce_assignment_change="lost"} offset 5m)
+          or increase(sendonce_consumer_rebalances_total{sendonce_assignment_change="lost"}[5m])) > 0
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }}: a member lost its partitions'
+          description: Its uncommitted messages are redelivered. See docs/runbook.md, "Rebalances".
+      - alert: SendonceRebalancesFrequent
+        expr: >-
+          max by (job, messaging_consumer_group_name)
+          (increase(sendonce_consumer_rebalances_total{sendonce_assignment_change="assigned"}[10m])) > 3
+        for: 15m
+        labels: { severity: warn }
+        annotations:
+          summary: '{{ $labels.messaging_consumer_group_name }} keeps rebalancing'
+          description: This has lasted longer than a deployment. See docs/runbook.md, "Rebalances".
       - alert: SendonceDedupStoreErrors
         expr: >-
           sum by (job, sendonce_dedup_store, sendonce_dedup_operation, error_type) (

@@ -18,12 +18,22 @@ const answeredByBroker: ReadonlySet<string> = new Set([
  */
 export function errorTypeOf(error: unknown, answer: string | null = null): string {
   if (typeof error !== 'object' || error === null) return otherError;
-  const { code, errorName, name } = error as { code?: unknown; errorName?: unknown; name?: unknown };
+  const { code, errorName, name } = namesOf(error);
   if (typeof errorName === 'string' && lowCardinality.test(errorName)) return errorName;
   if (typeof code === 'string' && lowCardinality.test(code)) {
     return answer !== null && answeredByBroker.has(code) ? answer : code;
   }
   return typeof name === 'string' && /^[A-Za-z][A-Za-z0-9]{0,63}$/.test(name) ? name : otherError;
+}
+
+/** A handler can throw anything, including an object whose getters throw. */
+function namesOf(error: object): { readonly code?: unknown; readonly errorName?: unknown; readonly name?: unknown } {
+  try {
+    const { code, errorName, name } = error as Record<string, unknown>;
+    return { code, errorName, name };
+  } catch {
+    return {};
+  }
 }
 
 /** Why a transaction was not committed. Where its error says no more than that, the one behind it. */

@@ -1,3 +1,9 @@
 /** OpenTelemetry for sendonce. */
+export type {
+  ConsumerTelemetry,
+  ObservedAttempt,
+  ObservedConsumer,
+  ObservedMessage,
+} from './consumer/consumer-contract.ts';
 export type { AttemptSpans, KeyAttribute, TelemetryOptions } from './options.ts';
 export { createTelemetry, type Telemetry, type TelemetryInstrumentationConfig } from './telemetry.ts';

@@ -52,7 +52,7 @@ export interface TelemetryOptions {
   readonly keyAttribute?: KeyAttribute | undefined;
   /**
    * The parent of a `process` span. `'active'`: the active span, with a link to the producer's span, or the producer's span if
-   * none is active. `'producer'`: always the producer's span.
+   * none is active. `'producer'`: always the producer's span, as it is with `consumerHooks`.
    * @defaultValue `'active'`
    */
   readonly consumerParent?: 'active' | 'producer' | undefined;

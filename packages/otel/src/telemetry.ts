@@ -4,6 +4,10 @@ import type { ProducerHooks } from '@sendonce/producer-core';
 import { warnOfApiCopies } from './api-copies.ts';
 import { attributeNaming } from './attributes.ts';
 import { Clock } from './clock.ts';
+import { AttemptTracer } from './consumer/attempt-tracer.ts';
+import type { ConsumerTelemetry } from './consumer/consumer-contract.ts';
+import { createConsumerHooks } from './consumer/consumer-hooks.ts';
+import { ConsumerMetrics } from './consumer/consumer-metrics.ts';
 import { createDedupHooks } from './consumer/dedup-hooks.ts';
 import { ProcessSpans } from './consumer/process-spans.ts';
 import { errorTypeOf } from './error-type.ts';
@@ -25,8 +29,8 @@ export interface TelemetryInstrumentationConfig {
 }
 
 /**
- * Spans and metrics for producers and deduplicators. Pass `producerHooks` to `createProducer` and `dedupHooks` to
- * `createDeduplicator`. One instance serves a whole process.
+ * Spans and metrics for producers, consumers and deduplicators. Pass `producerHooks` to `createProducer`, `consumerHooks` to
+ * `createConsumer` and `dedupHooks` to `createDeduplicator`. One instance serves a whole process.
  *
  * It also implements OpenTelemetry's instrumentation interface, for NodeSDK's `instrumentations` list. That is not needed if the
  * providers are registered globally.
@@ -34,6 +38,8 @@ export interface TelemetryInstrumentationConfig {
 export interface Telemetry {
   /** For `createProducer({ hooks })`. */
   readonly producerHooks: ProducerHooks;
+  /** For `createConsumer({ hooks })`. */
+  readonly consumerHooks: ConsumerTelemetry;
   /** For `createDeduplicator({ hooks })`. */
   readonly dedupHooks: DedupHooks;
   /** Spans that were started and not ended yet. */
@@ -46,7 +52,7 @@ export interface Telemetry {
   setConfig(config: TelemetryInstrumentationConfig): void;
   getConfig(): TelemetryInstrumentationConfig;
   enable(): void;
-  /** Ends all open spans and stops counting. Producers and deduplicators continue as if they had no hooks. */
+  /** Ends all open spans and stops counting. Producers, consumers and deduplicators continue as if they had no hooks. */
   disable(): void;
 }
 
@@ -73,11 +79,15 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
   const metrics: Metrics = new Metrics(
     () => providers.meterProvider,
     named,
-    (observe) => producerMetrics.readGauges(observe),
+    (observe) => {
+      producerMetrics.readGauges(observe);
+      consumerMetrics.readGauges(observe);
+    },
   );
   const propagation = new HeaderPropagation(providers.propagator, () => metrics.count('propagationConflicts', 1));
   const registry = new BatchRegistry();
   const producerMetrics = new ProducerMetrics(metrics, topics, named, clock);
+  const consumerMetrics = new ConsumerMetrics(metrics, topics, named);
   const { rootSpansPerSecond } = options;
   const transactions = new TransactionSpans({ providers, named, clock, rootSpansPerSecond });
   const producerSpans = new ProducerSpans({
@@ -111,11 +121,19 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
       refresh,
       isEnabled: () => isEnabled,
     }),
+    consumerHooks: createConsumerHooks({
+      spans: processSpans,
+      tracer: new AttemptTracer(processSpans, propagation),
+      metrics: consumerMetrics,
+      clock,
+      refresh,
+      isEnabled: () => isEnabled,
+    }),
     dedupHooks: createDedupHooks({
       spans: processSpans,
       metrics,
       topics,
-      named,
+      consumerMetrics,
       refresh,
       isEnabled: () => isEnabled,
     }),

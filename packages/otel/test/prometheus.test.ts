@@ -164,6 +164,9 @@ describe('Prometheus', () => {
       'SendonceDedupStoreErrors',
       'SendonceDedupConflicts',
       'SendonceLeasesLost',
+      'SendonceDeadLetters',
+      'SendonceMessagesSkipped',
+      'SendoncePartitionsLost',
     ];
     const firing = async () =>
       (await prometheus.alerts()).filter(({ state }) => state === 'firing').map(({ name }) => name);

@@ -2,6 +2,7 @@ import {
   type Attributes,
   type Context,
   context,
+  type Link,
   type Span,
   type SpanContext,
   SpanKind,
@@ -29,7 +30,10 @@ export interface ProcessSpansPorts {
   readonly clock: Clock;
 }
 
-/** A span for each message that the deduplicator is given, from the call to its outcome; the handler runs inside it. */
+/** As for a produced batch, and below the SDK's default limit. */
+const linksMax = 64;
+
+/** A span for each message that a consumer or deduplicator is given, from the call to its outcome; the handler runs inside it. */
 export class ProcessSpans {
   readonly #ports: ProcessSpansPorts;
   readonly #roots: Pacer;
@@ -44,6 +48,7 @@ export class ProcessSpans {
     return this.#open.size;
   }
 
+  /** For a deduplicator outside a consumer's attempt. */
   message(message: ConsumedMessage, source: MessageSource): MessageWatch | undefined {
     const active = context.active();
     if (isTracingSuppressed(active)) return undefined;
@@ -53,17 +58,65 @@ export class ProcessSpans {
     const mayBeProducers = creation !== null && this.#ports.options.consumerParent === 'producer';
     // The context that the message's span and its handler's work belong to.
     const parent = isInside && !mayBeProducers ? active : received;
-    const parentSpan = validSpanContext(parent);
-    const maySpan = parentSpan === undefined ? this.#mayBeRoot() : (parentSpan.traceFlags & TraceFlags.SAMPLED) !== 0;
-    if (!maySpan) return { run: (work) => context.with(parent, work) };
-    const span = this.#start(message, source, parent, creation);
-    if (span.isRecording()) this.#open.add(span);
+    const span = this.start(message, source, parent, creation, {});
+    if (span === null) return { run: (work) => context.with(parent, work) };
     const note = span.isRecording() ? noteOf(span.spanContext()) : undefined;
     return {
       ...(note === undefined ? {} : { note }),
       run: (work) => context.with(trace.setSpan(parent, span), work),
-      onOutcome: (event) => this.#end(span, event),
+      onOutcome: (event) => this.end(span, event, event.status === 'failed' ? errorTypeOf(event.error) : undefined),
     };
+  }
+
+  /** `null` in a trace that is not sampled, or beyond the rate of root spans. */
+  start(
+    message: ConsumedMessage,
+    source: MessageSource,
+    parent: Context,
+    creation: SpanContext | null,
+    more: Attributes,
+  ): Span | null {
+    if (!this.#maySpan(parent)) return null;
+    const links = creation === null ? [] : [{ context: creation, attributes: { [own.link]: 'creation' } }];
+    const name = source.topic === null ? 'process' : `process ${source.topic}`;
+    return this.#start(name, { ...this.#attributes(message, source), ...more }, links, parent);
+  }
+
+  /** The span of one handler call for several messages. It and the spans of those messages, its `members`, link to each other. */
+  startBatch(
+    { topic, partition }: MessageSource,
+    parent: Context,
+    members: readonly Span[],
+    more: Attributes,
+  ): Span | null {
+    if (members.length === 0 && !this.#maySpan(parent)) return null;
+    const attributes = {
+      [conventional.systemName]: kafka,
+      [conventional.operationName]: 'process_batch',
+      [conventional.operationType]: 'process',
+      [conventional.destinationName]: topic ?? undefined,
+      [conventional.partitionId]: String(partition),
+      ...more,
+    };
+    const links = members
+      .slice(0, linksMax)
+      .map((each) => ({ context: each.spanContext(), attributes: { [own.link]: 'message' } }));
+    const span = this.#start(`process_batch ${topic}`, attributes, links, parent);
+    if (span.isRecording())
+      for (const member of members)
+        member.addLink({ context: span.spanContext(), attributes: { [own.link]: 'batch' } });
+    return span;
+  }
+
+  end(span: Span, outcome: OutcomeEvent | null, errorType: string | undefined): void {
+    if (!this.#open.delete(span)) return;
+    if (errorType !== undefined) markFailed(span, errorType);
+    try {
+      if (outcome !== null) this.#describeOutcome(span, outcome);
+    } catch {
+      // A failing keyAttribute must not leave this span, or the rest of its batch, open.
+    }
+    span.end(this.#ports.clock.now());
   }
 
   abandon(): void {
@@ -71,23 +124,19 @@ export class ProcessSpans {
     this.#open.clear();
   }
 
-  #mayBeRoot(): boolean {
+  #maySpan(parent: Context): boolean {
+    const parentSpan = validSpanContext(parent);
+    if (parentSpan !== undefined) return (parentSpan.traceFlags & TraceFlags.SAMPLED) !== 0;
     this.#roots.adapt(performance.now());
     return this.#roots.pick();
   }
 
-  #start(message: ConsumedMessage, source: MessageSource, parent: Context, creation: SpanContext | null): Span {
-    const { topic } = source;
-    return this.#ports.providers.tracer.startSpan(
-      topic === null ? 'process' : `process ${topic}`,
-      {
-        kind: SpanKind.CONSUMER,
-        startTime: this.#ports.clock.now(),
-        attributes: this.#ports.named(this.#attributes(message, source)),
-        links: creation === null ? [] : [{ context: creation, attributes: { [own.link]: 'creation' } }],
-      },
-      parent,
-    );
+  #start(name: string, attributes: Attributes, links: Link[], parent: Context): Span {
+    const { providers, clock, named } = this.#ports;
+    const options = { kind: SpanKind.CONSUMER, startTime: clock.now(), attributes: named(attributes), links };
+    const span = providers.tracer.startSpan(name, options, parent);
+    if (span.isRecording()) this.#open.add(span);
+    return span;
   }
 
   #attributes({ key, value }: ConsumedMessage, { topic, partition, offset }: MessageSource): Attributes {
@@ -105,9 +154,8 @@ export class ProcessSpans {
     };
   }
 
-  #end(span: Span, event: OutcomeEvent): void {
-    if (!this.#open.delete(span)) return;
-    const { status, reason, store, namespace, key, error, first } = event;
+  #describeOutcome(span: Span, event: OutcomeEvent): void {
+    const { status, reason, store, namespace, key, first } = event;
     const shown = keyShown(key, this.#ports.options.keyAttribute);
     const firstOffset = first === null ? undefined : offsetShown(first.source.offset);
     span.setAttributes({
@@ -128,14 +176,10 @@ export class ProcessSpans {
       // Some backends drop links.
       span.setAttributes({ [own.dedupFirstTraceId]: firstRun.traceId, [own.dedupFirstSpanId]: firstRun.spanId });
     }
-    if (status === 'failed') {
-      markFailed(span, errorTypeOf(error));
-    }
-    span.end(this.#ports.clock.now());
   }
 }
 
-function validSpanContext(from: Context): SpanContext | undefined {
+export function validSpanContext(from: Context): SpanContext | undefined {
   const spanContext = trace.getSpanContext(from);
   return spanContext !== undefined && trace.isSpanContextValid(spanContext) ? spanContext : undefined;
 }

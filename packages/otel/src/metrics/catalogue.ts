@@ -21,7 +21,7 @@ export interface HistogramDefinition extends Described {
 export type GaugeDefinition = Described;
 
 const topic = conventional.destinationName;
-const { errorType } = conventional;
+const { errorType, groupName: group } = conventional;
 
 /** The conventions' boundaries, and three more: a delivery may take two minutes (`deliveryTimeoutMs`). */
 const seconds = [0.005, 0.01, 0.025, 0.05, 0.075, 0.1, 0.25, 0.5, 0.75, 1, 2.5, 5, 7.5, 10, 30, 60, 120];
@@ -173,9 +173,41 @@ export const counters = {
   consumedMessages: counter(
     'messaging.client.consumed.messages',
     'message',
-    'Messages passed to the deduplicator, counted once per delivery.',
+    'Messages passed to a handler or deduplicator, counted once per attempt. Failed attempts have error.type.',
     topic,
     errorType,
+    group,
+  ),
+  consumerRetries: counter(
+    'sendonce.consumer.retries',
+    'retry',
+    'Retries scheduled for failed messages, in place or through a retry topic, including waits for an unavailable store.',
+    group,
+    topic,
+    errorType,
+  ),
+  deadLetters: counter(
+    'sendonce.consumer.dead_letters',
+    'message',
+    'Messages written to a dead-letter topic, by the topic that they were last read from.',
+    group,
+    topic,
+    errorType,
+  ),
+  skippedMessages: counter(
+    'sendonce.consumer.skipped',
+    'message',
+    'Failed messages that the failure policy dropped.',
+    group,
+    topic,
+    errorType,
+  ),
+  rebalances: counter(
+    'sendonce.consumer.rebalances',
+    'change',
+    "Changes to a consumer's assignment: partitions assigned, revoked (except by close) or lost.",
+    group,
+    own.assignmentChange,
   ),
   dedupMessages: counter(
     'sendonce.consumer.dedup.messages',
@@ -279,7 +311,8 @@ export const histograms = {
   processDuration: {
     name: 'messaging.process.duration',
     unit: 's',
-    description: 'Time from passing a message to the deduplicator to its outcome.',
+    description:
+      'Duration of an attempt to handle a message, including its deduplication or transaction. Messages of a batch share it.',
     boundaries: seconds,
   },
   dedupDuration: {
@@ -320,6 +353,37 @@ export const gauges = {
     name: 'sendonce.producer.hook.failures',
     unit: '{failure}',
     description: 'Exceptions thrown by hooks and callbacks, summed over the producers that are still open.',
+  },
+  consumerLag: {
+    name: 'sendonce.consumer.lag',
+    unit: '{message}',
+    description:
+      'Offsets left to handle in the assigned partitions whose lag is known. NaN instead of 0 if none is assigned or any lag is unknown.',
+  },
+  partitionsAssigned: {
+    name: 'sendonce.consumer.partitions.assigned',
+    unit: '{partition}',
+    description: 'Assigned partitions. Java: assigned-partitions.',
+  },
+  partitionsBlocked: {
+    name: 'sendonce.consumer.partitions.blocked',
+    unit: '{partition}',
+    description: 'Assigned partitions that an error or a stalled handler blocks.',
+  },
+  partitionsLagUnknown: {
+    name: 'sendonce.consumer.partitions.lag_unknown',
+    unit: '{partition}',
+    description: 'Assigned partitions whose lag is unknown, and so missing from sendonce.consumer.lag.',
+  },
+  consumersActive: {
+    name: 'sendonce.consumer.active',
+    unit: '{consumer}',
+    description: 'Consumers that are started and not closed.',
+  },
+  consumersReady: {
+    name: 'sendonce.consumer.ready',
+    unit: '{consumer}',
+    description: 'Consumers that can handle a new message (canHandle in their health).',
   },
 } as const satisfies Record<string, GaugeDefinition>;
 

@@ -1,7 +1,7 @@
 import type { Attributes, ObservableResult } from '@opentelemetry/api';
 
 /** Below the SDK's own limit of 2,000 series a metric, beyond which it drops labels by itself. */
-const seriesMax = 1_900;
+export const seriesMax = 1_900;
 const overflow: Attributes = { 'otel.metric.overflow': true };
 
 type LabelValue = string | undefined;

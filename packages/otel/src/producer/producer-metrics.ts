@@ -31,8 +31,8 @@ const sequenceErrors: ReadonlySet<string> = new Set([
 /** Client ids that are told apart. */
 const clientsMax = 100;
 
-type Readings = Record<GaugeName, number>;
-const noReadings: Readings = {
+type Readings = Record<keyof typeof noReadings, number>;
+const noReadings = {
   bufferLimit: 0,
   bufferAvailable: 0,
   requestsInFlight: 0,

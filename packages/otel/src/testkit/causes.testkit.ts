@@ -4,9 +4,10 @@ import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/produce
 import type { Transport } from '@sendonce/producer-core/transport';
 import { createMemoryCluster, type MemoryCluster, type MemoryClusterOptions } from '@sendonce/transport-memory';
 import type { Telemetry } from '../telemetry.ts';
+import { consumerCauses, consumersAreWell } from './consumer-causes.testkit.ts';
 import { transactionCauses, transactionsAreWell } from './transaction-causes.testkit.ts';
 
-type Hooks = Pick<Telemetry, 'producerHooks' | 'dedupHooks'>;
+type Hooks = Pick<Telemetry, 'producerHooks' | 'consumerHooks' | 'dedupHooks'>;
 
 /** What a cause plays on. */
 interface Stage {
@@ -310,6 +311,7 @@ export const causes: Readonly<Record<string, Cause>> = {
   'Producer ID unavailable': onStage({ cluster: { producerIdBlockDelayMs: 300 } }, ({ send }) => send()),
 
   ...transactionCauses,
+  ...consumerCauses,
 
   'Resend or redelivery': deduplicating({}, async (dedup) => {
     await dedup.process(message('payment-17'), async () => {});
@@ -361,5 +363,6 @@ export const causes: Readonly<Record<string, Cause>> = {
 export const allIsWell: Cause = async (hooks) => {
   await onStage({}, ({ send }) => Promise.all([send(), send()]))(hooks);
   await transactionsAreWell(hooks);
+  await consumersAreWell(hooks);
   await deduplicating({}, (dedup) => dedup.process(message('payment-17'), async () => {}))(hooks);
 };

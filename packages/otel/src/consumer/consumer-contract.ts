@@ -1,0 +1,45 @@
+import type { MessageHeaders } from '@sendonce/consumer-dedup';
+
+// The parts of `@sendonce/consumer` that are used here, so that a service that only produces need not install it.
+
+/** Hooks for `createConsumer`. They set no `onEvent`, so `{ ...telemetry.consumerHooks, onEvent }` adds your own. */
+export interface ConsumerTelemetry {
+  onConsumerStarted(consumer: ObservedConsumer): {
+    onEvent(event: { readonly type: string; readonly topic?: string; readonly error?: unknown }): void;
+    onAttempt(attempt: ObservedAttempt):
+      | {
+          run(work: () => void): void;
+          onEnded(failure: { readonly error: unknown } | null): void;
+          runPolicy(work: () => void, message: ObservedMessage): void;
+        }
+      | undefined;
+    onClosed(): void;
+  };
+}
+
+/** The part of a `ConsumerInfo` that telemetry reads. */
+export interface ObservedConsumer {
+  readonly groupId: string;
+  health(): {
+    readonly state: string;
+    readonly canHandle: boolean;
+    readonly partitions: readonly { readonly topic: string; readonly state: string; readonly lag: number | null }[];
+  };
+}
+
+/** The part of a consumer's `AttemptInfo` that telemetry reads. */
+export interface ObservedAttempt {
+  readonly messages: readonly ObservedMessage[];
+  readonly isBatch: boolean;
+  readonly attempt: number;
+}
+
+/** The part of a `ConsumerMessage` that telemetry reads. */
+export interface ObservedMessage {
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: bigint;
+  readonly key: Buffer | null;
+  readonly value: Buffer | null;
+  readonly headers: MessageHeaders;
+}

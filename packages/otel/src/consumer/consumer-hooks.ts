@@ -1,0 +1,107 @@
+import { context } from '@opentelemetry/api';
+import type { Clock } from '../clock.ts';
+import { errorTypeOf } from '../error-type.ts';
+import type { AttemptTrace, AttemptTracer } from './attempt-tracer.ts';
+import type { ConsumerTelemetry, ObservedAttempt, ObservedMessage } from './consumer-contract.ts';
+import type { ConsumerMetrics } from './consumer-metrics.ts';
+import type { ProcessSpans } from './process-spans.ts';
+import { type Delivery, RunningAttempt } from './running-attempt.ts';
+
+export interface ConsumerHookParts {
+  readonly spans: ProcessSpans;
+  readonly tracer: AttemptTracer;
+  readonly metrics: ConsumerMetrics;
+  readonly clock: Clock;
+  readonly refresh: () => void;
+  readonly isEnabled: () => boolean;
+}
+
+type Failure = { readonly error: unknown } | null;
+
+/** Turns a consumer's attempts, events and health into spans and metrics. */
+export function createConsumerHooks(parts: ConsumerHookParts): ConsumerTelemetry {
+  const { metrics, refresh, isEnabled } = parts;
+  return {
+    onConsumerStarted(consumer) {
+      // Also while disabled: it may be enabled before the consumer closes.
+      metrics.consumerStarted(consumer);
+      refresh();
+      const open = new Set<AttemptWatch>();
+      return {
+        onEvent(event) {
+          if (!isEnabled()) return;
+          refresh();
+          metrics.event(event, consumer);
+        },
+        onAttempt(attempt) {
+          if (!isEnabled()) return undefined;
+          refresh();
+          return new AttemptWatch(attempt, consumer.groupId, parts, open);
+        },
+        onClosed() {
+          metrics.consumerClosed(consumer);
+          // The process may exit before a handler that outlasted the shutdown ends.
+          for (const watch of open) watch.onEnded({ error: { code: 'CONSUMER_CLOSED' } });
+        },
+      };
+    },
+  };
+}
+
+class AttemptWatch {
+  readonly #groupId: string;
+  readonly #parts: ConsumerHookParts;
+  /** The consumer's unfinished attempts, which include this one until it ends. */
+  readonly #open: Set<AttemptWatch>;
+  readonly #trace: AttemptTrace;
+  readonly #running: RunningAttempt;
+  readonly #startMs: number;
+
+  constructor(attempt: ObservedAttempt, groupId: string, parts: ConsumerHookParts, open: Set<AttemptWatch>) {
+    this.#groupId = groupId;
+    this.#parts = parts;
+    this.#startMs = parts.clock.elapsedMs();
+    this.#trace = parts.tracer.start(attempt, groupId);
+    this.#running = new RunningAttempt(this.#trace.deliveries);
+    this.#open = open.add(this);
+  }
+
+  run(work: () => void): void {
+    context.with(this.#trace.context, () => this.#running.run(work));
+  }
+
+  runPolicy(work: () => void, failed: ObservedMessage): void {
+    const delivery = this.#trace.deliveries.find(({ message }) => message === failed);
+    context.with((delivery ?? this.#trace).context, work);
+  }
+
+  onEnded(failure: Failure): void {
+    if (!this.#open.delete(this)) return;
+    this.#running.end();
+    const { spans, tracer, metrics, clock, isEnabled } = this.#parts;
+    const { deliveries, batchSpan } = this.#trace;
+    const durationMs = clock.elapsedMs() - this.#startMs;
+    const ofAttempt = failure === null ? undefined : errorTypeOf(failure.error);
+    for (const delivery of deliveries) {
+      const { message, span, outcome } = delivery;
+      const errorType = deliveries.length === 1 ? ofAttempt : errorTypeInBatch(delivery, ofAttempt);
+      if (failure !== null) tracer.failed(delivery);
+      if (isEnabled())
+        metrics.processed({
+          topic: message.topic,
+          groupId: this.#groupId,
+          status: outcome?.status,
+          errorType,
+          durationMs,
+        });
+      if (span !== null) spans.end(span, outcome, errorType);
+    }
+    if (batchSpan !== null) spans.end(batchSpan, null, ofAttempt);
+  }
+}
+
+/** In a failed batch, a deduplicator knows which messages succeeded, and why each of the others did not. */
+function errorTypeInBatch({ outcome }: Delivery, ofAttempt: string | undefined): string | undefined {
+  if (outcome === null || ofAttempt === undefined) return ofAttempt;
+  return outcome.status === 'processed' || outcome.status === 'duplicate' ? undefined : errorTypeOf(outcome.error);
+}

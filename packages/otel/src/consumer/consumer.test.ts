@@ -1,0 +1,215 @@
+import { context, propagation, trace } from '@opentelemetry/api';
+import { type ConsumerOptions, retryThenPark } from '@sendonce/consumer';
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { describe, expect, test } from 'vitest';
+import { fail, type GroupStage, inGroup } from '../testkit/consumer-causes.testkit.ts';
+import { hasFailed, inSpan, isChildOf, linksTo, observed } from '../testkit/observed.testkit.ts';
+
+const ledger = { 'messaging.consumer.group.name': 'ledger' };
+const traceIdOf = (digit: string): string => digit.repeat(32);
+
+/** A payment whose trace ID consists of its value, a digit. */
+const pay = ({ producer }: GroupStage, digit: string, headers: Record<string, string> = {}) =>
+  producer.send({
+    topic: 'payments',
+    partition: 0,
+    value: digit,
+    headers: { traceparent: `00-${traceIdOf(digit)}-${'c'.repeat(16)}-01`, 'idempotency-key': digit, ...headers },
+  });
+
+describe('spans', () => {
+  test('a record without trace headers starts one trace for its retries and its dead letter, not the creator’s', async () => {
+    const { telemetry, spans, tracerProvider } = observed();
+    await inGroup(telemetry, async ({ producer, produce, consume, wait }) => {
+      await producer.send({ topic: 'payments', value: '1' });
+      const parking = await produce({ hooks: telemetry.producerHooks });
+      const onFailure = retryThenPark({ producer: parking, topic: 'failed', attempts: 2 });
+      await inSpan(tracerProvider, 'bootstrap', () => consume({ handle: fail, onFailure }));
+      await wait(10_000);
+    });
+    const [first, second] = spans.named('process payments');
+    expect(first!.parentSpanContext).toBeUndefined();
+    expect(isChildOf(second!, first!)).toBe(true);
+    expect(isChildOf(spans.one('send failed'), second!)).toBe(true);
+  });
+
+  test('a batch has a span in each message’s trace, and its handler gets only the baggage that they share', async () => {
+    const { telemetry, spans } = observed();
+    let baggage: unknown;
+    let active: string | undefined;
+    await inGroup(telemetry, async (stage) => {
+      await pay(stage, '1', { baggage: 'region=eu,user=ann' });
+      await pay(stage, '2', { baggage: 'region=eu,user=bob' });
+      await stage.consume({
+        handleBatch() {
+          baggage = propagation.getBaggage(context.active())?.getAllEntries();
+          active = trace.getActiveSpan()?.spanContext().spanId;
+        },
+      });
+      await stage.wait(10_000);
+    });
+    const batch = spans.one('process_batch payments');
+    const members = spans.named('process payments');
+    expect(members.map((span) => span.spanContext().traceId)).toEqual(['1', '2'].map(traceIdOf));
+    expect(members.every((span) => linksTo(span, batch) && linksTo(batch, span))).toBe(true);
+    expect(batch.parentSpanContext).toBeUndefined();
+    expect(batch.attributes).toMatchObject({ ...ledger, 'messaging.batch.message_count': 2 });
+    expect(active).toBe(batch.spanContext().spanId);
+    expect(baggage).toEqual([['region', { value: 'eu' }]]);
+  });
+
+  test.each(['handle', 'handleBatch'])(
+    'with %s, another instance’s dedup hooks add to the attempt and double nothing',
+    async (form) => {
+      const { telemetry, spans, collect } = observed();
+      const other = observed();
+      await inGroup(telemetry, async (stage) => {
+        await pay(stage, '1');
+        await pay(stage, '1');
+        const dedup = createDeduplicator({
+          store: memoryStore(),
+          namespace: 'ledger',
+          hooks: other.telemetry.dedupHooks,
+        });
+        await stage.consume({ dedup, [form]: () => {} });
+        await stage.wait(10_000);
+      });
+      const [first, duplicate, ...more] = spans.named('process payments');
+      expect([...more, ...other.spans.ended]).toEqual([]);
+      expect(first!.attributes).toMatchObject({ ...ledger, 'sendonce.dedup.outcome': 'processed' });
+      expect(duplicate!.attributes).toMatchObject({ 'sendonce.dedup.outcome': 'duplicate' });
+      expect(linksTo(duplicate!, first!)).toBe(true);
+      expect((await collect()).sum('messaging.client.consumed.messages', ledger)).toBe(2);
+      const ofDedup = await other.collect();
+      expect(ofDedup.sum('messaging.client.consumed.messages')).toBe(0);
+      expect(ofDedup.sum('sendonce.consumer.dedup.messages')).toBe(2);
+    },
+  );
+
+  test('a trace that is not sampled gets no span, and the handler still runs in it', async () => {
+    const { telemetry, spans } = observed();
+    let seen: string | undefined;
+    await inGroup(telemetry, async (stage) => {
+      await pay(stage, '1', { traceparent: `00-${traceIdOf('1')}-${'c'.repeat(16)}-00` });
+      await stage.consume({
+        handle() {
+          seen = trace.getActiveSpan()?.spanContext().traceId;
+        },
+      });
+      await stage.wait(10_000);
+    });
+    expect([seen, spans.started]).toEqual([traceIdOf('1'), 0]);
+  });
+
+  test('a failing keyAttribute costs only the spans', async () => {
+    const { telemetry, collect } = observed({ keyAttribute: fail });
+    await inGroup(telemetry, async ({ producer, consume, wait }) => {
+      await producer.send({ topic: 'payments', key: 'ann', value: '1' });
+      await consume({ handle: () => {} });
+      await wait(10_000);
+    });
+    expect((await collect()).sum('messaging.client.consumed.messages', ledger)).toBe(1);
+    expect(telemetry.openSpans).toBe(0);
+  });
+
+  test('the span of a handler that outlasts close is ended', async () => {
+    const { telemetry, spans } = observed();
+    await inGroup(telemetry, async (stage) => {
+      await pay(stage, '1');
+      const consumer = await stage.consume({ handle: () => new Promise(() => {}) });
+      await stage.wait(10_000);
+      await consumer.close({ timeoutMs: 0 });
+    });
+    expect(hasFailed(spans.one('process payments'))).toBe(true);
+    expect(telemetry.openSpans).toBe(0);
+  });
+});
+
+describe('metrics', () => {
+  const lagOf = async ({ collect }: ReturnType<typeof observed>) =>
+    (await collect()).points('sendonce.consumer.lag').map(({ value }) => value);
+
+  test('retries and dead letters are counted by group, topic and error type', async () => {
+    const { telemetry, collect } = observed();
+    await inGroup(telemetry, async (stage) => {
+      await pay(stage, '1');
+      const onFailure = retryThenPark({ producer: stage.producer, topic: 'failed', attempts: 3 });
+      const consumer = await stage.consume({ handle: fail, onFailure });
+      await stage.wait(10_000);
+      await consumer.close();
+    });
+    const { sum, points } = await collect();
+    const labels = { ...ledger, 'messaging.destination.name': 'payments', 'error.type': 'RangeError' };
+    const counted = [
+      'messaging.client.consumed.messages',
+      'sendonce.consumer.retries',
+      'sendonce.consumer.dead_letters',
+    ];
+    expect(counted.map((name) => sum(name, labels))).toEqual([3, 2, 1]);
+    expect(points('sendonce.consumer.rebalances')).toMatchObject([
+      { attributes: { ...ledger, 'sendonce.assignment.change': 'assigned' }, value: 1 },
+    ]);
+  });
+
+  test('lag and blocked partitions move with a rebalance, and end with the consumer', async () => {
+    const [one, two] = [observed(), observed()];
+    const blocked: Partial<ConsumerOptions> = { handle: fail };
+    const readings: unknown[] = [];
+    const read = async (each: typeof one) => {
+      const { sum } = await each.collect();
+      readings.push([
+        ...(await lagOf(each)),
+        sum('sendonce.consumer.partitions.blocked', ledger),
+        sum('sendonce.consumer.active', ledger),
+      ]);
+    };
+    await inGroup(one.telemetry, async ({ producer, consume, wait }) => {
+      for (const partition of [0, 0, 1, 1]) await producer.send({ topic: 'payments', partition, value: '1' });
+      const first = await consume(blocked);
+      await wait(30_000);
+      await read(one);
+      await consume({ ...blocked, hooks: two.telemetry.consumerHooks });
+      await wait(60_000);
+      await read(one);
+      await read(two);
+      await first.close();
+      await read(one);
+    });
+    expect(readings).toEqual([
+      [4, 2, 1],
+      [2, 1, 1],
+      [2, 1, 1],
+      [Number.NaN, 0, 0],
+    ]);
+  });
+
+  test.each([
+    [[0, 0], 0],
+    [[0, null], Number.NaN],
+    [[7, null], 7],
+    [[], Number.NaN],
+  ])('partitions whose lags become %j report %d', async (later, expected) => {
+    const all = observed();
+    let lags: (number | null)[] = [5, 5];
+    const partitions = () => lags.map((lag) => ({ topic: 'payments', state: 'running', lag }));
+    all.telemetry.consumerHooks.onConsumerStarted({
+      groupId: 'ledger',
+      health: () => ({ state: 'ready', canHandle: true, partitions: partitions() }),
+    });
+    expect(await lagOf(all)).toEqual([10]);
+    lags = later;
+    expect(await lagOf(all)).toEqual([expected]);
+  });
+
+  test('many groups and topics stay within the series limit, and no lag is lost', async () => {
+    const all = observed();
+    const partitions = Array.from({ length: 120 }, (_, index) => ({ topic: `t${index}`, state: 'running', lag: 1 }));
+    const health = () => ({ state: 'ready', canHandle: true, partitions });
+    for (let index = 0; index < 120; index++)
+      all.telemetry.consumerHooks.onConsumerStarted({ groupId: `g${index}`, health });
+    const { points, sum } = await all.collect();
+    expect(points('sendonce.consumer.active')).toHaveLength(101);
+    expect(points('sendonce.consumer.lag')).toHaveLength(1_901);
+    expect(sum('sendonce.consumer.lag')).toBe(120 * 120);
+  });
+});

@@ -1,0 +1,69 @@
+import { type Consumer, type ConsumerOptions, createConsumer, retryThenPark } from '@sendonce/consumer';
+import { createProducer, type Producer, type ProducerOptions } from '@sendonce/producer-core';
+import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
+import type { Telemetry } from '../telemetry.ts';
+
+type Hooks = Pick<Telemetry, 'consumerHooks'>;
+
+export interface GroupStage {
+  readonly cluster: MemoryCluster;
+  /** It has no hooks. */
+  readonly producer: Producer;
+  produce(options: Partial<ProducerOptions>): Promise<Producer>;
+  /** A member of `ledger` that reads `payments`. */
+  consume(options: Partial<ConsumerOptions>): Promise<Consumer>;
+  wait(ms: number): Promise<void>;
+}
+
+const logger = { info: () => {}, warn: () => {} };
+
+/** Plays on virtual time, which then stands still: consumers that are not closed keep their gauges, and hold no resources. */
+export async function inGroup({ consumerHooks }: Hooks, play: (stage: GroupStage) => Promise<unknown>): Promise<void> {
+  const runtime = createSimulatedRuntime({ seed: 5 });
+  const cluster = createMemoryCluster({ runtime, topics: { payments: { partitions: 2 }, failed: {} } });
+  const connected = () => ({ transport: cluster.transport(), runtime, logger });
+  const produce: GroupStage['produce'] = (options) => createProducer({ ...connected(), ...options });
+  const consume: GroupStage['consume'] = (options) =>
+    createConsumer({ ...connected(), groupId: 'ledger', topics: ['payments'], hooks: consumerHooks, ...options });
+  const wait = (ms: number): Promise<void> => new Promise((resolve) => void runtime.schedule(ms, resolve));
+  await runtime.runUntilSettled(produce({}).then((producer) => play({ cluster, producer, produce, consume, wait })));
+}
+
+export const fail = (): never => {
+  throw new RangeError('no such account');
+};
+
+/** Three payments in one partition, and half a minute of one consumer. */
+const consuming = (optionsOf: (stage: GroupStage) => Partial<ConsumerOptions>) => (hooks: Hooks) =>
+  inGroup(hooks, async (stage) => {
+    await Promise.all(['1', '2', '3'].map((value) => stage.producer.send({ topic: 'payments', partition: 0, value })));
+    await stage.consume(optionsOf(stage));
+    await stage.wait(30_000);
+  });
+
+export const consumersAreWell = consuming(() => ({ handle: () => {} }));
+
+export const consumerCauses: Readonly<Record<string, (hooks: Hooks) => Promise<void>>> = {
+  'Message keeps failing': consuming(() => ({ handle: fail })),
+  'Slow handler': consuming(({ wait }) => ({ handle: () => wait(20_000) })),
+  'Dead letters': consuming(({ producer }) => ({
+    handle: fail,
+    onFailure: retryThenPark({ producer, topic: 'failed', attempts: 1 }),
+  })),
+  'Skipped messages': consuming(() => ({ handle: fail, onFailure: () => ({ outcome: 'skipped' }) })),
+  'Member removed': (hooks) =>
+    inGroup(hooks, async ({ consume, wait }) => {
+      for (let index = 0; index < 2; index++) {
+        await consume({ handle: () => {}, groupInstanceId: 'ledger-0' });
+        await wait(5_000);
+      }
+    }),
+  'Members join and leave': (hooks) =>
+    inGroup(hooks, async ({ consume, wait }) => {
+      for (let index = 0; index < 2; index++) {
+        await consume({ handle: () => {} });
+        await wait(20_000);
+      }
+    }),
+};
