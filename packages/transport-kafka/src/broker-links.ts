@@ -59,9 +59,11 @@ export class BrokerLinks {
     }
   }
 
-  close(): void {
-    for (const links of this.#links.values()) for (const link of links.values()) link.close();
+  /** Forgets every address and closes every link. Its requests fail with `error`. */
+  forgetAll(error: TransportError): void {
+    for (const links of this.#links.values()) for (const link of links.values()) link.close(error);
     this.#links.clear();
+    this.#addresses.clear();
   }
 
   #learn(brokerId: number, address: BrokerAddress): void {

@@ -111,6 +111,8 @@ export class ControlLinks {
   /** Deprioritizes a failed link, so that the next request goes to another broker if there is one. */
   avoid(link: BrokerLink): void {
     if (this.#preferred === link) this.#preferred = null;
+    // It may have been closed and replaced since.
+    if (this.#links.get(link.address) !== link) return;
     // Moved to the end of the map: candidates are tried in its order.
     this.#links.delete(link.address);
     this.#links.set(link.address, link);
@@ -128,7 +130,13 @@ export class ControlLinks {
 
   close(): void {
     this.#endSearch?.(closedError());
-    for (const link of this.#links.values()) link.close();
+    this.forgetAll(closedError());
+  }
+
+  /** Closes every link. Its requests fail with `error`. */
+  forgetAll(error: TransportError): void {
+    this.#preferred = null;
+    for (const link of this.#links.values()) link.close(error);
     this.#links.clear();
   }
 

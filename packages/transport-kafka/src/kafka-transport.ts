@@ -6,8 +6,10 @@ import {
   type ProduceRequest,
   type ProducerIdentity,
   type ProtocolAnswer,
+  ProtocolError,
   type ProtocolRequestOptions,
   type ProtocolTransport,
+  protocolErrorCodes,
   TransportError,
 } from '@sendonce/producer-core/transport';
 import { BrokerLinks } from './broker-links.ts';
@@ -90,7 +92,7 @@ export class KafkaTransport implements ProtocolTransport {
     if (this.#isClosed) return;
     this.#isClosed = true;
     this.#controlLinks.close();
-    this.#brokerLinks.close();
+    this.#brokerLinks.forgetAll(closedError());
   }
 
   async metadata(
@@ -98,7 +100,15 @@ export class KafkaTransport implements ProtocolTransport {
     { allowAutoTopicCreation = true }: MetadataOptions = {},
   ): Promise<ClusterMetadata> {
     const mayCreate = allowAutoTopicCreation && this.#options.allowAutoTopicCreation;
-    const cluster = await this.#sendToAnyBroker(metadataRequest(topics, mayCreate));
+    const request = async (): Promise<ClusterMetadata> => {
+      try {
+        return await this.#sendToAnyBroker(metadataRequest(topics, mayCreate));
+      } catch (error) {
+        if (requiresRebootstrap(error)) this.#rebootstrap();
+        throw error;
+      }
+    };
+    const cluster = await request().catch((error) => (requiresRebootstrap(error) ? request() : Promise.reject(error)));
     this.#brokerLinks.learnAll(cluster.brokers);
     this.#controlLinks.prune();
     return cluster;
@@ -116,17 +126,27 @@ export class KafkaTransport implements ProtocolTransport {
     brokerId: number | null,
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
-    { timeoutMs, connection, versions }: ProtocolRequestOptions,
+    { timeoutMs, connection, ...options }: ProtocolRequestOptions,
   ): Promise<ProtocolAnswer<R>> {
-    const spec = anyRequest(api, body, versions);
+    const spec = anyRequest(api, body, options);
     const response =
       brokerId === null
         ? await this.#sendToAnyBroker(spec, timeoutMs)
         : await this.#send(brokerId, connection, spec, timeoutMs);
     const brokers = brokersIn(api, response.body);
-    if (api.key === metadata.key) this.#brokerLinks.learnAll(brokers);
-    else this.#brokerLinks.learnHints(brokers);
+    const { errorCode } = response.body as { readonly errorCode?: number };
+    if (api.key !== metadata.key) this.#brokerLinks.learnHints(brokers);
+    else if (errorCode === protocolErrorCodes.REBOOTSTRAP_REQUIRED) this.#rebootstrap();
+    else this.#brokerLinks.learnAll(brokers);
     return response;
+  }
+
+  /** The known brokers no longer serve this client (KIP-1102), so it starts again from the bootstrap list. */
+  #rebootstrap(): void {
+    const why = 'The connection was closed: a broker returned REBOOTSTRAP_REQUIRED.';
+    const error = new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' });
+    this.#brokerLinks.forgetAll(error);
+    this.#controlLinks.forgetAll(error);
   }
 
   /** Listeners answer ApiVersions before authentication, so only another request proves that a broker is usable. */
@@ -189,6 +209,10 @@ export class KafkaTransport implements ProtocolTransport {
   #assertOpen(): void {
     if (this.#isClosed) throw closedError();
   }
+}
+
+function requiresRebootstrap(error: unknown): boolean {
+  return error instanceof ProtocolError && error.errorCode === protocolErrorCodes.REBOOTSTRAP_REQUIRED;
 }
 
 function limitsOf({ ssl, sasl, unencryptedCredentialsTo }: ResolvedOptions): string[] {

@@ -170,6 +170,11 @@ export interface ProtocolRequestOptions {
    * @defaultValue all versions of the API's schema
    */
   readonly versions?: VersionRange | undefined;
+  /**
+   * For a response that may be large and slow. A transport that supports this calls it whenever a part of the response has
+   * arrived, and starts `timeoutMs` again.
+   */
+  readonly onProgress?: (() => void) | undefined;
 }
 
 /** A decoded response ("answer"). */

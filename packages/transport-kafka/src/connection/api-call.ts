@@ -11,6 +11,8 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   readonly mayWait: boolean;
   readonly maxResponseBytes: number;
   version = 0;
+  readonly onProgress: (() => void) | undefined;
+  timeoutMs = 0;
   deadlineMs = 0;
   correlationId = 0;
   readonly #spec: RequestSpec<Q, R, T>;
@@ -22,6 +24,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
     this.expectsResponse = spec.withoutResponse === undefined;
     this.mayWait = spec.mayWait ?? false;
     this.maxResponseBytes = spec.maxResponseBytes ?? maxFrameBytes;
+    this.onProgress = spec.onProgress;
     this.#spec = spec;
     this.#resolve = resolve;
     this.#reject = reject;

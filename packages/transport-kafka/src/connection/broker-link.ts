@@ -66,6 +66,7 @@ export class BrokerLink {
       return;
     }
     const deadlineMs = this.#options.runtime.monotonicMs() + timeoutMs;
+    call.timeoutMs = timeoutMs;
     call.deadlineMs = deadlineMs;
     if (deadlineMs < this.#deadlineTimerAtMs) this.#armDeadlineTimer(deadlineMs);
     if (

@@ -20,6 +20,10 @@ export interface Call {
   readonly mayWait: boolean;
   /** Larger responses are rejected as malformed. */
   readonly maxResponseBytes: number;
+  /** If set, each part of the response that arrives is reported, and moves the deadline to `timeoutMs` later. */
+  readonly onProgress?: (() => void) | undefined;
+  /** Set by the link. */
+  timeoutMs: number;
   /** On the runtime's monotonic clock; set by the link. */
   deadlineMs: number;
   /** Set by the connection. */

@@ -12,6 +12,8 @@ import { reset } from './reset.ts';
  * they can still fail as not sent.
  */
 const maxBufferedBytes = 2 * 1024 * 1024;
+/** Fewer bytes are no progress, so that a peer cannot keep a request open by sending one byte at a time. */
+const progressBytes = 1024;
 
 export interface ConnectionOptions {
   readonly opened: OpenConnection;
@@ -47,6 +49,7 @@ export class Connection {
   #throttleTimer: TimerHandle | null = null;
   #closedWith: TransportError | null = null;
   #replies = 0;
+  #bytesSinceProgress = 0;
 
   constructor(options: ConnectionOptions) {
     this.#options = options;
@@ -186,6 +189,7 @@ export class Connection {
 
   #onData(chunk: Buffer): void {
     if (this.#closedWith) return;
+    this.#noteProgress(chunk.length);
     try {
       this.#frames.push(chunk);
     } catch (error) {
@@ -193,6 +197,16 @@ export class Connection {
       return;
     }
     if (!this.#closedWith) this.#options.onProgress();
+  }
+
+  #noteProgress(bytes: number): void {
+    const call = this.#inFlight[0];
+    if (call?.onProgress === undefined) return;
+    this.#bytesSinceProgress += bytes;
+    if (this.#bytesSinceProgress < progressBytes) return;
+    this.#bytesSinceProgress = 0;
+    call.deadlineMs = this.#options.runtime.monotonicMs() + call.timeoutMs;
+    call.onProgress();
   }
 
   #onFrame(frame: Buffer, ownsBytes: boolean): void {

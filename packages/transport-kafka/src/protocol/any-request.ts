@@ -12,7 +12,7 @@ const longestFetchBytes = 256 * 1024 * 1024;
 export function anyRequest<Q extends Fields, R extends Fields>(
   api: Api<Q, R>,
   body: Given<ValueOf<Q>>,
-  versions: ProtocolRequestOptions['versions'] = api.versions,
+  { versions = api.versions, onProgress }: Pick<ProtocolRequestOptions, 'versions' | 'onProgress'> = {},
 ): RequestSpec<Q, R, ProtocolAnswer<R>> {
   const isAcksZero = api.key === produce.key && (body as { readonly acks?: number }).acks === 0;
   return {
@@ -21,6 +21,7 @@ export function anyRequest<Q extends Fields, R extends Fields>(
     body,
     read: (response, version) => ({ version, body: response }),
     withoutResponse: isAcksZero ? (version) => ({ version, body: defaultsOf(api, version) }) : undefined,
+    onProgress,
     mayWait: true,
     keepsBytes: true,
     ...(api.key === fetch.key ? { maxResponseBytes: longestFetchBytes } : {}),

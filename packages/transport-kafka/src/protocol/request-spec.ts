@@ -21,6 +21,8 @@ export interface RequestSpec<Q extends Fields, R extends Fields, T> {
   readonly keepsBytes?: boolean;
   /** Larger responses are rejected as malformed. Defaults to `maxFrameBytes`. */
   readonly maxResponseBytes?: number;
+  /** Called when a part of the response has arrived, which also starts the timeout again. */
+  readonly onProgress?: (() => void) | undefined;
 }
 
 /**

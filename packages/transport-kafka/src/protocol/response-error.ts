@@ -1,6 +1,5 @@
 import { ProtocolError, protocolErrorCodes, protocolErrorName } from '@sendonce/producer-core/transport';
 
-const rebootstrapRequired = 129;
 const retriableErrors = new Set<number>([
   protocolErrorCodes.LEADER_NOT_AVAILABLE,
   protocolErrorCodes.REQUEST_TIMED_OUT,
@@ -9,7 +8,7 @@ const retriableErrors = new Set<number>([
   protocolErrorCodes.COORDINATOR_NOT_AVAILABLE,
   protocolErrorCodes.NOT_COORDINATOR,
   protocolErrorCodes.NOT_CONTROLLER,
-  rebootstrapRequired,
+  protocolErrorCodes.REBOOTSTRAP_REQUIRED,
 ]);
 
 /** Builds the error for a response's top-level error code. */

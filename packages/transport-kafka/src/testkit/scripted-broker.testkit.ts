@@ -62,10 +62,10 @@ export function answerBytes<R extends Fields>(api: Api<Fields, R>, version: numb
 }
 
 /** ApiVersions 3: the requests that tests answer, all with these highest versions. */
-function versionsReply(produceVersion: number): Buffer {
+function versionsReply(produceVersion: number, metadataVersion: number): Buffer {
   const highest = new Map<Api, number>([
     [produce, produceVersion],
-    [metadata, 12],
+    [metadata, metadataVersion],
     [initProducerId, 4],
     [fetch, 12],
     [findCoordinator, 6],
@@ -88,9 +88,11 @@ export function metadataReply(...brokers: readonly { host: string; port: number 
 /** A TCP server that answers ApiVersions by itself and leaves everything else to the test. */
 export async function startScriptedBroker({
   produceVersion = 12,
+  metadataVersion = 12,
   tls,
 }: {
   produceVersion?: number;
+  metadataVersion?: number;
   tls?: TlsOptions | undefined;
 } = {}): Promise<ScriptedBroker> {
   const seen: SeenRequest[] = [];
@@ -110,7 +112,7 @@ export async function startScriptedBroker({
         socket.write(Buffer.concat([int32(body.length), body]));
       };
       if (apiKey === apiVersions.key) {
-        reply(versionsReply(produceVersion));
+        reply(versionsReply(produceVersion, metadataVersion));
         return;
       }
       const headerBytes = 10 + Math.max(0, frame.readInt16BE(8)) + 1;

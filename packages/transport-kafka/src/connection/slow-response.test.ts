@@ -1,0 +1,70 @@
+import { fetch } from '@sendonce/kafka-protocol';
+import { platformRuntime } from '@sendonce/producer-core/transport';
+import { expect, onTestFinished, test } from 'vitest';
+import { createKafkaTransport } from '../kafka-transport.ts';
+import { metadataReply, startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
+
+const timeoutMs = 60_000;
+const partBytes = 2_000;
+
+/** A fetch whose response the test sends in parts, on a clock that the test moves. */
+async function startFetch() {
+  const broker = await startScriptedBroker();
+  broker.onRequest = ({ apiKey, reply }) => apiKey === fetch.key || reply(metadataReply(broker));
+  let nowMs = 0;
+  const timers = new Map<object, { readonly atMs: number; readonly callback: () => void }>();
+  const transport = createKafkaTransport({
+    brokers: [`${broker.host}:${broker.port}`],
+    runtime: {
+      ...platformRuntime,
+      monotonicMs: () => nowMs,
+      schedule: (delayMs, callback) => {
+        const timer = {};
+        timers.set(timer, { atMs: nowMs + delayMs, callback });
+        return timer;
+      },
+      cancel: (timer) => void timers.delete(timer as object),
+    },
+  });
+  onTestFinished(async () => {
+    await transport.close();
+    await broker[Symbol.asyncDispose]();
+  });
+  await transport.connect();
+  let onProgress = (): void => {};
+  const response = transport.request(1, fetch, {}, { timeoutMs, connection: 'fetch', onProgress: () => onProgress() });
+  response.catch(() => {});
+  const { socket, correlationId } = await broker.request(1);
+  const responses = [{ topic: 'payments', partitions: [{ records: [Buffer.alloc(5 * partBytes - 200)] }] }];
+  const bytes = Buffer.concat(fetch.encodeResponse(12, correlationId, { responses }));
+  const sendPart = (index: number) =>
+    new Promise<void>((resolve) => {
+      onProgress = resolve;
+      socket.write(bytes.subarray(index * partBytes, (index + 1) * partBytes));
+    });
+  const pass = async (ms: number): Promise<void> => {
+    nowMs += ms;
+    // A deadline is checked after pending I/O.
+    for (let round = 0; round < 3; round++) {
+      for (const [timer, { atMs, callback }] of [...timers]) if (atMs <= nowMs && timers.delete(timer)) callback();
+      await new Promise((resolve) => setImmediate(resolve));
+    }
+  };
+  return { response, sendPart, pass };
+}
+
+test('a response that keeps arriving may take longer than the timeout', async () => {
+  const { response, sendPart, pass } = await startFetch();
+  for (let part = 0; part < 5; part++) {
+    await pass(timeoutMs - 1);
+    await sendPart(part);
+  }
+  expect((await response).body.responses).toHaveLength(1);
+});
+
+test('a response that stops arriving times out', async () => {
+  const { response, sendPart, pass } = await startFetch();
+  await sendPart(0);
+  await pass(timeoutMs);
+  await expect(response).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
+});

@@ -1,0 +1,44 @@
+import { fetch, metadata } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { expect, onTestFinished, test } from 'vitest';
+import { createKafkaTransport } from './kafka-transport.ts';
+import { answerBytes, type ScriptedBroker, startScriptedBroker } from './testkit/scripted-broker.testkit.ts';
+
+const rebootstrap = answerBytes(metadata, 13, { errorCode: protocolErrorCodes.REBOOTSTRAP_REQUIRED });
+const naming = ({ host, port }: ScriptedBroker) => answerBytes(metadata, 13, { brokers: [{ nodeId: 1, host, port }] });
+const options = { timeoutMs: 60_000, connection: 'fetch' };
+
+test.each(['metadata', 'request'])(
+  'REBOOTSTRAP_REQUIRED in %s() leaves the known brokers for the bootstrap list',
+  async (method) => {
+    await using old = await startScriptedBroker({ metadataVersion: 13 });
+    await using next = await startScriptedBroker({ metadataVersion: 13 });
+    let bootstrap = old;
+    old.onRequest = ({ apiKey, reply }) => {
+      if (apiKey === metadata.key) reply(bootstrap === old ? naming(old) : rebootstrap);
+    };
+    next.onRequest = ({ apiKey, reply }) => reply(apiKey === fetch.key ? answerBytes(fetch, 12, {}) : naming(next));
+    const transport = createKafkaTransport({ brokers: () => [`${bootstrap.host}:${bootstrap.port}`] });
+    onTestFinished(() => transport.close());
+    await transport.connect();
+    const pending = transport.request(1, fetch, {}, options).catch((error: unknown) => error);
+    await old.request(1);
+    bootstrap = next;
+    if (method === 'request') await transport.request(null, metadata, {}, options);
+    expect((await transport.metadata([])).brokers).toMatchObject([{ port: next.port }]);
+    expect(await pending).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe', retriable: true });
+    await transport.request(1, fetch, {}, options);
+    expect(next.seen.map(({ apiKey }) => apiKey)).toEqual([metadata.key, fetch.key]);
+  },
+);
+
+test('REBOOTSTRAP_REQUIRED from the bootstrap broker itself is a retriable error, not a loop', async () => {
+  await using broker = await startScriptedBroker({ metadataVersion: 13 });
+  broker.onRequest = ({ reply }) => reply(rebootstrap);
+  const transport = createKafkaTransport({ brokers: [`${broker.host}:${broker.port}`] });
+  onTestFinished(() => transport.close());
+  await expect(transport.metadata([])).rejects.toMatchObject({ errorCode: 129, retriable: true });
+  expect(broker.seen).toHaveLength(2);
+  broker.onRequest = ({ reply }) => reply(naming(broker));
+  expect((await transport.metadata([])).brokers).toHaveLength(1);
+});
