@@ -75,7 +75,7 @@ export class MemoryCluster {
       transactions,
       codecs: this.#codecs,
       events: this.#eventLog,
-      runtime,
+      settings,
     };
     for (let brokerId = 1; brokerId <= settings.brokers; brokerId++) {
       const broker = new Broker(brokerId, surroundings);

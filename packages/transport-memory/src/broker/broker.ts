@@ -3,12 +3,12 @@ import {
   type PartitionResult,
   type ProducerIdentity,
   protocolErrorCodes,
-  type Runtime,
 } from '@sendonce/producer-core/transport';
 import type { Codecs } from '../config/codecs.ts';
 import type { EventLog } from '../config/events.ts';
 import type { FaultPlan, InjectedError } from '../config/fault-plan.ts';
 import { isInternal } from '../config/internal-topics.ts';
+import type { ClusterSettings } from '../config/options.ts';
 import type { GroupCoordinator } from '../group/coordinator.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';
 import { handleGroupRequests } from '../group/handle-requests.ts';
@@ -21,6 +21,7 @@ import type { TransactionCoordinators } from '../transaction/coordinators.ts';
 import { handleTransactionRequest } from '../transaction/handle-request.ts';
 import { describeProducers, writeMarkers } from '../transaction/partition-requests.ts';
 import { BrokerSocket, type Envelope, type SocketBroker, type SocketClient } from './broker-socket.ts';
+import { FetchHandler } from './fetch-handler.ts';
 import { findOffset, WaitingFetches } from './fetching.ts';
 import { findEpochEnd } from './leader-epochs.ts';
 import { electLeader, movePartition, movingPartitions } from './placement-requests.ts';
@@ -38,7 +39,7 @@ export interface BrokerSurroundings {
   readonly transactions: TransactionCoordinators;
   readonly codecs: Codecs;
   readonly events: EventLog;
-  readonly runtime: Runtime;
+  readonly settings: ClusterSettings;
 }
 
 /** One broker: a process that can be killed, paused and restarted, with its connections and request handlers. */
@@ -46,6 +47,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   readonly brokerId: number;
   readonly events: EventLog;
   readonly codecs: Codecs;
+  readonly fetchHandler: FetchHandler;
   readonly #controller: Controller;
   readonly #producerIds: ProducerIdAllocator;
   readonly #sockets = new Set<BrokerSocket>();
@@ -64,8 +66,10 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   #life = 0;
 
   constructor(brokerId: number, surroundings: BrokerSurroundings) {
-    const { controller, groups, transactions, codecs, events, runtime } = surroundings;
-    this.#fetches = new WaitingFetches(brokerId, this.#findPartition, runtime);
+    const { controller, groups, transactions, codecs, events, settings } = surroundings;
+    const { runtime } = settings;
+    this.fetchHandler = new FetchHandler(settings);
+    this.#fetches = new WaitingFetches(brokerId, controller, runtime);
     this.#groups = groups;
     this.brokerId = brokerId;
     this.codecs = codecs;
@@ -155,6 +159,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
     this.#state = 'killed';
     this.#life++;
     this.#fetches.die();
+    this.fetchHandler.die();
     this.#postponed = [];
     this.#transactionCoordinator.die();
     this.#groupCoordinator.die();
@@ -203,7 +208,16 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   // ---- requests
 
   /** Processes one request. `done` is called once, unless the broker dies first. */
-  handle({ request, plan }: Envelope, done: (reply: ClusterReply) => void): void {
+  handle(envelope: Envelope, done: (reply: ClusterReply) => void): void {
+    if (envelope.request.api !== 'fetch') {
+      this.#handle(envelope, done);
+      return;
+    }
+    const { read, complete } = this.fetchHandler.begin(envelope.request.fetch);
+    this.#handle({ ...envelope, request: { api: 'fetch', fetch: read } }, (reply) => done(complete(reply)));
+  }
+
+  #handle({ request, plan }: Envelope, done: (reply: ClusterReply) => void): void {
     if (plan?.kill === 'before') {
       this.kill();
       return;

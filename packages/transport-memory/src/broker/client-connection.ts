@@ -151,10 +151,11 @@ export class ClientConnection implements SocketClient {
   #writeOne(pending: Pending): void {
     const { correlationId, request } = pending;
     const { latency, runtime, planFaults, silentEnds, events } = this.#options;
+    const described = this.#broker.fetchHandler.describe(request);
     if (events.hasListener('request-sent'))
-      events.emit({ type: 'request-sent', ...requestFields(this.brokerId, request) });
+      events.emit({ type: 'request-sent', ...requestFields(this.brokerId, described) });
     else events.count('request-sent');
-    const plan = planFaults(this.brokerId, request);
+    const plan = planFaults(this.brokerId, described);
     pending.isWritten = true;
     if (silentEnds === 'when-written') this.#settleSilent(correlationId, request);
     const delayMs = drawDelayMs(latency, runtime);

@@ -2,9 +2,17 @@ import { decodeRecords } from '@sendonce/producer-core/record-batch';
 import { protocolErrorCodes, type Runtime, type TimerHandle } from '@sendonce/producer-core/transport';
 import type { Codecs } from '../config/codecs.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
+import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { PartitionMember } from '../replication/partition-member.ts';
-import type { FetchedPartition, FetchRequest, FoundOffset, OffsetQuery, PartitionName } from './requests.ts';
+import type {
+  FetchedPartition,
+  FetchRequest,
+  FetchTarget,
+  FoundOffset,
+  OffsetQuery,
+  PartitionName,
+} from './requests.ts';
 
 const {
   FENCED_LEADER_EPOCH,
@@ -38,44 +46,63 @@ export function leaderFor(
 /** Errors that include the current leader (KIP-951). */
 const errorsAboutLeader: readonly number[] = [NOT_LEADER_OR_FOLLOWER, FENCED_LEADER_EPOCH];
 
+/** What fetches need of the cluster. */
+export type FetchedCluster = Pick<Controller, 'partition' | 'isOtherTopic' | 'rackOf'>;
+
+export function failedFetch({ topic, topicId, partition }: FetchTarget, errorCode: number): FetchedPartition {
+  const offsets = { highWatermark: -1, lastStableOffset: -1, logStartOffset: -1 };
+  return { topic, topicId, partition, errorCode, ...offsets, aborted: [], batches: [] };
+}
+
+/** An in-sync follower in the client's rack that has the offset, unless the leader is in that rack (KIP-392). */
+function preferredReplica(
+  cluster: FetchedCluster,
+  partition: Partition,
+  leader: PartitionMember,
+  rackId: string,
+  fetchOffset: number,
+): number | undefined {
+  if (cluster.rackOf(leader.brokerId) === rackId) return undefined;
+  return leader.view.isr.find((brokerId) => {
+    const log = cluster.rackOf(brokerId) === rackId ? partition.member(brokerId)?.replica.log : undefined;
+    return log !== undefined && log.logStartOffset <= fetchOffset && fetchOffset <= log.logEndOffset;
+  });
+}
+
 /**
  * Reads whole batches below the high watermark. The first is returned whatever its size, so that consumers make
- * progress.
+ * progress. Followers serve only clients that name a rack.
  */
 function readNow(
   brokerId: number,
-  find: FindPartition,
-  { partitions, maxBytes, isReadCommitted }: FetchRequest,
+  cluster: FetchedCluster,
+  { partitions, maxBytes, isReadCommitted, rackId }: FetchRequest,
 ): { readonly found: FetchedPartition[]; readonly bytes: number } {
   let bytes = 0;
   const found = partitions.map((requested): FetchedPartition => {
-    const { topic, partition, currentLeaderEpoch, fetchOffset, maxBytes: partitionMaxBytes } = requested;
-    const known = find(topic, partition);
-    const member = leaderFor(brokerId, known, currentLeaderEpoch);
-    const nothing = {
-      topic,
-      partition,
-      highWatermark: -1,
-      lastStableOffset: -1,
-      logStartOffset: -1,
-      aborted: [],
-      batches: [],
-    };
+    const { topic, topicId, partition, currentLeaderEpoch, fetchOffset, maxBytes: partitionMaxBytes } = requested;
+    // A session may outlive its topic, and another may have taken the name.
+    const isDeleted = cluster.isOtherTopic(topic, topicId);
+    const known = isDeleted ? undefined : cluster.partition(topic, partition);
+    const leader = leaderFor(brokerId, known, currentLeaderEpoch);
+    const member = leader === NOT_LEADER_OR_FOLLOWER && rackId !== '' ? (known?.member(brokerId) ?? leader) : leader;
     if (typeof member === 'number') {
       const currentLeader = errorsAboutLeader.includes(member)
         ? known?.leaderKnownTo(known.member(brokerId))
         : undefined;
-      return { ...nothing, errorCode: member, currentLeader };
+      return { ...failedFetch(requested, member), currentLeader };
     }
     const { log, highWatermark, lastStableOffset } = member.replica;
     const { logStartOffset } = log;
     const end = isReadCommitted ? lastStableOffset : highWatermark;
     if (fetchOffset < logStartOffset || fetchOffset > log.logEndOffset)
-      return { ...nothing, errorCode: OFFSET_OUT_OF_RANGE };
+      return failedFetch(requested, OFFSET_OUT_OF_RANGE);
+    const preferredReadReplica =
+      member === leader && rackId !== '' ? preferredReplica(cluster, known!, member, rackId, fetchOffset) : undefined;
     const batches: Uint8Array[] = [];
     let readTo = fetchOffset;
     let left = Math.min(partitionMaxBytes, maxBytes - bytes);
-    for (const batch of fetchOffset < end ? log.batchesFrom(fetchOffset) : []) {
+    for (const batch of fetchOffset < end && preferredReadReplica === undefined ? log.batchesFrom(fetchOffset) : []) {
       if (batch.nextOffset > end || (batch.sizeBytes > left && bytes > 0)) break;
       batches.push(batch.bytes);
       bytes += batch.sizeBytes;
@@ -83,7 +110,18 @@ function readNow(
       readTo = batch.nextOffset;
     }
     const aborted = isReadCommitted ? member.replica.abortedBetween(fetchOffset, readTo) : [];
-    return { topic, partition, errorCode: NONE, highWatermark, lastStableOffset, logStartOffset, aborted, batches };
+    return {
+      topic,
+      topicId,
+      partition,
+      errorCode: NONE,
+      preferredReadReplica,
+      highWatermark,
+      lastStableOffset,
+      logStartOffset,
+      aborted,
+      batches,
+    };
   });
   return { found, bytes };
 }
@@ -91,7 +129,7 @@ function readNow(
 /** A broker's delayed fetches (Kafka's fetch purgatory). */
 export class WaitingFetches {
   readonly #brokerId: number;
-  readonly #find: FindPartition;
+  readonly #cluster: FetchedCluster;
   readonly #runtime: Runtime;
   readonly #waiting = new Set<{
     readonly look: () => void;
@@ -99,9 +137,9 @@ export class WaitingFetches {
     readonly waitNoLonger: () => void;
   }>();
 
-  constructor(brokerId: number, find: FindPartition, runtime: Runtime) {
+  constructor(brokerId: number, cluster: FetchedCluster, runtime: Runtime) {
     this.#brokerId = brokerId;
-    this.#find = find;
+    this.#cluster = cluster;
     this.#runtime = runtime;
   }
 
@@ -110,8 +148,10 @@ export class WaitingFetches {
     // A flag rather than the clock: platform timers can fire slightly early.
     let isOver = request.maxWaitMs === 0;
     const isAnswered = (): boolean => {
-      const { found, bytes } = readNow(this.#brokerId, this.#find, request);
-      if (bytes < request.minBytes && !isOver && found.every(({ errorCode }) => errorCode === NONE)) return false;
+      const { found, bytes } = readNow(this.#brokerId, this.#cluster, request);
+      const mayWait =
+        found.length > 0 && found.every((each) => each.errorCode === NONE && each.preferredReadReplica === undefined);
+      if (bytes < request.minBytes && !isOver && mayWait) return false;
       stop();
       done(found);
       return true;
@@ -135,7 +175,7 @@ export class WaitingFetches {
     if (isAnswered()) return;
     this.#waiting.add(waiting);
     timer = scheduleQuietly(this.#runtime, request.maxWaitMs, waitNoLonger);
-    unwatch = request.partitions.map(({ topic, partition }) => this.#find(topic, partition)!.watch(look));
+    unwatch = request.partitions.map(({ topic, partition }) => this.#cluster.partition(topic, partition)!.watch(look));
   }
 
   /** Rechecks the delayed fetches after a resume. */

@@ -50,7 +50,27 @@ export interface FetchRequest {
   readonly maxBytes: number;
   /** Whether the response stops at the last stable offset. */
   readonly isReadCommitted: boolean;
-  readonly partitions: readonly (PartitionInTerm & { readonly fetchOffset: number; readonly maxBytes: number })[];
+  /** In an incremental request, only those that are new to the session or have changed. */
+  readonly partitions: readonly FetchPartition[];
+  readonly session: {
+    readonly id: number;
+    readonly epoch: number;
+    readonly usesTopicIds: boolean;
+    readonly forgotten: readonly FetchTarget[];
+  };
+  /** The client's rack; empty if it has none. */
+  readonly rackId: string;
+  readonly clientId: string;
+}
+
+export interface FetchTarget extends PartitionName {
+  /** Set if the request names topics by ID. */
+  readonly topicId: string | undefined;
+}
+
+export interface FetchPartition extends FetchTarget, PartitionInTerm {
+  readonly fetchOffset: number;
+  readonly maxBytes: number;
 }
 
 /** A partition with the client's view of its leader epoch. */
@@ -59,10 +79,12 @@ export interface PartitionInTerm extends PartitionName {
   readonly currentLeaderEpoch: number;
 }
 
-export interface FetchedPartition extends PartitionName {
+export interface FetchedPartition extends FetchTarget {
   readonly errorCode: number;
   /** The leader known to the broker, if the client's is stale. */
   readonly currentLeader?: PartitionResult['currentLeader'];
+  /** The follower from which the client should fetch instead (KIP-392). */
+  readonly preferredReadReplica?: number | undefined;
   readonly highWatermark: number;
   readonly lastStableOffset: number;
   readonly logStartOffset: number;
@@ -180,7 +202,12 @@ export type ClusterReply =
   | { readonly api: 'initProducerId'; readonly identity: ProducerIdentity }
   | { readonly api: 'metadata'; readonly metadata: ClusterMetadata }
   | OfConnection
-  | { readonly api: 'fetch'; readonly partitions: readonly FetchedPartition[] }
+  | {
+      readonly api: 'fetch';
+      readonly partitions: readonly FetchedPartition[];
+      readonly sessionId?: number;
+      readonly throttleMs?: number;
+    }
   | { readonly api: 'listOffsets'; readonly partitions: readonly FoundOffset[] }
   | { readonly api: 'offsetForLeaderEpoch'; readonly partitions: readonly FoundEpochEnd[] }
   | { readonly api: 'createTopics'; readonly topics: readonly NewTopicResult[] }

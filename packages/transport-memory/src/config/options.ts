@@ -12,6 +12,7 @@ import {
   type Resolved,
   readOptions,
   runtime as readRuntime,
+  text,
   wholeNumber,
   withDefault,
 } from '@sendonce/producer-core/option-reader';
@@ -198,6 +199,22 @@ export interface MemoryClusterOptions {
    */
   readonly sessionTimeoutMs?: number | undefined;
   /**
+   * The rack of each broker, starting with broker 1 (`broker.rack`). A leader sends a consumer that names its rack to an
+   * in-sync follower there (KIP-392).
+   * @defaultValue `[]`
+   */
+  readonly racks?: readonly string[] | undefined;
+  /**
+   * Bytes per second that each client ID may fetch from each broker before it is throttled (`consumer_byte_rate`).
+   * @defaultValue `Infinity`
+   */
+  readonly consumerByteRate?: number | undefined;
+  /**
+   * Fetch sessions that each broker keeps (`max.incremental.fetch.session.cache.slots`). With 0 it grants none.
+   * @defaultValue `1000`
+   */
+  readonly fetchSessionSlots?: number | undefined;
+  /**
    * Codecs for compressed batches. For a deterministic run, pass the result of `loadAvailableCodecs()`: lazy loading
    * takes real time.
    * @defaultValue each codec is loaded on first use
@@ -231,6 +248,9 @@ export interface ClusterSettings {
   readonly metadataDelay: DelayRange;
   readonly electionDelayMs: number;
   readonly sessionTimeoutMs: number;
+  readonly racks: readonly string[];
+  readonly consumerByteRate: number;
+  readonly fetchSessionSlots: number;
   readonly codecs: readonly CompressionCodec[];
 }
 
@@ -275,6 +295,9 @@ export function readClusterOptions(given: unknown): ClusterSettings {
       metadataDelayMs: delay(0),
       electionDelayMs: wholeNumber(0),
       sessionTimeoutMs: wholeNumber(9_000),
+      racks: readRacks,
+      consumerByteRate: limit(Number.POSITIVE_INFINITY, { min: 1 }),
+      fetchSessionSlots: wholeNumber(1000),
       codecs: readCodecs,
     });
   const settings = {
@@ -326,6 +349,8 @@ export const readTransactionVersion: FieldReader<1 | 2> = (given = 2, field) => 
   const version = numberFromText(given);
   return version === 1 || version === 2 ? version : fail(field, '1 or 2', given);
 };
+
+const readRacks: FieldReader<readonly string[]> = (given = [], field) => arrayOf('rack names', text)(given, field);
 
 const readCodecs: FieldReader<readonly CompressionCodec[]> = (given = [], field) =>
   arrayOf('codecs', codec)(given, field);

@@ -393,6 +393,10 @@ export class Controller {
     return { host, port: firstPort + brokerId - 1 };
   }
 
+  rackOf(brokerId: number): string | null {
+    return this.#settings.racks[brokerId - 1] ?? null;
+  }
+
   metadata(topics: readonly string[]): ClusterMetadata {
     const brokers = [...this.#brokers.keys()]
       .filter((brokerId) => this.isAvailable(brokerId))

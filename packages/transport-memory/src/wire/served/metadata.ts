@@ -29,7 +29,11 @@ export const servedMetadata = serve({
     const { brokers, topics } = reply.metadata;
     return {
       clusterId: 'memory',
-      brokers: brokers.map(({ brokerId }) => ({ nodeId: brokerId, ...addressOf(brokerId) })),
+      brokers: brokers.map(({ brokerId }) => ({
+        nodeId: brokerId,
+        ...addressOf(brokerId),
+        rack: controller.rackOf(brokerId),
+      })),
       controllerId: brokers[0]?.brokerId ?? noBroker,
       topics: topics.map(({ topic, topicId, errorCode, partitions }, index) => {
         const requestedId = requested?.[index]?.topicId ?? zeroUuid;
