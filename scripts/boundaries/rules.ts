@@ -37,10 +37,10 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
 
   '@sendonce/nestjs': { imports: [] },
 
-  '@sendonce/outbox': { imports: [] },
+  '@sendonce/outbox': { imports: ['@sendonce/producer-core', ...contract] },
 
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.
-  '@sendonce/test-services': { imports: ['kafkajs', 'ioredis', 'pg'] },
+  '@sendonce/test-services': { imports: ['kafkajs', 'ioredis', 'pg', '@prisma/adapter-pg'] },
   // Producer and memory broker under random faults. Private: nobody installs it.
   '@sendonce/simulation': {
     imports: [
@@ -67,6 +67,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@sendonce/consumer-dedup',
       '@sendonce/consumer-dedup/*',
       '@sendonce/otel',
+      '@sendonce/outbox',
       '@sendonce/explainer/*',
       '@sendonce/simulation/audit',
       '@sendonce/test-services',

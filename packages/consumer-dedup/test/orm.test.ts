@@ -1,6 +1,7 @@
 import { PGlite, type Transaction } from '@electric-sql/pglite';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { type GeneratedPrisma, generatePrismaClient, type Prisma } from '@sendonce/test-services/prisma';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { pgTable, text } from 'drizzle-orm/pg-core';
 import { drizzle as drizzlePglite } from 'drizzle-orm/pglite';
@@ -18,7 +19,6 @@ import {
 } from '../src/postgres/index.ts';
 import { latch } from '../src/testing/latch.ts';
 import { book, committed, createLegs, type Ledger, nothing } from './inner-transactions.testkit.ts';
-import { type GeneratedPrisma, generatePrismaClient, type Prisma } from './prisma-client.testkit.ts';
 
 interface Leg {
   run: string;

@@ -25,7 +25,7 @@ export {
 } from './reader.ts';
 export { RecordBatchError, type RecordBatchErrorCode } from './record-batch-error.ts';
 export type { DecodedRecord, RecordFields } from './record-cursor.ts';
-export { encodedRecordSize } from './record-size.ts';
+export { encodedRecordSize, type HeaderPairs, headerPairs } from './record-size.ts';
 export { lastSequence, sequenceAfter } from './sequence.ts';
 export { splitBatch } from './split.ts';
 export { type AppendOutcome, RecordBatchWriter } from './writer.ts';

@@ -3,6 +3,8 @@
 export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 export { afterMicrotasks, type OutsideCallers, outsideCallers } from '#platform';
 export { ConfigError, ProtocolError, SendonceError, TransportError, type TransportErrorKind } from '../errors.ts';
+export { withIdempotencyKey } from '../idempotency-key.ts';
+export { checkRecord } from '../record.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from '../runtime.ts';
 export { scheduleLastCall } from '../time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
