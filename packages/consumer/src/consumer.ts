@@ -1,6 +1,7 @@
 import { outsideCallers, type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect } from './connect.ts';
+import { missingTopicWarnings } from './failure/missing-topics.ts';
 import { Fetcher } from './fetch/fetcher.ts';
 import { ChoosingMember } from './group/choosing-member.ts';
 import { ClassicMember } from './group/classic-member.ts';
@@ -371,6 +372,9 @@ export async function createConsumer<Claim, BatchClaim, Transaction extends Offs
   // Otherwise every handler would inherit the caller's async context, such as a start-up span or the request that created the consumer.
   return await outsideCallers(async () => {
     await connect(transport, waitForBrokersMs, runtime, observer);
+    void missingTopicWarnings(transport, resolved.onFailure).then((warnings) => {
+      for (const warning of warnings) observer.warn(warning, 'SENDONCE_MISSING_TOPIC');
+    });
     return new Consumer(withMarks(withCopies(resolved)));
   });
 }

@@ -1,5 +1,6 @@
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
 export { type DelayThenParkOptions, delayThenPark } from './failure/delay-then-park.ts';
+export type { RedactOptions, Redactor } from './failure/reason.ts';
 export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-park.ts';
 export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth } from './health.ts';
 export { combineConsumerHooks } from './hooks/combine-hooks.ts';

@@ -70,9 +70,13 @@ export function originalTopicReader(
   };
 }
 
+/** `@sendonce/consumer` writes these after the sender's own headers, which may have the same names. */
+const appendedHeaders = ['delayed-topic', 'parked-topic'];
+
 function named(original: OriginalTopic, message: ConsumedMessage, topic: string | null): string {
   if (typeof original === 'string') return original;
-  const [name, ...others] = headerValues(message.headers, original.header);
+  const values = headerValues(message.headers, original.header);
+  const [name, ...others] = appendedHeaders.includes(original.header) ? values.slice(-1) : values;
   if (name === undefined || name === null || name.length === 0 || others.length > 0) {
     throw new KeyError(
       `the message is in ${topic}, but its header ${JSON.stringify(original.header)} does not name exactly one original topic`,

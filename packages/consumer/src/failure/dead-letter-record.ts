@@ -2,21 +2,30 @@ import type { LogPosition } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { MovedRecord, ParkingProducer } from '../model/moved-record.ts';
-import { fieldOf, namedMessageOf } from '../model/thrown.ts';
+import type { MovedRecord } from '../model/moved-record.ts';
+import { fieldOf } from '../model/thrown.ts';
 import { positionsAfter, positionsAgain, positionsBack, positionsHeader, positionsKept } from './earlier-positions.ts';
+import {
+  type Headers,
+  hasProvenance,
+  notReturned,
+  type Provenance,
+  returnedTimes,
+  withoutLast,
+  withoutProvenance,
+  withProvenance,
+} from './own-headers.ts';
+import { joinedReasons } from './reason.ts';
 
 /**
  * Prefixes of the provenance headers in dead-letter and retry topics. They differ because a message
  * consumed from a dead-letter topic can itself go to a retry topic, and must then name both
  * origins: its deduplication key is scoped to the topic it was read from.
  */
-const parkedPrefix = 'parked-';
+export const parkedPrefix = 'parked-';
 export const delayedPrefix = 'delayed-';
 /** Long enough to identify the error. */
 const errorTextMax = 1_000;
-/** Counts a message's redrives. It is kept when the message is dead-lettered again. */
-const returnedTimes = 'returned-times';
 
 export interface Origin {
   readonly topic: string;
@@ -39,45 +48,61 @@ export function firstPlaceOf(message: ConsumerMessage, delays: readonly DelayTop
   if (!delays.some(({ topic }) => topic === message.topic)) return message;
   const origin = originIn(message, delayedPrefix);
   const offset = numberIn(message, `${delayedPrefix}offset`);
-  const timestamp = numberIn(message, `${delayedPrefix}timestamp`);
-  if (origin === null || offset === null || timestamp === null) return message;
+  if (origin === null || offset === null) return message;
+  // Shortened headers have no timestamp.
+  const timestamp = numberIn(message, `${delayedPrefix}timestamp`) ?? message.timestamp;
   return { ...origin, offset: BigInt(offset), timestamp };
 }
 
 /**
- * Writes a failed message to `topic`. Resolves once it is acknowledged, or committed if
- * transactions are used.
+ * The message with added headers for its origin and its error, and then with ever shorter ones. The last has only what a redrive or a retry
+ * topic's consumer needs.
  */
-export async function moveTo(topic: string, failure: Failure, producer: ParkingProducer): Promise<void> {
-  const record = movedRecord(topic, failure);
-  if (failure.move === undefined) await producer.send(record);
-  else await failure.move(record);
-}
-
-/** The message with added headers for its origin and its error. */
-function movedRecord(topic: string, failure: Failure): MovedRecord {
+export function movedRecords(topic: string, failure: Failure, reasons: readonly string[]): MovedRecord[] {
   const { message, error, attempt, groupId, delays } = failure;
   const from = firstPlaceOf(message, delays);
   const code = fieldOf(error, 'code');
   const isDelayed = delays.some((delay) => delay.topic === topic);
-  const prefix = isDelayed ? delayedPrefix : parkedPrefix;
-  const provenance: (readonly [name: string, value: string])[] = [
-    ['topic', from.topic],
-    ['partition', String(from.partition)],
-    ['offset', String(from.offset)],
-    ['timestamp', String(from.timestamp)],
-    ['group', groupId],
-    ['attempts', String(attempt)],
-    ['error', namedMessageOf(error).slice(0, errorTextMax)],
-  ];
-  if (typeof code === 'string') provenance.push(['error-code', code]);
-  const own = message.headers.filter(
-    ([name]) =>
-      name !== positionsHeader && !name.startsWith(delayedPrefix) && (isDelayed || !name.startsWith(parkedPrefix)),
-  );
+  const least: Provenance = {
+    topic: from.topic,
+    partition: String(from.partition),
+    offset: String(from.offset),
+    group: isDelayed ? groupId : undefined,
+  };
+  const full: Provenance = {
+    ...least,
+    timestamp: String(from.timestamp),
+    group: groupId,
+    attempts: String(attempt),
+    error: joinedReasons(reasons, errorTextMax),
+    'error-code': typeof code === 'string' ? code.slice(0, errorTextMax) : undefined,
+  };
+  const own = headersToKeep(message, from !== message, isDelayed);
   const positions = from === message ? positionsAfter(message, failure.topicId) : positionsKept(message);
-  const headers = [...own, ...positions, ...provenance.map(([name, value]) => [`${prefix}${name}`, value] as const)];
-  return { topic, key: message.key, value: message.value, headers };
+  const recordWith = (added: Headers, provenance: Provenance): MovedRecord => ({
+    topic,
+    key: message.key,
+    value: message.value,
+    headers: withProvenance([...own, ...added], isDelayed ? delayedPrefix : parkedPrefix, provenance),
+  });
+  return [
+    recordWith(positions, full),
+    recordWith(positions, { ...full, error: joinedReasons(reasons, 100) }),
+    recordWith([], { ...least, error: joinedReasons(reasons, 100), 'error-code': full['error-code'] }),
+    recordWith([], { ...least, error: joinedReasons(reasons.slice(-1), 30) }),
+    recordWith([], least),
+  ];
+}
+
+/** Leaves out the headers that this move replaces. */
+function headersToKeep(message: ConsumerMessage, isFromRetryTopic: boolean, isToRetryTopic: boolean): Headers {
+  let kept: Headers = message.headers.filter(([name]) => name !== positionsHeader);
+  if (isFromRetryTopic || hasProvenance(message, delayedPrefix)) kept = withoutProvenance(kept, delayedPrefix);
+  if (!isToRetryTopic && hasProvenance(message, parkedPrefix)) kept = withoutProvenance(kept, parkedPrefix);
+  const has = (name: string): boolean => message.headers.get(name) !== undefined;
+  // A redrive adds the positions with its count.
+  const isSendersCount = has(returnedTimes) && !has(positionsHeader) && !has(notReturned) && !isFromRetryTopic;
+  return isSendersCount ? [...kept, [notReturned, null]] : kept;
 }
 
 /** The origin of a dead-lettered message; `null` if its headers do not name one. */
@@ -126,17 +151,16 @@ export function recordBack(message: ConsumerMessage, origin: Origin, { partition
     origin.topic,
     positionIn(message, parkedPrefix, () => topicId),
   );
-  const times = Number(headers.get(returnedTimes)?.toString() ?? 0);
-  const own = headers.filter(
-    ([name]) => !name.startsWith(parkedPrefix) && name !== returnedTimes && name !== positionsHeader,
-  );
+  const times = headers.get(notReturned) === undefined ? numberIn(message, returnedTimes) : null;
+  const kept = withoutProvenance(headers, parkedPrefix).filter(([name]) => name !== positionsHeader);
+  const own = withoutLast(kept, times === null ? notReturned : returnedTimes);
   return {
     topic: origin.topic,
     // A recreated topic may have fewer partitions.
     partition: origin.partition < partitions ? origin.partition : undefined,
     key,
     value,
-    headers: [...own, ...positions, [returnedTimes, String(Number.isSafeInteger(times) ? times + 1 : 1)]],
+    headers: [...own, ...positions, [returnedTimes, String((times ?? 0) + 1)]],
   };
 }
 

@@ -1,12 +1,19 @@
-import { type FieldReaders, readOptions, text, withMethods } from '@sendonce/producer-core/option-reader';
+import {
+  type FieldReaders,
+  type Resolved,
+  readOptions,
+  text,
+  withMethods,
+} from '@sendonce/producer-core/option-reader';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import { type DelayTopic, delayTopics } from '../model/delay-topic.ts';
 import type { FailurePolicy } from '../model/failure-policy.ts';
 import type { ParkingProducer } from '../model/moved-record.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
-import { moveTo } from './dead-letter-record.ts';
+import { moveTo } from './move.ts';
+import { type RedactOptions, redactor } from './reason.ts';
 
-export interface DelayThenParkOptions {
+export interface DelayThenParkOptions extends RedactOptions {
   /**
    * The retry topics for a message's first failure, its second, and so on: `[{ topic:
    * 'payments.retry-10s', afterMs: 10_000 }]`. They must exist, retain messages for longer than
@@ -22,7 +29,7 @@ export interface DelayThenParkOptions {
   readonly topic: string;
 }
 
-const readers: FieldReaders<DelayThenParkOptions> = {
+const readers: FieldReaders<Resolved<DelayThenParkOptions>> = {
   delays: (given, field) => {
     const delays = delayTopics(given, field);
     if (delays.length > 0) return delays;
@@ -30,6 +37,7 @@ const readers: FieldReaders<DelayThenParkOptions> = {
   },
   producer: withMethods('send'),
   topic: text,
+  redact: redactor,
 };
 
 /**
@@ -40,7 +48,7 @@ const readers: FieldReaders<DelayThenParkOptions> = {
  * @throws {ConfigError} for invalid options.
  */
 export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
-  const { delays, producer, topic } = readOptions('delayThenPark', options, readers);
+  const { delays, producer, topic, redact } = readOptions('delayThenPark', options, readers);
   if (delays.some((delay) => delay.topic === topic)) {
     throw new ConfigError(
       `Options topic and delays both name "${topic}", so dead-lettered messages would be retried. Use a separate dead-letter topic.`,
@@ -55,8 +63,8 @@ export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
         ['onFailure'],
       );
     }
-    await moveTo(delay?.topic ?? topic, failure, producer);
+    await moveTo(delay?.topic ?? topic, failure, producer, redact);
     return delay === undefined ? { outcome: 'parked' } : { outcome: 'delayed', afterMs: delay.afterMs };
   };
-  return Object.assign(policy, { delays });
+  return Object.assign(policy, { delays, deadLetterTopic: topic });
 }

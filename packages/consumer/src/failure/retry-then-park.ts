@@ -11,9 +11,10 @@ import type { FailurePolicy, RetryBackoff } from '../model/failure-policy.ts';
 import type { ParkingProducer } from '../model/moved-record.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { retryBackoff } from '../time/backoff.ts';
-import { moveTo } from './dead-letter-record.ts';
+import { moveTo } from './move.ts';
+import { type RedactOptions, redactor } from './reason.ts';
 
-export interface RetryThenParkOptions extends RetryBackoff {
+export interface RetryThenParkOptions extends RetryBackoff, RedactOptions {
   /**
    * Attempts before a message is dead-lettered. With the default backoff, 10 attempts take 50 s,
    * which outlasts a restart of a dependency.
@@ -35,6 +36,7 @@ const readers: FieldReaders<Resolved<RetryThenParkOptions>> = {
   retryBackoffMaxMs: duration(retryBackoff.longestMs),
   producer: withMethods('send'),
   topic: text,
+  redact: redactor,
 };
 
 /**
@@ -45,11 +47,12 @@ const readers: FieldReaders<Resolved<RetryThenParkOptions>> = {
  * @throws {ConfigError} for invalid options.
  */
 export function retryThenPark(options: RetryThenParkOptions): FailurePolicy {
-  const { attempts, producer, topic, ...backoff } = readOptions('retryThenPark', options, readers);
-  return async (failure) => {
+  const { attempts, producer, topic, redact, ...backoff } = readOptions('retryThenPark', options, readers);
+  const policy: FailurePolicy = async (failure) => {
     if (failure.attempt < attempts && !(failure.error instanceof UnprocessableError))
       return { outcome: 'retry', ...backoff };
-    await moveTo(topic, failure, producer);
+    await moveTo(topic, failure, producer, redact);
     return { outcome: 'parked' };
   };
+  return Object.assign(policy, { deadLetterTopic: topic });
 }

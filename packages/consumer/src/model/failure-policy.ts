@@ -70,6 +70,8 @@ export interface FailurePolicy {
    * handles each message when it is due.
    */
   readonly delays?: readonly DelayTopic[] | undefined;
+  /** The dead-letter topic that it writes to. The consumer warns at its start if that does not exist. */
+  readonly deadLetterTopic?: string | undefined;
 }
 
 /**

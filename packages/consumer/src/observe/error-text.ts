@@ -1,9 +1,10 @@
 import { inOneLine } from '@sendonce/producer-core/transport';
-import { messageOf } from '../model/thrown.ts';
+import { causesOf, messageOf } from '../model/thrown.ts';
 
 const reasonMax = 500;
 
 /** An error's message, shortened to one line: a handler's error may quote a whole record. */
 export function textOf(error: unknown): string {
-  return inOneLine(messageOf(error), reasonMax);
+  // An AggregateError often has no message of its own.
+  return inOneLine(messageOf(error) || causesOf(error).map(messageOf).join('; '), reasonMax);
 }

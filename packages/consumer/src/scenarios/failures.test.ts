@@ -183,7 +183,7 @@ test.each(['missing', 'refusing'])(
       const reason = expect.stringContaining('failed (no such account) and is not dead-lettered yet');
       expect(consumer.health()).toMatchObject({ canHandle: false, reason, partitions: [{ state: 'blocked' }] });
       expect(group.eventsOf('trouble')).toMatchObject([{ place: 'partition payments-0', reason }]);
-      expect(group.warnings).toEqual([reason]);
+      expect(group.warnings.filter((line) => !line.startsWith('The dead-letter topic'))).toEqual([reason]);
       await group.pause(100_000);
       expect(group.warnings.join()).not.toContain('handler');
       if (trouble === 'missing') group.cluster.createTopic('payments.failed', {});

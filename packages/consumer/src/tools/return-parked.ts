@@ -9,15 +9,11 @@ import {
   withDefault,
   withMethods,
 } from '@sendonce/producer-core/option-reader';
-import {
-  ConfigError,
-  type ProtocolTransport,
-  protocolErrorCodes,
-  SendonceError,
-} from '@sendonce/producer-core/transport';
+import { ConfigError, type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
+import { missingTopicCodes } from '../failure/missing-topics.ts';
 import type { Failure, Verdict } from '../model/failure-policy.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
@@ -286,7 +282,7 @@ class Redrive {
     const topics = new Set(parked.map((message) => originOf(message)?.topic).filter((topic) => topic !== undefined));
     topics.add(this.#given.topic);
     const metadata = await this.#given.transport.metadata([...topics], { allowAutoTopicCreation: false });
-    const there = metadata.topics.filter(({ errorCode }) => !goneCodes.includes(errorCode));
+    const there = metadata.topics.filter(({ errorCode }) => !missingTopicCodes.includes(errorCode));
     return new Map(there.map(({ topic, partitions, topicId }) => [topic, { partitions: partitions.length, topicId }]));
   }
 }
@@ -295,9 +291,3 @@ class Redrive {
 function outcomeOf(error: unknown): unknown {
   return (error as { readonly outcome?: unknown } | null | undefined)?.outcome;
 }
-
-/** The topic does not exist, or its name is invalid. */
-const goneCodes: readonly number[] = [
-  protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
-  protocolErrorCodes.INVALID_TOPIC_EXCEPTION,
-];

@@ -1,0 +1,49 @@
+import { SendonceError } from '@sendonce/producer-core/transport';
+import type { Failure } from '../model/failure-policy.ts';
+import type { MovedRecord, ParkingProducer } from '../model/moved-record.ts';
+import { causesOf, fieldOf } from '../model/thrown.ts';
+import { movedRecords } from './dead-letter-record.ts';
+import { type Redactor, reasonsOf } from './reason.ts';
+
+/** At most this much for a batch's header and a record's own fields, and for the lengths of a header. */
+const recordOverheadBytes = 100;
+const headerOverheadBytes = 10;
+
+/**
+ * Writes a failed message to `topic`. Resolves once it is acknowledged, or committed if transactions are used. The size limits of the
+ * producer and the topic are not known here, so a record that is rejected as too large is sent again with shorter headers.
+ */
+export async function moveTo(
+  topic: string,
+  failure: Failure,
+  producer: ParkingProducer,
+  redact: Redactor,
+): Promise<void> {
+  const records = movedRecords(topic, failure, await reasonsOf(failure.error, redact));
+  let cause: unknown;
+  for (const record of records) {
+    try {
+      await (failure.move === undefined ? producer.send(record) : failure.move(record));
+      return;
+    } catch (error) {
+      if (!isTooLarge(error)) throw error;
+      cause = error;
+    }
+  }
+  throw new SendonceError(
+    `The record is too large for topic "${topic}", even with shortened headers. Raise that topic's max.message.bytes and the producer's maxRequestSize to at least ${sizeOf(records[0]!)}.`,
+    { code: 'RECORD_TOO_LARGE', cause },
+  );
+}
+
+/** The `type` is KafkaJS's, whose producer may be behind a {@link ParkingProducer}. */
+function isTooLarge(thrown: unknown): boolean {
+  return [thrown, ...causesOf(thrown)].some(
+    (error) => fieldOf(error, 'code') === 'RECORD_TOO_LARGE' || fieldOf(error, 'type') === 'MESSAGE_TOO_LARGE',
+  );
+}
+
+function sizeOf({ key, value, headers }: MovedRecord): number {
+  const bytes = [key, value, ...headers.flat()].reduce((sum, part) => sum + Buffer.byteLength(part ?? ''), 0);
+  return bytes + recordOverheadBytes + headers.length * headerOverheadBytes;
+}

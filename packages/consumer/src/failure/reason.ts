@@ -1,0 +1,61 @@
+import { callback, type FieldReader, withDefault } from '@sendonce/producer-core/option-reader';
+import { causesOf, messageOf, namedMessageOf } from '../model/thrown.ts';
+
+/** Returns what may be written of an error's text. */
+export type Redactor = (text: string, error: unknown) => string | Promise<string>;
+
+export interface RedactOptions {
+  /**
+   * Removes sensitive data from the `parked-error` and `delayed-error` headers. Called for the error and for each of its causes, before their
+   * texts are shortened. If it throws or returns no string, the message is moved without the reason.
+   * @defaultValue no redaction
+   */
+  readonly redact?: Redactor | undefined;
+}
+
+export const redactor: FieldReader<Redactor> = withDefault<Redactor>((text) => text, callback('(text, error) => text'));
+
+const separator = '; caused by: ';
+
+/** The redacted texts of an error and its causes, without those that a wrapper has quoted. */
+export async function reasonsOf(thrown: unknown, redact: Redactor): Promise<string[]> {
+  const texts: string[] = [];
+  const redacted = new Set<string>();
+  for (const error of [thrown, ...causesOf(thrown)]) {
+    const message = messageOf(error);
+    if (texts.some((text) => text.includes(message))) continue;
+    texts.push(namedMessageOf(error));
+    try {
+      const text: unknown = await redact(texts.at(-1)!, error);
+      if (typeof text !== 'string') return ['The reason is withheld: redact returned no string.'];
+      if (text !== '') redacted.add(text);
+    } catch {
+      // Its error may quote the text.
+      return ['The reason is withheld: redact threw.'];
+    }
+  }
+  return [...redacted];
+}
+
+/** Joins reasons within `max` characters. The longest are shortened first, so that a quoted query does not push out its cause. */
+export function joinedReasons(reasons: readonly string[], max: number): string {
+  // Where there is no room for all, the outermost and the innermost say most.
+  const kept =
+    reasons.length * (separator.length + 10) > max
+      ? reasons.filter((_, at) => at === 0 || at === reasons.length - 1)
+      : reasons;
+  let room = max - separator.length * (kept.length - 1);
+  let share = room;
+  for (const [index, length] of kept
+    .map((text) => text.length)
+    .sort((a, b) => a - b)
+    .entries()) {
+    share = Math.floor(room / (kept.length - index));
+    if (length > share) break;
+    room -= length;
+  }
+  return kept
+    .map((text) => (text.length > share ? `${text.slice(0, share - 1)}…` : text))
+    .join(separator)
+    .toWellFormed();
+}
