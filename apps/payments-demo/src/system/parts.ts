@@ -76,8 +76,7 @@ export async function startParts(options: PartsOptions, log: FastifyBaseLogger, 
   shutdown.add(() => producer.close());
   await using('Kafka', () => producer.start());
 
-  const hooks = telemetry.dedupHooks;
-  const ledger = createLedgerConsumer({ cluster, database, format1, events, hooks, logger });
+  const ledger = createLedgerConsumer({ cluster, database, format1, events, telemetry, logger });
   const send = mailProvider(database);
   const notifications = createNotificationConsumer({
     cluster,
@@ -85,7 +84,7 @@ export async function startParts(options: PartsOptions, log: FastifyBaseLogger, 
     send,
     format1,
     events,
-    hooks,
+    telemetry,
     logger,
   });
   shutdown.add(() => Promise.all([ledger.close(), notifications.close()]));

@@ -200,6 +200,7 @@ it('says whether it lives, whether it is ready, and what it counted', async () =
   ]);
   const metrics = await (await fetch(`${system.url}/metrics`)).text();
   expect(metrics).toMatch(/^sendonce_consumer_dedup_messages_total\{.*sendonce_dedup_outcome="duplicate".*\} [1-9]/m);
+  expect(metrics).toMatch(/^messaging_client_consumed_messages_total\{.*group_name="ledger".*\} [1-9]/m);
   expect(metrics).toMatch(/^sendonce_producer_record_sends_total\{.*\} [1-9]/m);
 });
 

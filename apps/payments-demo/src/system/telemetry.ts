@@ -4,7 +4,7 @@ import { MeterProvider } from '@opentelemetry/sdk-metrics';
 import { createTelemetry, type Telemetry } from '@sendonce/otel';
 import type { FastifyInstance } from 'fastify';
 
-export interface SystemTelemetry extends Pick<Telemetry, 'producerHooks' | 'dedupHooks'> {
+export interface SystemTelemetry extends Pick<Telemetry, 'producerHooks' | 'consumerHooks' | 'dedupHooks'> {
   /** Adds `/metrics`, as Prometheus reads it. */
   addRoute(app: FastifyInstance): void;
   close(): Promise<void>;
@@ -14,9 +14,10 @@ export function startTelemetry(): SystemTelemetry {
   const exporter = new PrometheusExporter({ preventServerStart: true });
   const resource = resourceFromAttributes({ 'service.name': 'payments-demo' });
   const meterProvider = new MeterProvider({ readers: [exporter], resource });
-  const { producerHooks, dedupHooks } = createTelemetry({ meterProvider });
+  const { producerHooks, consumerHooks, dedupHooks } = createTelemetry({ meterProvider });
   return {
     producerHooks,
+    consumerHooks,
     dedupHooks,
     addRoute: (app) =>
       void app.get('/metrics', { logLevel: 'warn' }, (request, reply) => {

@@ -1,19 +1,18 @@
 import type { ConsumerLogger, ConsumerMessage } from '@sendonce/consumer';
-import type { DedupHooks } from '@sendonce/consumer-dedup';
 import type { PaymentsCluster } from '../cluster/payments-cluster.ts';
 import type { Database } from '../database/database.ts';
 import type { SystemEventEmitter } from '../events.ts';
 import type { Format1Payments } from '../format-1-payments.ts';
 import { applyPayment, refuse } from '../ledger/ledger.ts';
 import { readPayment, tryPaymentId } from '../payment.ts';
-import { PaymentConsumer, placeOf } from './payment-consumer.ts';
+import { PaymentConsumer, placeOf, type TelemetryHooks } from './payment-consumer.ts';
 
 export interface LedgerConsumerOptions {
   readonly cluster: PaymentsCluster;
   readonly database: Database;
   readonly format1: Format1Payments;
   readonly events: SystemEventEmitter;
-  readonly hooks: DedupHooks;
+  readonly telemetry: TelemetryHooks;
   readonly logger: ConsumerLogger;
 }
 

@@ -1,12 +1,12 @@
 import type { ConsumerLogger } from '@sendonce/consumer';
-import type { DedupHooks, LeaseStore } from '@sendonce/consumer-dedup';
+import type { LeaseStore } from '@sendonce/consumer-dedup';
 import type { PaymentsCluster } from '../cluster/payments-cluster.ts';
 import type { Database } from '../database/database.ts';
 import type { SystemEventEmitter } from '../events.ts';
 import type { Format1Payments } from '../format-1-payments.ts';
 import { readPayment } from '../payment.ts';
 import { keyOf } from './ledger-consumer.ts';
-import { PaymentConsumer, placeOf } from './payment-consumer.ts';
+import { PaymentConsumer, placeOf, type TelemetryHooks } from './payment-consumer.ts';
 
 export interface NotificationConsumerOptions {
   readonly cluster: PaymentsCluster;
@@ -15,7 +15,7 @@ export interface NotificationConsumerOptions {
   readonly send: (paymentId: string) => Promise<void>;
   readonly format1: Format1Payments;
   readonly events: SystemEventEmitter;
-  readonly hooks: DedupHooks;
+  readonly telemetry: TelemetryHooks;
   readonly logger: ConsumerLogger;
 }
 

@@ -11,12 +11,12 @@ import {
 import {
   type ContextOf,
   createDeduplicator,
-  type DedupHooks,
   type Deduplicator,
   type DedupStore,
   type MessageSource,
   type OutcomeEvent,
 } from '@sendonce/consumer-dedup';
+import type { Telemetry } from '@sendonce/otel';
 import type { PaymentsCluster } from '../cluster/payments-cluster.ts';
 import type { ConsumerName, Place, SystemEventEmitter } from '../events.ts';
 import { paymentsTopic } from '../payment.ts';
@@ -25,6 +25,8 @@ import { type CommitGate, commitGate } from './commit-gate.ts';
 /** What to tell others of an effect, once it is committed. */
 export type Tell = () => void;
 
+export type TelemetryHooks = Pick<Telemetry, 'consumerHooks' | 'dedupHooks'>;
+
 export interface PaymentConsumerOptions<S extends DedupStore> {
   /** Also its group, and the namespace of its keys. */
   readonly name: ConsumerName;
@@ -32,7 +34,7 @@ export interface PaymentConsumerOptions<S extends DedupStore> {
   /** Where the keys are. With Postgres, `handle` writes in the transaction that holds the payment's key. */
   readonly store: S;
   readonly events: SystemEventEmitter;
-  readonly hooks: DedupHooks;
+  readonly telemetry: TelemetryHooks;
   readonly logger: ConsumerLogger;
   readonly handle: (message: ConsumerMessage, context: MessageContext & ContextOf<S>) => Promise<Tell>;
   /** Puts a message aside that can never be handled: no key, the key of another payment, or nothing that can be read. */
@@ -75,7 +77,8 @@ export class PaymentConsumer<S extends DedupStore> {
 
   constructor(options: PaymentConsumerOptions<S>) {
     this.#options = options;
-    const { store, name: namespace, hooks } = options;
+    const { store, name: namespace } = options;
+    const hooks = options.telemetry.dedupHooks;
     this.#dedup = createDeduplicator({
       store,
       namespace,
@@ -98,7 +101,7 @@ export class PaymentConsumer<S extends DedupStore> {
   /** Joins the group, for the first time or again. Nothing happens while it is in it. */
   async start(): Promise<void> {
     if (this.#state === 'running' || this.#state === 'doomed') return;
-    const { cluster, name, events, logger, handle } = this.#options;
+    const { cluster, name, events, logger, handle, telemetry } = this.#options;
     this.#state = 'running';
     this.#crash = Promise.withResolvers();
     this.#commits = commitGate(cluster.transport(name));
@@ -113,7 +116,7 @@ export class PaymentConsumer<S extends DedupStore> {
         sessionTimeoutMs,
         heartbeatIntervalMs,
         commitIntervalMs,
-        hooks: { onEvent: (event) => this.#heard(event) },
+        hooks: { ...telemetry.consumerHooks, onEvent: (event) => this.#heard(event) },
         logger,
       });
     } catch (error) {
