@@ -40,7 +40,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   '@sendonce/outbox': { imports: ['@sendonce/producer-core', ...contract] },
 
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.
-  '@sendonce/test-services': { imports: ['kafkajs', 'ioredis', 'pg', '@prisma/adapter-pg'] },
+  '@sendonce/test-services': { imports: ['kafkajs', 'ioredis', 'pg', 'prisma', '@prisma/client', '@prisma/adapter-pg'] },
   // Producer and memory broker under random faults. Private: nobody installs it.
   '@sendonce/simulation': {
     imports: [
