@@ -1,4 +1,4 @@
-import { wholeNumber } from '@sendonce/producer-core/option-reader';
+import { text, wholeNumber } from '@sendonce/producer-core/option-reader';
 import { ConfigError, type ProtocolTransport } from '@sendonce/producer-core/transport';
 import { listen } from '#listen';
 import { Broker, type BrokerState } from './broker/broker.ts';
@@ -16,7 +16,9 @@ import { Faults } from './faults/faults.ts';
 import { GroupCoordinators } from './group/coordinators.ts';
 import { type ConsumerOptions, MemoryConsumer, readConsumerOptions } from './in-process/consumer.ts';
 import { PartitionHandle } from './in-process/partition-handle.ts';
+import { type RecordFormats, type RecordsOptions, readRecords } from './in-process/read-records.ts';
 import { MemoryTransport, type MemoryTransportOptions } from './in-process/transport.ts';
+import { type UntilConsumedOptions, untilConsumed } from './in-process/until-consumed.ts';
 import type { DumpRow } from './log/dump.ts';
 import { Controller } from './replication/controller.ts';
 import { TransactionCoordinators } from './transaction/coordinators.ts';
@@ -155,6 +157,28 @@ export class MemoryCluster {
    */
   partition(topic: string, partition: number): PartitionHandle {
     return new PartitionHandle(this.#controller, topic, partition, () => this.#settings.runtime.random());
+  }
+
+  /**
+   * Returns a topic's records, partition by partition, without those of open or aborted transactions.
+   * @throws {ConfigError} if the topic does not exist, or a value is not in the format.
+   */
+  records<Format extends keyof RecordFormats = 'text'>(
+    topic: string,
+    options: RecordsOptions<Format> = {},
+  ): RecordFormats[Format][] {
+    const partitions = this.#controller.partitionsOf(text(topic, 'topic'));
+    if (partitions.length === 0) throw new ConfigError(`topic "${topic}" does not exist`, ['topic']);
+    return readRecords(partitions, this.#codecs, options) as RecordFormats[Format][];
+  }
+
+  /**
+   * Resolves when the group, of any client, has committed every record of the topics that it subscribes to, retry topics included.
+   * @throws {ConsumerError} `NOT_CONSUMED` after `timeoutMs`, naming the partitions that are behind.
+   */
+  async untilConsumed(groupId: string, options: UntilConsumedOptions = {}): Promise<void> {
+    const cluster = { controller: this.#controller, groups: this.#groups, runtime: this.#settings.runtime };
+    await untilConsumed(cluster, text(groupId, 'groupId'), options);
   }
 
   /** Returns the batch headers in the leader's log, like `kafka-dump-log`. */

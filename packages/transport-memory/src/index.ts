@@ -14,7 +14,9 @@ export {
   type MemoryConsumer,
 } from './in-process/consumer.ts';
 export type { PartitionHandle, ProducerStateEntry } from './in-process/partition-handle.ts';
+export type { RecordFormats, RecordsOptions, TextRecord } from './in-process/read-records.ts';
 export type { MemoryTransportOptions } from './in-process/transport.ts';
+export type { UntilConsumedOptions } from './in-process/until-consumed.ts';
 export type { DumpRow } from './log/dump.ts';
 export type { NotebookBatch } from './log/producer-state.ts';
 export type { ClusterAddress } from './wire/listen.ts';

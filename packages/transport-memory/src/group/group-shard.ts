@@ -323,6 +323,11 @@ export class GroupShard {
     return nowMs - sinceMs >= this.#surroundings.offsetsRetentionMs;
   }
 
+  subscribesTo(groupId: string, topic: string): boolean {
+    const group = this.find(groupId);
+    return group !== undefined && this.#isSubscribed(group, topic);
+  }
+
   /** A group that does not use the consumer protocol keeps all its offsets while it has members. */
   #isSubscribed(group: LiveGroup, topic: string): boolean {
     if (group.kind === 'consumer')
