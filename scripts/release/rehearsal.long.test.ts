@@ -1,9 +1,19 @@
 import { execFile, spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import {
+  existsSync,
+  mkdirSync,
+  mkdtempSync,
+  readdirSync,
+  readFileSync,
+  renameSync,
+  rmSync,
+  writeFileSync,
+} from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
+import { pathToFileURL } from 'node:url';
 import { promisify } from 'node:util';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { chromiumArguments, programs, provideProgram } from '@sendonce/test-services/programs';
@@ -11,7 +21,7 @@ import { chromium } from 'playwright-core';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import { examplesOf } from '../docs/examples.ts';
 import { localLinksOf } from '../docs/links.ts';
-import { type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
+import { entryPointsOf, type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 
 /**
  * A release without the last step: in a copy of what is committed the versions are raised and every check is made again, then the packages are
@@ -73,15 +83,85 @@ function write(file: string, text: string): string {
   return path;
 }
 
+/** A CommonJS test that reaches sockets, a native codec and the simulated runtime, with timers faked before anything loads. */
+async function runJest(where: string, scope: string, node = process.execPath): Promise<void> {
+  const root = join(where, 'jest');
+  mkdirSync(root, { recursive: true });
+  writeFileSync(join(root, 'package.json'), JSON.stringify({ jest: { fakeTimers: { enableGlobally: true } } }));
+  const code = readFileSync(join(import.meta.dirname, 'jest-example.cjs'), 'utf8');
+  writeFileSync(join(root, 'example.test.js'), code.replaceAll('@sendonce/', `${scope}/`));
+  const output = await run(node, [join(where, 'node_modules/jest/bin/jest.js'), '--rootDir', root], where);
+  expect(output).toContain('2 passed');
+}
+
+const entryPoints = published.flatMap(({ manifest }) =>
+  entryPointsOf(manifest).map(({ subpath }) => `${manifest.name}${subpath.slice(1)}`),
+);
+
+/** A program that fails unless `import` and `require` load the same copy of each. */
+const loadsOneCopy = (names: readonly string[]): string => `import { createRequire } from 'node:module';
+for (const name of ${JSON.stringify(names)}) {
+  const [imported, required] = [await import(name), createRequire(import.meta.url)(name)];
+  const differs = Object.keys(required).find((key) => key in imported && imported[key] !== required[key]);
+  if (differs) throw new Error(\`two copies of \${differs} in \${name}\`);
+}`;
+
 beforeAll(async () => {
   mkdirSync(project);
   await run('git', ['clone', '--quiet', repositoryRoot, copy], folder);
-  await run('npm', ['ci'], copy);
 }, 600_000);
 afterAll(() => rmSync(folder, { recursive: true, force: true }), 600_000);
 
+describe('before the first release', () => {
+  const [readmeExample] = examplesOf(readFileSync(join(repositoryRoot, 'README.md'), 'utf8'));
+  const others = [
+    `jest@${tools.jest}`,
+    '@opentelemetry/api',
+    '@nestjs/common',
+    '@nestjs/core',
+    '@nestjs/microservices',
+    'reflect-metadata',
+    'rxjs',
+  ];
+
+  async function installAndUse(name: string, install: readonly string[], scope: string): Promise<string> {
+    const where = join(folder, name);
+    const put = (file: string, text: string): string => {
+      writeFileSync(join(where, file), text.replaceAll('@sendonce/', `${scope}/`));
+      return file;
+    };
+    mkdirSync(where);
+    put('package.json', '{}');
+    await run(install[0]!, [...install.slice(1), ...others], where);
+    expect(await run(process.execPath, [put('try.ts', readmeExample!.code)], where)).toContain('booked payment-2');
+    const names = entryPoints.filter((each) => scope === '@sendonce' || each !== '@sendonce/kafkajs');
+    await run(process.execPath, [put('all.mjs', loadsOneCopy(names))], where);
+    expect(await run(join(where, 'node_modules/.bin/transport-memory'), ['--help'], where)).toContain('--topic');
+    await runJest(where, scope);
+    return where;
+  }
+
+  it('one command in a fresh clone builds tarballs that install under npm and pnpm', async () => {
+    await run('npm', ['run', 'tarballs'], copy);
+    const tarballs = readdirSync(join(copy, 'tarballs')).map((name) => join(copy, 'tarballs', name));
+    expect(tarballs).toHaveLength(published.length);
+    await installAndUse('npm', ['npm', 'install', ...tarballs], '@sendonce');
+    const pnpm = ['npx', '--yes', 'pnpm@12.30.1', 'add', '--ignore-scripts'];
+    await installAndUse('pnpm', [...pnpm, ...tarballs], '@sendonce');
+  }, 900_000);
+
+  it('an install from git gives sendonce/producer-core and the others, with their types', async () => {
+    const compiler = [`typescript@${tools.typescript}`, `@types/node@${tools['@types/node']}`];
+    const where = await installAndUse('git', ['npm', 'install', `git+${pathToFileURL(copy)}`, ...compiler], 'sendonce');
+    renameSync(join(where, 'try.ts'), join(where, 'try.mts'));
+    const options = ['--noEmit', '--strict', '--target', 'es2024', '--module', 'nodenext', '--types', 'node'];
+    await run(process.execPath, ['node_modules/typescript/bin/tsc', ...options, 'try.mts'], where);
+  }, 900_000);
+});
+
 describe('the release', () => {
   it('has versions, changelogs, and a lock file that fits them', async () => {
+    if (!existsSync(join(copy, 'node_modules'))) await run('npm', ['ci'], copy);
     await run('npm', ['run', 'version-packages'], copy);
     await run('npm', ['ci'], copy);
     for (const { folder } of published) {
@@ -154,13 +234,8 @@ describe('the packages in an empty project', () => {
     );
 
     it('loads every entry point, by import and by require', async () => {
-      const names = published.flatMap(({ manifest }) =>
-        Object.entries(manifest.exports ?? {})
-          .filter(([, target]) => typeof target === 'object')
-          .map(([subpath]) => `${manifest.name}${subpath.slice(1)}`),
-      );
-      const list = JSON.stringify(names);
-      await run(program, [...args, write('import.mjs', `for (const name of ${list}) await import(name);`)], project);
+      const list = JSON.stringify(entryPoints);
+      await run(program, [...args, write('import.mjs', loadsOneCopy(entryPoints))], project);
       await run(program, [...args, write('require.cjs', `for (const name of ${list}) require(name);`)], project);
     }, 60_000);
   });
@@ -204,16 +279,11 @@ describe('the packages in an empty project', () => {
     await run(process.execPath, [inProject('vitest/vitest.mjs'), 'run', '--root', 'vitest'], project);
   }, 60_000);
 
-  it('Jest, with its line of configuration', async () => {
-    write('jest/package.json', JSON.stringify({ type: 'module', jest: { testEnvironment: 'node' } }));
-    write('jest/example.test.js', test(body!));
-    const [setting] = command('NODE_OPTIONS=') as [string];
-    await run(
-      process.execPath,
-      [setting.replace('NODE_OPTIONS=', ''), inProject('jest/bin/jest.js'), '--rootDir', 'jest'],
-      project,
-    );
-  }, 60_000);
+  it.each(runtimes.slice(0, 2))(
+    'Jest without a flag, with fake timers, %s',
+    (_, node) => runJest(project, '@sendonce', node),
+    60_000,
+  );
 
   it.each([
     ['packages left outside', 'esbuild app.ts', 'mjs', example],
