@@ -2,7 +2,7 @@
  * Three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed; a producer sends through it;
  * then everything is read back and held against what the producer said.
  *
- *   npm run chaos -- [--client sendonce|kafkajs|kafka-ts|platformatic|franz-go] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1]
+ *   npm run chaos -- [--client sendonce|sendonce-kafkajs|kafkajs|kafka-ts|platformatic|franz-go] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1]
  *                    [--request-timeout-ms N] [--json] [--out FILE] [--trace FILE]
  *
  * `--seeds 30` runs thirty storms one after the other, with the seeds 1 to 30. `--out` adds a line of JSON to the file for each;
@@ -94,6 +94,6 @@ for (let i = 0; i < seeds; i++) {
   if (json) console.log(line);
   else print(result);
   const { duplicates, lost, disorder, wrongFates } = report.audit;
-  if (client === 'sendonce' && duplicates + lost + disorder + wrongFates + openSpans > 0) isBroken = true;
+  if (client.startsWith('sendonce') && duplicates + lost + disorder + wrongFates + openSpans > 0) isBroken = true;
 }
 process.exitCode = isBroken ? 1 : 0;

@@ -1,0 +1,147 @@
+import type { ProducerOptions } from '@sendonce/producer-core';
+import {
+  callback,
+  duration,
+  type FieldReader,
+  flag,
+  limit,
+  longestTimerMs,
+  number,
+  optional,
+  text,
+  wholeNumber,
+  withDefault,
+} from '@sendonce/producer-core/option-reader';
+import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
+import type { ICustomPartitioner, KafkaConfig, ProducerConfig, RetryOptions } from 'kafkajs-original';
+import { nonRetriable, toKafkajsError } from './errors.ts';
+import { DefaultPartitioner } from './original.ts';
+import { unknownOptionCheck } from './unknown-options.ts';
+
+/** kafkajs's client and producer options, in sendonce's terms. */
+export interface Config {
+  readonly transport: KafkaTransportOptions;
+  readonly producer: Omit<ProducerOptions, 'transport'>;
+  readonly createPartitioner: ICustomPartitioner;
+  /** The application's setting. It restricts `acks`, as in kafkajs; retries are idempotent either way. */
+  readonly idempotent: boolean;
+  readonly transactionalId: string | undefined;
+  readonly transactionTimeoutMs: number;
+  readonly retries: number;
+  /** The sum of the pauses between kafkajs's retries. */
+  readonly retryTimeMs: number;
+}
+
+const checkClient = unknownOptionCheck('new Kafka()', [
+  ...['brokers', 'ssl', 'sasl', 'clientId', 'socketFactory', 'logLevel', 'logCreator', 'retry', 'requestTimeout'],
+  ...['connectionTimeout', 'authenticationTimeout', 'reauthenticationThreshold', 'enforceRequestTimeout'],
+]);
+const checkProducer = unknownOptionCheck('producer()', [
+  ...['createPartitioner', 'retry', 'metadataMaxAge', 'allowAutoTopicCreation', 'idempotent', 'transactionalId'],
+  ...['transactionTimeout', 'maxInFlightRequests'],
+]);
+const checkRetry = unknownOptionCheck('retry', [
+  ...['maxRetryTime', 'initialRetryTime', 'factor', 'multiplier', 'retries', 'restartOnFailure'],
+]);
+
+/** kafkajs has no size limit of its own, so this is far above what topics usually accept. */
+const bufferBytes = 64 * 1024 * 1024;
+/** Time for one metadata or producer ID request, on top of the pauses between retries. */
+const firstAttemptMs = 5_000;
+const lingerMs = 5;
+
+/** In kafkajs's configuration, `null` means the default. */
+const read = <T>(reader: FieldReader<T>, given: unknown, field: string): T => reader(given ?? undefined, field);
+const timer = (ms: number): number => Math.min(Math.ceil(ms), longestTimerMs);
+
+/** @throws {KafkaJSNonRetriableError} naming an invalid or unsupported option. */
+export function readConfig(client: KafkaConfig, producer: ProducerConfig = {}): Config {
+  checkClient(client);
+  checkProducer(producer);
+  if (client.enforceRequestTimeout === false) {
+    throw nonRetriable(
+      'enforceRequestTimeout: false is not supported, because a lost response would block a partition forever. Remove it, or raise requestTimeout.',
+    );
+  }
+  try {
+    return translate(client, producer);
+  } catch (error) {
+    throw toKafkajsError(error);
+  }
+}
+
+function translate(client: KafkaConfig, producer: ProducerConfig): Config {
+  const idempotent = read(withDefault(false, flag), producer.idempotent, 'idempotent');
+  const { retries, retryTimeMs, backoff } = readRetry({ ...client.retry, ...producer.retry });
+  if (idempotent && retries < 1) {
+    throw nonRetriable('Idempotent producer must allow retries to protect against transient errors');
+  }
+  const requestTimeout = read(duration(30_000, { minMs: 1 }), client.requestTimeout, 'requestTimeout');
+  const requestTimeoutMs = timer(requestTimeout + lingerMs) - lingerMs;
+  // sendonce retries by time: it gets as long as kafkajs's attempts and pauses can take.
+  const deliveryTimeoutMs = timer((retries + 1) * requestTimeoutMs + retryTimeMs + lingerMs);
+  const clientId = read(withDefault('kafkajs', text), client.clientId || undefined, 'clientId');
+  return {
+    transport: {
+      brokers: client.brokers,
+      clientId,
+      ssl: client.ssl || undefined,
+      sasl: (client.sasl || undefined) as KafkaTransportOptions['sasl'],
+      // kafkajs sends credentials to every broker, as its consumer and admin client in this process do.
+      unencryptedCredentialsTo: ['*'],
+      socketFactory: client.socketFactory,
+      connectionTimeout: client.connectionTimeout,
+      authenticationTimeout: client.authenticationTimeout,
+      reauthenticationThreshold: client.reauthenticationThreshold,
+      requestTimeout: client.requestTimeout == null ? undefined : requestTimeoutMs,
+      allowAutoTopicCreation: read(withDefault(true, flag), producer.allowAutoTopicCreation, 'allowAutoTopicCreation'),
+    },
+    producer: {
+      clientId,
+      requestTimeoutMs,
+      deliveryTimeoutMs,
+      maxBlockMs: Math.min(deliveryTimeoutMs, retryTimeMs + firstAttemptMs),
+      waitForBrokersMs: retryTimeMs,
+      ...backoff,
+      lingerMs,
+      maxInFlight: Math.min(5, read(limit(5), producer.maxInFlightRequests || undefined, 'maxInFlightRequests')),
+      metadataMaxAgeMs: timer(Math.max(1, read(duration(300_000), producer.metadataMaxAge, 'metadataMaxAge'))),
+      maxRequestSize: bufferBytes,
+      bufferMemory: bufferBytes,
+    },
+    createPartitioner: read(
+      withDefault(DefaultPartitioner, callback<ICustomPartitioner>('that returns a partitioner')),
+      producer.createPartitioner,
+      'createPartitioner',
+    ),
+    idempotent,
+    transactionalId: read(optional(text), producer.transactionalId || undefined, 'transactionalId'),
+    transactionTimeoutMs: read(
+      wholeNumber(60_000, { min: 1, max: longestTimerMs }),
+      producer.transactionTimeout,
+      'transactionTimeout',
+    ),
+    retries,
+    retryTimeMs,
+  };
+}
+
+function readRetry(retry: RetryOptions) {
+  checkRetry(retry);
+  const anyNumber = (byDefault: number) => number(byDefault, { max: Number.POSITIVE_INFINITY });
+  const retries = read(anyNumber(5), retry.retries, 'retry.retries');
+  const firstMs = timer(read(anyNumber(300), retry.initialRetryTime, 'retry.initialRetryTime'));
+  const longestMs = timer(read(anyNumber(30_000), retry.maxRetryTime, 'retry.maxRetryTime'));
+  const multiplier = Math.max(1, read(number(2), retry.multiplier, 'retry.multiplier'));
+
+  let retryTimeMs = 0;
+  let left = retries;
+  let pauseMs = Math.max(1, firstMs);
+  for (; left > 0 && pauseMs < longestMs && multiplier > 1; left--, pauseMs *= multiplier) retryTimeMs += pauseMs;
+  retryTimeMs += Math.max(0, left) * Math.max(1, Math.min(pauseMs, longestMs));
+
+  // Unless the application chose pauses, sendonce's shorter ones apply: they recover from a failover sooner.
+  const retryBackoffMs = Math.min(retry.initialRetryTime == null ? 100 : firstMs, longestMs);
+  const retryBackoffMaxMs = retry.maxRetryTime == null ? Math.max(1_000, retryBackoffMs) : longestMs;
+  return { retries, retryTimeMs: timer(retryTimeMs), backoff: { retryBackoffMs, retryBackoffMaxMs } };
+}

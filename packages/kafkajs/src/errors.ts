@@ -1,0 +1,76 @@
+import { DeliveryError, ProtocolError, SendBatchError, SendonceError, TransportError } from '@sendonce/producer-core';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
+import { createErrorFromCode, errors } from './original.ts';
+
+/** What kafkajs's errors report about the producer. */
+export interface ErrorContext {
+  readonly transport: Pick<KafkaTransportOptions, 'sasl'>;
+  readonly retries: number;
+  readonly retryTimeMs: number;
+}
+
+export const nonRetriable = (message: string): Error => new errors.KafkaJSNonRetriableError(message);
+export const disconnected = (): Error => new errors.KafkaJSError('The producer is disconnected');
+
+/** Kafka's error for failures that carry no `ProtocolError`. */
+const kafkaCodes: Partial<Record<string, number>> = {
+  UNKNOWN_TOPIC: protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
+  UNKNOWN_PARTITION: protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
+  INVALID_TOPIC: protocolErrorCodes.INVALID_TOPIC_EXCEPTION,
+  NO_LEADER: protocolErrorCodes.LEADER_NOT_AVAILABLE,
+  AUTHORIZATION: protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED,
+  RECORD_TOO_LARGE: protocolErrorCodes.MESSAGE_TOO_LARGE,
+  // kafkajs's request versions predate PRODUCER_FENCED.
+  PRODUCER_FENCED: protocolErrorCodes.INVALID_PRODUCER_EPOCH,
+};
+
+/** Returns the error of kafkajs's classes that kafkajs gives for this failure. The sendonce error stays in the chain of causes. */
+export function toKafkajsError(thrown: unknown, context?: ErrorContext): unknown {
+  if (!(thrown instanceof SendonceError)) return thrown;
+  const error = thrown instanceof SendBatchError ? firstFailure(thrown) : thrown;
+  const translated = Object.assign(translate(error, context), { cause: error });
+  if (!error.retriable || context === undefined || !Reflect.get(translated, 'retriable')) return translated;
+  const details = { retryCount: context.retries, retryTime: context.retryTimeMs };
+  return new errors.KafkaJSNumberOfRetriesExceeded(translated, details);
+}
+
+/** A failure that may have been written says more about the call than one that was not. */
+function firstFailure({ results, cause }: SendBatchError): SendonceError {
+  const uncertain = results.find(({ error }) => error instanceof DeliveryError && error.fate === 'unknown');
+  return (uncertain?.error ?? cause) as SendonceError;
+}
+
+function translate(error: SendonceError, context: ErrorContext | undefined): Error {
+  for (let cause: unknown = error; cause instanceof SendonceError; cause = cause.cause) {
+    const kafkaCode = cause instanceof ProtocolError ? cause.errorCode : kafkaCodes[cause.code];
+    if (kafkaCode !== undefined) return protocolError(kafkaCode, error);
+    if (cause instanceof TransportError) return transportError(cause, error.message, context);
+  }
+  return error.retriable ? new errors.KafkaJSError(error.message) : nonRetriable(error.message);
+}
+
+function protocolError(code: number, { message }: Error): Error {
+  const error = createErrorFromCode(code === protocolErrorCodes.PRODUCER_FENCED ? kafkaCodes.PRODUCER_FENCED! : code);
+  // kafkajs has no text for newer codes.
+  return error.code < 0 ? Object.assign(error, { message }) : error;
+}
+
+function transportError(error: TransportError, message: string, context: ErrorContext | undefined): Error {
+  if (error.code === 'AUTHENTICATION_FAILED') {
+    const mechanism = context?.transport.sasl?.mechanism.toUpperCase().replace('SCRAM-SHA-', 'SCRAM SHA');
+    const text = `SASL ${mechanism} authentication failed: ${message}`;
+    // kafkajs declares this constructor without its parameters.
+    return Reflect.construct(errors.KafkaJSSASLAuthenticationError, [text]);
+  }
+  if (error.code === 'REQUEST_TIMEOUT') return new errors.KafkaJSRequestTimeoutError(message);
+  if (!error.retriable) return nonRetriable(message);
+  return Object.assign(new errors.KafkaJSConnectionError(`Connection error: ${message}`), { code: systemCode(error) });
+}
+
+/** Such as ECONNREFUSED. */
+function systemCode(error: unknown): string | undefined {
+  if (error instanceof SendonceError) return systemCode(error.cause);
+  if (error instanceof AggregateError) return systemCode(error.errors[0]);
+  return (error as NodeJS.ErrnoException | undefined)?.code;
+}

@@ -1,0 +1,40 @@
+// kafkajs declares only its main module. These files are stable because its version is pinned.
+
+declare module 'kafkajs-original/src/index.js' {
+  import { Kafka } from 'kafkajs-original';
+  export default Kafka;
+}
+
+declare module 'kafkajs-original/src/errors.js' {
+  const errors: typeof import('kafkajs-original');
+  export default errors;
+}
+
+declare module 'kafkajs-original/src/protocol/error.js' {
+  const protocolErrors: { createErrorFromCode(code: number): import('kafkajs-original').KafkaJSProtocolError };
+  export default protocolErrors;
+}
+
+declare module 'kafkajs-original/src/protocol/message/compression/index.js' {
+  const compression: {
+    readonly Codecs: Partial<Record<number, () => { compress(encoder: { buffer: Buffer }): Promise<Uint8Array> }>>;
+  };
+  export default compression;
+}
+
+declare module 'kafkajs-original/src/producer/partitioners/index.js' {
+  const partitioners: typeof import('kafkajs-original').Partitioners;
+  export default partitioners;
+}
+
+declare module 'kafkajs-original/src/producer/instrumentationEvents.js' {
+  const instrumentationEvents: { readonly events: import('kafkajs-original').ProducerEvents };
+  export default instrumentationEvents;
+}
+
+declare module 'kafkajs-original/src/instrumentation/emitter.js' {
+  export default class InstrumentationEventEmitter {
+    emit(eventName: string, payload?: object): void;
+    addListener(eventName: string, listener: (event: unknown) => void): () => void;
+  }
+}

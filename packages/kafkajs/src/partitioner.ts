@@ -1,0 +1,21 @@
+import { type Partitioner, partitionForKey } from '@sendonce/producer-core';
+import type { ICustomPartitioner } from 'kafkajs-original';
+import type { MessageRecord } from './call.ts';
+import { DefaultPartitioner } from './original.ts';
+import type { TopicLane } from './topic-lane.ts';
+
+/** Creates the kafkajs partitioner, and returns it in sendonce's form for each session's topics. */
+export function adaptPartitioner(create: ICustomPartitioner): (laneOf: (topic: string) => TopicLane) => Partitioner {
+  const choose = create();
+  const isDefault = create === DefaultPartitioner;
+  return (laneOf) => (record, partitionCount) => {
+    const { topic, key, message } = record as MessageRecord;
+    // The same hash as kafkajs's, which computes it with BigInt.
+    if (isDefault && key != null) return partitionForKey(key, partitionCount);
+    const known = laneOf(topic).partitionMetadata;
+    // Another producer of the session may have seen new partitions first.
+    const partitionMetadata = known.length > partitionCount ? known.slice(0, partitionCount) : known;
+    const partition: unknown = choose({ topic, partitionMetadata, message });
+    return typeof partition === 'string' ? Number(partition) : (partition as number);
+  };
+}

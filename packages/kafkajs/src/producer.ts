@@ -1,0 +1,100 @@
+import type { Logger, Producer } from 'kafkajs-original';
+import { readCall } from './call.ts';
+import type { Config } from './config.ts';
+import { disconnected, nonRetriable, toKafkajsError } from './errors.ts';
+import { ProducerEvents } from './events.ts';
+import { type CommittedOffsets, events } from './original.ts';
+import { adaptPartitioner } from './partitioner.ts';
+import { senderOf } from './sender.ts';
+import { Session } from './session.ts';
+import { createTransaction } from './transaction.ts';
+
+/** kafkajs's producer API. A plain object of closures, because applications destructure it and tracers overwrite its methods. */
+export function createKafkajsProducer(config: Config, logger: Logger, committed: CommittedOffsets): Producer {
+  const emitter = new ProducerEvents(config.producer.clientId, logger);
+  const partitionerFor = adaptPartitioner(config.createPartitioner);
+  let session: Session | null = null;
+  let isConnected = false;
+  let closing: Promise<void> | null = null;
+  /** The session that has an open transaction. */
+  let transacting: Session | null = null;
+
+  function connected(): Session {
+    if (closing !== null) {
+      throw nonRetriable("The producer is disconnecting; therefore, it can't safely accept messages anymore");
+    }
+    if (!isConnected) throw disconnected();
+    return session!;
+  }
+
+  async function close(): Promise<void> {
+    const current = session;
+    session = null;
+    isConnected = false;
+    await current?.close();
+  }
+
+  return {
+    ...senderOf(async (batch) => {
+      const call = readCall(batch, config.idempotent, config.createPartitioner);
+      const current = connected();
+      const producer = call.options.acks === 0 ? current.unacknowledged : current.idempotent;
+      try {
+        return await current.send(producer.get(), call);
+      } catch (error) {
+        throw toKafkajsError(error, config);
+      }
+    }),
+
+    async connect() {
+      if (closing !== null) await closing;
+      let current = session;
+      try {
+        current ??= session = new Session(config, partitionerFor, logger, emitter.onRequest);
+        await current.idempotent.get();
+      } catch (error) {
+        if (current === session && !isConnected) await close();
+        throw toKafkajsError(error, config);
+      }
+      if (current !== session) throw disconnected();
+      isConnected = true;
+      emitter.emit(events.CONNECT);
+    },
+
+    async disconnect() {
+      closing ??= close().finally(() => {
+        closing = null;
+      });
+      await closing;
+      emitter.emit(events.DISCONNECT);
+    },
+
+    async transaction() {
+      if (config.transactionalId === undefined) {
+        throw nonRetriable('Must provide transactional id for transactional producer');
+      }
+      const current = connected();
+      if (transacting === current) {
+        throw nonRetriable(
+          'There is already an ongoing transaction for this producer. Please end the transaction before beginning another.',
+        );
+      }
+      transacting = current;
+      const onEnded = (): void => {
+        if (transacting === current) transacting = null;
+      };
+      try {
+        const producer = await current.transactional.get();
+        return createTransaction({ producer, session: current, config, committed, connected, onEnded });
+      } catch (error) {
+        onEnded();
+        throw toKafkajsError(error, config);
+      }
+    },
+
+    isIdempotent: () => config.idempotent,
+    events,
+    on: emitter.on,
+    logger: () => logger,
+  };
+}

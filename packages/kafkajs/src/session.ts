@@ -1,0 +1,123 @@
+import {
+  createProducer,
+  type Partitioner,
+  type Producer,
+  type ProducerOptions,
+  type TransactionalProducer,
+} from '@sendonce/producer-core';
+import { longestTimerMs } from '@sendonce/producer-core/option-reader';
+import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
+import type { Logger, RecordMetadata } from 'kafkajs-original';
+import type { Call } from './call.ts';
+import type { Config } from './config.ts';
+import { disconnected } from './errors.ts';
+import { sharedTransport } from './shared-transport.ts';
+import { type Sink, TopicLane } from './topic-lane.ts';
+
+/**
+ * Kafka looks for expired transactions every 10 s, and kafkajs applications rely on that slack. sendonce alone would abort on the
+ * dot.
+ */
+const transactionSlackMs = 10_000;
+
+/** A producer that is created on first use, and again after its creation failed. */
+class OnDemand<T extends Producer | TransactionalProducer> {
+  readonly #create: () => Promise<T>;
+  #producer: Promise<T> | null = null;
+
+  constructor(create: () => Promise<T>) {
+    this.#create = create;
+  }
+
+  get(): Promise<T> {
+    if (this.#producer === null) {
+      this.#producer = this.#create();
+      this.#producer.catch(() => {
+        this.#producer = null;
+      });
+    }
+    return this.#producer;
+  }
+
+  /** The next `get` creates another. */
+  async close(): Promise<void> {
+    const producer = this.#producer;
+    this.#producer = null;
+    await (await producer?.catch(() => null))?.close();
+  }
+}
+
+/** The connections and producers between one `connect()` and `disconnect()`. */
+export class Session {
+  readonly idempotent: OnDemand<Producer>;
+  /** For `acks: 0`. Without responses a gap in the sequence numbers would go unnoticed, and every later batch would be rejected. */
+  readonly unacknowledged: OnDemand<Producer>;
+  readonly transactional: OnDemand<TransactionalProducer>;
+  readonly #transport: ProtocolTransport;
+  readonly #lanes = new Map<string, TopicLane>();
+  readonly #closed = new AbortController();
+  #pendingCalls = 0;
+  #onIdle: (() => void) | null = null;
+
+  /** @throws {ConfigError} if a connection option is invalid. */
+  constructor(
+    config: Config,
+    partitionerFor: (laneOf: (topic: string) => TopicLane) => Partitioner,
+    logger: Logger,
+    onRequest: (event: RequestEvent) => void,
+  ) {
+    this.#transport = createKafkaTransport({ ...config.transport, onRequest });
+    const options: ProducerOptions = {
+      ...config.producer,
+      transport: sharedTransport(this.#transport, this.#laneOf, config.transactionTimeoutMs),
+      partitioner: partitionerFor(this.#laneOf),
+      logger: { info: (message) => logger.debug(message), warn: (message) => logger.warn(message) },
+    };
+    const creating = { signal: this.#closed.signal };
+    // kafkajs applications never replace a producer, so one that has stopped is replaced for them.
+    const onEvent = ({ type }: { type: string }) => void (type === 'fatal' && this.idempotent.close());
+    this.idempotent = new OnDemand(() => createProducer({ ...options, hooks: { onEvent } }, creating));
+    this.unacknowledged = new OnDemand(() => createProducer({ ...options, acks: 0, idempotence: false }, creating));
+    const transactionalId = config.transactionalId!;
+    const transactionTimeoutMs = Math.min(config.transactionTimeoutMs + transactionSlackMs, longestTimerMs);
+    this.transactional = new OnDemand(() =>
+      createProducer({ ...options, transactionalId, transactionTimeoutMs }, creating),
+    );
+  }
+
+  readonly #laneOf = (topic: string): TopicLane => {
+    let lane = this.#lanes.get(topic);
+    if (lane === undefined) {
+      lane = new TopicLane();
+      this.#lanes.set(topic, lane);
+    }
+    return lane;
+  };
+
+  /** Settles when all of the call's records have. */
+  async send(sink: Promise<Sink>, { options, recordsByTopic }: Call): Promise<RecordMetadata[]> {
+    this.#pendingCalls++;
+    try {
+      const sent: Promise<RecordMetadata[]>[] = [];
+      for (const [topic, records] of recordsByTopic) sent.push(this.#laneOf(topic).send(sink, options, records));
+      if (sent.length === 1) return await sent[0]!;
+      await Promise.allSettled(sent);
+      return (await Promise.all(sent)).flat();
+    } finally {
+      if (--this.#pendingCalls === 0) this.#onIdle?.();
+    }
+  }
+
+  /** Waits for pending calls, aborts an open transaction and closes the connections. */
+  async close(): Promise<void> {
+    if (this.#pendingCalls > 0) {
+      await new Promise<void>((resolve) => {
+        this.#onIdle = resolve;
+      });
+    }
+    this.#closed.abort(disconnected());
+    await Promise.all([this.idempotent.close(), this.unacknowledged.close(), this.transactional.close()]);
+    await this.#transport.close();
+  }
+}

@@ -1,0 +1,79 @@
+import type { Producer, RecordMetadata } from '@sendonce/producer-core';
+import type { PartitionResult } from '@sendonce/producer-core/transport';
+import type { RecordMetadata as KafkajsMetadata, PartitionMetadata } from 'kafkajs-original';
+import type { CallOptions, MessageRecord } from './call.ts';
+
+/** A producer or a transaction. */
+export type Sink = Pick<Producer, 'sendBatch'>;
+
+/**
+ * Orders the calls to one topic. Calls with the same sink and codec share batches. A call with another one waits until the earlier
+ * calls are acknowledged, so it cannot overtake them.
+ */
+export class TopicLane {
+  /** The options for the topic's requests: the strongest `acks` and the longest timeout since it was last idle. */
+  options: CallOptions = { acks: -1, timeoutMs: 0, codec: null };
+  partitionMetadata: PartitionMetadata[] = [];
+  /** The latest successful response for each partition. */
+  readonly responses = new Map<number, PartitionResult>();
+  #sink: Promise<Sink> | null = null;
+  #running = 0;
+  #waiting: { readonly sink: Promise<Sink>; readonly options: CallOptions; readonly start: () => void }[] = [];
+
+  async send(sink: Promise<Sink>, options: CallOptions, records: MessageRecord[]): Promise<KafkajsMetadata[]> {
+    let turn: Promise<void> | undefined;
+    if (this.#waiting.length > 0 || !this.#admit(sink, options)) {
+      turn = new Promise((start) => this.#waiting.push({ sink, options, start }));
+    }
+    try {
+      // Every call awaits twice, so that calls continue in the order of their admission.
+      await turn;
+      const stored = await (await sink).sendBatch(records);
+      return options.acks === 0 ? [] : this.#results(stored);
+    } finally {
+      if (--this.#running === 0) this.#admitWaiting();
+    }
+  }
+
+  #admit(sink: Promise<Sink>, options: CallOptions): boolean {
+    const { acks, timeoutMs, codec } = this.options;
+    if (this.#running === 0) {
+      this.#sink = sink;
+      this.options = options;
+    } else if (sink !== this.#sink || options.codec !== codec) return false;
+    else if (options.acks < acks || options.timeoutMs > timeoutMs) {
+      this.options = {
+        acks: acks === -1 ? acks : options.acks,
+        timeoutMs: Math.max(timeoutMs, options.timeoutMs),
+        codec,
+      };
+    }
+    this.#running++;
+    return true;
+  }
+
+  #admitWaiting(): void {
+    const blocked = this.#waiting.findIndex(({ sink, options }) => !this.#admit(sink, options));
+    for (const { start } of this.#waiting.splice(0, blocked < 0 ? this.#waiting.length : blocked)) start();
+  }
+
+  /** One result per partition, with the offset of the call's first record in it. */
+  #results(stored: readonly RecordMetadata[]): KafkajsMetadata[] {
+    const results: KafkajsMetadata[] = [];
+    const seen = new Set<number>();
+    for (const { topic, partition, offset, timestamp } of stored) {
+      if (seen.has(partition)) continue;
+      seen.add(partition);
+      const { logAppendTimeMs = -1, logStartOffset = -1n } = this.responses.get(partition) ?? {};
+      results.push({
+        topicName: topic,
+        partition,
+        errorCode: 0,
+        baseOffset: String(offset),
+        logAppendTime: logAppendTimeMs < 0 ? '-1' : String(timestamp),
+        logStartOffset: String(logStartOffset),
+      });
+    }
+    return results.sort((a, b) => a.partition - b.partition);
+  }
+}

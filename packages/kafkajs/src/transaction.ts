@@ -1,0 +1,136 @@
+import { type BegunTransaction, type TransactionalProducer, TransactionError } from '@sendonce/producer-core';
+import { describe } from '@sendonce/producer-core/option-reader';
+import type { Offsets, Transaction } from 'kafkajs-original';
+import { invalid, readCall, readInteger } from './call.ts';
+import type { Config } from './config.ts';
+import { nonRetriable, toKafkajsError } from './errors.ts';
+import type { CommittedOffsets } from './original.ts';
+import { senderOf } from './sender.ts';
+import type { Session } from './session.ts';
+
+interface TransactionPorts {
+  readonly producer: TransactionalProducer;
+  readonly session: Session;
+  readonly config: Config;
+  readonly committed: CommittedOffsets;
+  /** Throws unless the producer is connected. */
+  readonly connected: () => void;
+  readonly onEnded: () => void;
+}
+
+/** The offset at which a group resumes. */
+interface Position {
+  readonly groupId: string;
+  readonly topic: string;
+  readonly partition: number;
+  readonly offset: string;
+  readonly metadata: string;
+}
+
+/** kafkajs's transaction API. The transaction begins at its first use, which is when Kafka starts its timeout. */
+export function createTransaction(ports: TransactionPorts): Transaction {
+  const { producer, session, config, committed } = ports;
+  /** The last one given for each group and partition. */
+  const positions = new Map<string, Position>();
+  const pendingSends = new Set<Promise<unknown>>();
+  let begun: Promise<BegunTransaction> | null = null;
+  /** `not-committed`: the commit failed and the transaction is aborted, so the usual `abort()` in a `catch` succeeds. */
+  let state: 'active' | 'ended' | 'not-committed' = 'active';
+
+  const begin = (): Promise<BegunTransaction> => {
+    begun ??= producer.begin();
+    // Sends and the commit report the failure.
+    begun.catch(() => {});
+    return begun;
+  };
+
+  function checkActive(): void {
+    if (state !== 'active') throw nonRetriable('Cannot continue to use transaction once ended');
+  }
+
+  async function commit(): Promise<void> {
+    await Promise.allSettled(pendingSends);
+    const tx = await begun;
+    if (tx === null) return;
+    // After a failure, only `commit` can be called; it reports the reason.
+    for (const { groupId, topic, partition, offset, metadata } of tx.signal.aborted ? [] : positions.values()) {
+      const group = { groupId, memberId: '', generationId: -1, offsetMetadata: metadata };
+      tx.consumed(group, [{ topic, partition, offset, nextOffset: BigInt(offset) }]);
+    }
+    await tx.commit();
+  }
+
+  return {
+    ...senderOf(async (batch) => {
+      const call = readCall(batch, true, config.createPartitioner);
+      ports.connected();
+      const sent = session.send(begin(), call);
+      pendingSends.add(sent);
+      try {
+        return await sent;
+      } catch (error) {
+        throw toKafkajsError(error, config);
+      } finally {
+        pendingSends.delete(sent);
+      }
+    }, checkActive),
+
+    async sendOffsets(offsets) {
+      checkActive();
+      const given = readPositions(offsets);
+      ports.connected();
+      void begin();
+      for (const position of given) {
+        const { groupId, topic, partition, offset } = position;
+        positions.set(JSON.stringify([groupId, topic, partition]), position);
+        // As in kafkajs, consumers of the same client now leave these out of `uncommittedOffsets()`.
+        const group = committed.get(groupId) ?? {};
+        group[topic] ??= {};
+        group[topic][partition] = offset;
+        committed.set(groupId, group);
+      }
+    },
+
+    async commit() {
+      checkActive();
+      state = 'ended';
+      try {
+        await commit();
+      } catch (error) {
+        if (error instanceof TransactionError && error.outcome === 'aborted') state = 'not-committed';
+        throw toKafkajsError(error, config);
+      } finally {
+        ports.onEnded();
+      }
+    },
+
+    async abort() {
+      const isAborted = state === 'not-committed';
+      if (!isAborted) checkActive();
+      state = 'ended';
+      if (isAborted) return;
+      try {
+        await (await begun?.catch(() => null))?.abort();
+      } finally {
+        ports.onEnded();
+      }
+    },
+
+    isActive: () => state === 'active',
+  };
+}
+
+function readPositions({ consumerGroupId: groupId, topics }: Offsets & { consumerGroupId: string }): Position[] {
+  if (!groupId || typeof groupId !== 'string') throw nonRetriable('Missing consumerGroupId');
+  if (!Array.isArray(topics)) throw nonRetriable('Missing offset topics');
+  return topics.flatMap(({ topic, partitions }) => {
+    if (!topic || typeof topic !== 'string') throw nonRetriable('Invalid topic');
+    if (!Array.isArray(partitions)) throw invalid('partitions', describe(partitions), 'an array');
+    return partitions.map((given) => {
+      const offset = String(given.offset);
+      if (!/^\d{1,18}$/.test(offset)) throw invalid('offset', describe(given.offset), 'a non-negative integer');
+      const partition = readInteger('partition', given.partition, 0, 2 ** 31 - 1);
+      return { groupId, topic, partition, offset, metadata: String(Reflect.get(given, 'metadata') ?? '') };
+    });
+  });
+}

@@ -1,0 +1,190 @@
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import original, { type KafkaConfig, type ProducerConfig, type ProducerRecord } from 'kafkajs-original';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { Kafka } from '../src/index.ts';
+import { startCluster } from './cluster.testkit.ts';
+
+// What the drop-in does differently from kafkajs. What they share is in compatibility.test.ts.
+
+const { CompressionCodecs, CompressionTypes, KafkaJSNonRetriableError } = original;
+const start = startCluster.bind(null, { ...original, Kafka });
+const message = (value: string): ProducerRecord => ({ topic: 'one', messages: [{ value }] });
+const numbers = (count: number): string[] => Array.from({ length: count }, (_, index) => String(index));
+
+describe('one write per message', () => {
+  test.each([{}, { acks: 1 }, { compression: CompressionTypes.GZIP }])(
+    'after a lost response, with %j',
+    async (options) => {
+      const { connect, cluster, values } = await start();
+      const producer = await connect({ idempotent: false });
+      cluster.faults.resetConnection({}, 'after');
+      expect(await producer.send({ ...message('a'), ...options })).toMatchObject([{ baseOffset: '0' }]);
+      expect(values()).toEqual(['a']);
+    },
+  );
+
+  test('instances of the original class keep their producer, which writes twice', async () => {
+    const { connect, cluster, values } = await startCluster(original);
+    const producer = await connect();
+    cluster.faults.resetConnection({}, 'after');
+    await producer.send(message('a'));
+    expect(values()).toEqual(['a', 'a']);
+  });
+
+  test('overlapping calls with different options keep their order through failures', async () => {
+    const { connect, cluster, values } = await start();
+    const producer = await connect();
+    cluster.faults.resetConnection({ nth: 2 }, 'after');
+    cluster.faults.resetConnection({ nth: 5 }, 'before');
+    cluster.faults.answerWith(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { nth: 8 });
+    const options = [{}, { acks: 1 }, { timeout: 900 }, { compression: 1 }, { compression: 1, acks: 1 }];
+    await Promise.all(numbers(60).map((value, index) => producer.send({ ...message(value), ...options[index % 5] })));
+    expect(values()).toEqual(numbers(60));
+  });
+
+  test('calls with acks 0 keep their place, and do not wait for a response', async () => {
+    const { connect, cluster, values } = await start();
+    const producer = await connect();
+    await Promise.all(numbers(9).map((value, index) => producer.send({ ...message(value), acks: index % 2 ? 0 : -1 })));
+    expect(values()).toEqual(numbers(9));
+    cluster.broker(1).pause();
+    expect(await producer.send({ ...message('last'), acks: 0 })).toEqual([]);
+  });
+
+  test('overlapping calls share a batch, which is split if it is too large', async () => {
+    const { connect, cluster, values } = await start({ topics: { one: { maxMessageBytes: 500 } } });
+    const producer = await connect();
+    const results = await Promise.all(
+      numbers(300).map((value) => producer.send({ ...message(value), compression: 1 })),
+    );
+    expect(results.map(([result]) => result!.baseOffset)).toEqual(numbers(300));
+    expect(values()).toEqual(numbers(300));
+    expect(cluster.dump('one', 0).length).toBeGreaterThan(1);
+    expect(cluster.dump('one', 0).length).toBeLessThan(30);
+  });
+
+  test('a codec that fails rejects its call, and later calls succeed', async () => {
+    const { connect, values } = await start();
+    const producer = await connect();
+    const unregistered = CompressionCodecs[CompressionTypes.LZ4];
+    onTestFinished(() => void Object.assign(CompressionCodecs, { 3: unregistered }));
+    Object.assign(CompressionCodecs, { 3: () => ({ compress: () => Promise.reject(new Error('broken')) }) });
+    await producer.send(message('a'));
+    const failed = producer.send({ ...message('b'), compression: CompressionTypes.LZ4 });
+    const later = producer.send(message('c'));
+    await expect(failed).rejects.toThrow('CompressionCodecs[3] failed: Error: broken');
+    await later;
+    expect(values()).toEqual(['a', 'c']);
+  });
+
+  test('disconnect() waits for pending calls', async () => {
+    const { connect, values } = await start();
+    const producer = await connect();
+    const sent = numbers(4).map((value, index) => producer.send({ ...message(value), compression: index % 2 }));
+    await producer.disconnect();
+    expect(values()).toEqual(numbers(4));
+    await Promise.all(sent);
+  });
+
+  test('disconnect() ends a connect() that is still retrying', async () => {
+    const { client, cluster } = await start();
+    cluster.broker(1).kill();
+    const producer = client({ retry: { retries: Number.POSITIVE_INFINITY } }).producer();
+    const rejected = expect(producer.connect()).rejects.toThrow('The producer is disconnected');
+    await producer.disconnect();
+    await rejected;
+  });
+});
+
+describe('transactions', () => {
+  test('commit() includes sends that were not awaited', async () => {
+    const { connect, values } = await start();
+    const tx = await (await connect({ transactionalId: 'shop' })).transaction();
+    for (const value of numbers(4)) void tx.send({ ...message(value), compression: Number(value) % 2 });
+    await tx.commit();
+    await expect.poll(() => values()).toEqual(numbers(4));
+  });
+
+  test('a failed send prevents the commit; abort() then succeeds, and so does the next transaction', async () => {
+    const { connect, cluster, values } = await start({ topics: { one: { maxMessageBytes: 1_000 } } });
+    const producer = await connect({ transactionalId: 'shop' });
+    const tx = await producer.transaction();
+    await tx.send(message('a'));
+    await tx.sendOffsets({
+      consumerGroupId: 'g',
+      topics: [{ topic: 'one', partitions: [{ partition: 0, offset: '1' }] }],
+    });
+    await expect(tx.send(message('x'.repeat(2_000)))).rejects.toMatchObject({ type: 'MESSAGE_TOO_LARGE' });
+    await expect(tx.commit()).rejects.toMatchObject({ type: 'MESSAGE_TOO_LARGE' });
+    await tx.abort();
+    const next = await producer.transaction();
+    await next.send(message('b'));
+    await next.commit();
+    await expect.poll(() => values()).toEqual(['b']);
+    expect(cluster.committedOffset('g', 'one', 0)).toBeNull();
+  });
+
+  test('the coordinator gets transactionTimeout as it is', async () => {
+    const { connect } = await start({ transactionMaxTimeoutMs: 30_000 });
+    await (await connect({ transactionalId: 'a', transactionTimeout: 30_000 })).transaction();
+    const tooLong = await connect({ transactionalId: 'b', transactionTimeout: 30_001 });
+    await expect(tooLong.transaction()).rejects.toMatchObject({ type: 'INVALID_TRANSACTION_TIMEOUT' });
+  });
+});
+
+describe('nothing is ignored silently', () => {
+  test.each<[string, object, object]>([
+    ['enforceRequestTimeout', { enforceRequestTimeout: false }, {}],
+    ['requestTimeout', { requestTimeout: Number.NaN }, {}],
+    ['retry.retries', { retry: { retries: -1 } }, {}],
+    ['maxInFlightRequests', {}, { maxInFlightRequests: 1.5 }],
+    ['createPartitioner', {}, { createPartitioner: 'legacy' }],
+    ['transactionTimeout', {}, { transactionTimeout: 'long' }],
+    ['brokers', { brokers: [] }, {}],
+    ['sasl.password', { sasl: { mechanism: 'plain', username: 'alice' } }, {}],
+  ])('an invalid %s', async (name, client: Partial<KafkaConfig>, producer: ProducerConfig) => {
+    const cluster = await start();
+    const error = await cluster.connect(producer, cluster.client(client)).catch((error: unknown) => error);
+    expect(error).toBeInstanceOf(KafkaJSNonRetriableError);
+    expect((error as Error).message).toContain(name);
+  });
+
+  test.each<[string, object, object]>([
+    ['acks', { acks: 2 }, {}],
+    ['timeout', { timeout: -1 }, {}],
+    ['compression', { compression: 'gzip' }, {}],
+    ['message value', {}, { value: { amount: 1 } }],
+    ['message key', {}, { key: 7 }],
+    ['message header "trace"', {}, { headers: { trace: undefined } }],
+    ['message headers', {}, { headers: new Map() }],
+    ['message timestamp', {}, { timestamp: 'yesterday' }],
+    ['message partition', {}, { partition: -1 }],
+  ])('an invalid %s rejects the whole call', async (name, options, fields) => {
+    const { connect, values } = await start();
+    const producer = await connect();
+    const messages = [{ value: 'a' }, { value: 'b', ...fields }];
+    await expect(producer.send({ topic: 'one', messages, ...options })).rejects.toThrow(`Invalid ${name}: `);
+    await producer.disconnect();
+    expect(values()).toEqual([]);
+  });
+
+  test('a partition that does not exist', async () => {
+    const producer = await (await start()).connect();
+    await expect(producer.send({ topic: 'one', messages: [{ value: 'a', partition: 4 }] })).rejects.toMatchObject({
+      type: 'UNKNOWN_TOPIC_OR_PARTITION',
+      cause: { partition: 4 },
+    });
+  });
+
+  test('an option that kafkajs does not have either is reported once', async () => {
+    const { connect } = await start();
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const producer = await connect({ lingerMs: 1 } as ProducerConfig);
+    for (const value of numbers(2)) await producer.send({ ...message(value), key: 'k' } as ProducerRecord);
+    expect(warn.mock.calls.map(([text]) => String(text).split(',')[0])).toEqual([
+      'producer() has no option "lingerMs"',
+      'send() has no option "key"',
+    ]);
+  });
+});

@@ -1,0 +1,46 @@
+import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { createRequire } from 'node:module';
+import { dirname, posix } from 'node:path';
+import { rolldown } from 'rolldown';
+
+// Builds `@sendonce/kafkajs`, in its folder: CommonJS like kafkajs, with the other sendonce packages inside, so that one tarball is enough.
+const original = 'kafkajs-original';
+const [, , dist = 'dist'] = process.argv;
+const require = createRequire(`${process.cwd()}/`);
+
+function write(file: string, lines: readonly string[]): void {
+  mkdirSync(dirname(`${dist}/${file}`), { recursive: true });
+  writeFileSync(`${dist}/${file}`, `${lines.join('\n')}\n`);
+}
+
+rmSync(dist, { recursive: true, force: true });
+const built = await rolldown({
+  input: 'src/kafka.ts',
+  platform: 'node',
+  resolve: { conditionNames: ['@sendonce/source', 'node', 'default'] },
+  transform: { target: 'node22.12' },
+  external: (id) => !/^([./#]|@sendonce\/)/.test(id),
+});
+await built.write({ file: `${dist}/kafka.cjs`, format: 'cjs' });
+
+// One assignment per name, which Node needs for named imports. Our class loads first: see src/kafka.ts.
+const names = Object.keys(require(original)).filter((name) => name !== 'Kafka');
+write('index.cjs', [
+  "exports.Kafka = require('./kafka.cjs').Kafka;",
+  `const original = require('${original}');`,
+  ...names.map((name) => `exports.${name} = original.${name};`),
+]);
+write('index.d.cts', [`export * from '${original}';`]);
+
+// Deep imports such as `kafkajs/src/errors`. The encoders of single request versions are left out.
+const sources = globSync('src/**/*.js', { cwd: dirname(require.resolve(original)) }).map((file) =>
+  file.replaceAll('\\', '/'),
+);
+for (const file of sources.filter((file) => !/\/v\d+\/|\.(test|spec)\.js$/.test(file))) {
+  for (const path of new Set([file.replace(/\.js$/, ''), file.replace(/(\/index)?\.js$/, '')])) {
+    const toDist = posix.relative(posix.dirname(path), '.') || '.';
+    const exported =
+      file === 'src/index.js' ? `require('${toDist}/index.cjs').Kafka` : `require('${original}/${file}')`;
+    write(`${path}.cjs`, [`module.exports = ${exported};`]);
+  }
+}
