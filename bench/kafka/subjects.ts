@@ -1,3 +1,4 @@
+import type { Kafka as KafkajsClient } from 'kafkajs';
 import type { Subject } from './load.ts';
 import { recordsOf } from './records.ts';
 
@@ -36,14 +37,13 @@ async function sendonce(setup: SubjectSetup): Promise<Subject> {
   };
 }
 
-async function kafkajs(setup: SubjectSetup): Promise<Subject> {
-  const { Kafka, logLevel } = await import('kafkajs');
+async function kafkajs(Kafka: typeof KafkajsClient, setup: SubjectSetup): Promise<Subject> {
   const { bootstrap, topic, ca } = setup;
   const next = recordsOf(setup);
   const producer = new Kafka({
     brokers: [...bootstrap],
     clientId: 'bench',
-    logLevel: logLevel.NOTHING,
+    logLevel: 0,
     ...(ca === undefined ? {} : { ssl: { ca } }),
   }).producer({ idempotent: true });
   await producer.connect();
@@ -83,7 +83,8 @@ async function platformatic(setup: SubjectSetup): Promise<Subject> {
 /** Each loads its client alone: what lies in memory costs every garbage collection. */
 export const subjects: Readonly<Record<string, (setup: SubjectSetup) => Promise<Subject>>> = {
   sendonce,
+  'sendonce-kafkajs': async (setup) => kafkajs((await import('@sendonce/kafkajs')).Kafka, setup),
   'kafka-ts': kafkaTs,
-  kafkajs,
+  kafkajs: async (setup) => kafkajs((await import('kafkajs')).Kafka, setup),
   platformatic,
 };
