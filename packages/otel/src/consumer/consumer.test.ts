@@ -1,6 +1,7 @@
 import { context, propagation, trace } from '@opentelemetry/api';
 import { type ConsumerOptions, retryThenPark } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, test } from 'vitest';
 import { fail, type GroupStage, inGroup } from '../testkit/consumer-causes.testkit.ts';
 import { hasFailed, inSpan, isChildOf, linksTo, observed } from '../testkit/observed.testkit.ts';
@@ -9,10 +10,10 @@ const ledger = { 'messaging.consumer.group.name': 'ledger' };
 const traceIdOf = (digit: string): string => digit.repeat(32);
 
 /** A payment whose trace ID consists of its value, a digit. */
-const pay = ({ producer }: GroupStage, digit: string, headers: Record<string, string> = {}) =>
+const pay = ({ producer }: GroupStage, digit: string, headers: Record<string, string> = {}, partition = 0) =>
   producer.send({
     topic: 'payments',
-    partition: 0,
+    partition,
     value: digit,
     headers: { traceparent: `00-${traceIdOf(digit)}-${'c'.repeat(16)}-01`, 'idempotency-key': digit, ...headers },
   });
@@ -85,6 +86,46 @@ describe('spans', () => {
       expect(ofDedup.sum('sendonce.consumer.dedup.messages')).toBe(2);
     },
   );
+
+  test.each(['concurrency', 'batches', 'transactions'])(
+    'with %s, each dead letter is sent in its own message’s trace',
+    async (form) => {
+      const { telemetry, spans } = observed();
+      await inGroup(telemetry, async (stage) => {
+        await Promise.all([pay(stage, '1'), pay(stage, '2'), pay(stage, '3', {}, 1)]);
+        const hooks = telemetry.producerHooks;
+        const handler = () => stage.wait(10).then(fail);
+        const onFailure = retryThenPark({ producer: await stage.produce({ hooks }), topic: 'failed', attempts: 2 });
+        if (form === 'batches') await stage.consume({ handleBatch: handler, onFailure });
+        else if (form === 'concurrency') await stage.consume({ handle: handler, concurrency: 2, onFailure });
+        else {
+          const { cluster, runtime } = stage;
+          const transactions = await createProducer({
+            transport: cluster.transport(),
+            runtime,
+            hooks,
+            transactionalId: 'ledger',
+          });
+          await stage.consume({ handle: handler, transactions, onFailure });
+        }
+        await stage.wait(10_000);
+      });
+      const sends = spans.named('send failed');
+      expect(sends.map((span) => span.spanContext().traceId).sort()).toEqual(['1', '2', '3'].map(traceIdOf));
+      for (const span of sends) expect(span.links[0]!.context.traceId).toBe(span.spanContext().traceId);
+      expect(telemetry.openSpans).toBe(0);
+    },
+  );
+
+  test('a value that cannot be decoded fails the attempt’s span', async () => {
+    const { telemetry, spans } = observed();
+    await inGroup(telemetry, async (stage) => {
+      await pay(stage, '1');
+      await stage.consume({ decode: fail, handle: () => {}, onFailure: () => ({ outcome: 'skipped' }) });
+      await stage.wait(10_000);
+    });
+    expect(spans.one('process payments').attributes['error.type']).toBe('INVALID_VALUE');
+  });
 
   test('a trace that is not sampled gets no span, and the handler still runs in it', async () => {
     const { telemetry, spans } = observed();

@@ -1,18 +1,25 @@
-import { type Consumer, type ConsumerOptions, createConsumer, retryThenPark } from '@sendonce/consumer';
+import {
+  type Consumer,
+  type ConsumerOptions,
+  createConsumer,
+  type OffsetTransaction,
+  retryThenPark,
+} from '@sendonce/consumer';
 import { createProducer, type Producer, type ProducerOptions } from '@sendonce/producer-core';
-import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import type { Telemetry } from '../telemetry.ts';
 
 type Hooks = Pick<Telemetry, 'consumerHooks'>;
 
 export interface GroupStage {
+  readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   /** It has no hooks. */
   readonly producer: Producer;
   produce(options: Partial<ProducerOptions>): Promise<Producer>;
   /** A member of `ledger` that reads `payments`. */
-  consume(options: Partial<ConsumerOptions>): Promise<Consumer>;
+  consume(options: Partial<ConsumerOptions<unknown, unknown, OffsetTransaction>>): Promise<Consumer>;
   wait(ms: number): Promise<void>;
 }
 
@@ -27,7 +34,9 @@ export async function inGroup({ consumerHooks }: Hooks, play: (stage: GroupStage
   const consume: GroupStage['consume'] = (options) =>
     createConsumer({ ...connected(), groupId: 'ledger', topics: ['payments'], hooks: consumerHooks, ...options });
   const wait = (ms: number): Promise<void> => new Promise((resolve) => void runtime.schedule(ms, resolve));
-  await runtime.runUntilSettled(produce({}).then((producer) => play({ cluster, producer, produce, consume, wait })));
+  await runtime.runUntilSettled(
+    produce({}).then((producer) => play({ runtime, cluster, producer, produce, consume, wait })),
+  );
 }
 
 export const fail = (): never => {
