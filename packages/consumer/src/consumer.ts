@@ -30,6 +30,7 @@ import { StartFinder } from './partition/start-finder.ts';
 import { committedOffsets, offsetsAt, type StartPosition } from './partition/start-offsets.ts';
 import { StoreWatch } from './partition/store-watch.ts';
 import { Alarm } from './time/alarm.ts';
+import { coalesced } from './time/coalesced.ts';
 import { within } from './time/within.ts';
 import { createWork } from './work/create-work.ts';
 import { StallWatch } from './work/stall-watch.ts';
@@ -119,8 +120,8 @@ export class Consumer implements AsyncDisposable {
       this.#changes.ring();
     };
     // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
-    const onChange = (): void => outsideCallers(wakeAll);
-    this.#fetcher = new Fetcher(transport, runtime, cluster, observer, this.#errors, options, partitions);
+    const onChange = coalesced(() => outsideCallers(wakeAll));
+    this.#fetcher = new Fetcher(options, cluster, observer, this.#errors, partitions);
     this.#starts = new StartFinder(
       transport,
       coordinator,
@@ -150,6 +151,7 @@ export class Consumer implements AsyncDisposable {
     this.#assigned = new AssignedPartitions(
       partitions,
       this.#committer,
+      this.#fetcher.budget,
       runtime,
       observer,
       this.#errors,

@@ -174,10 +174,34 @@ export interface ConsumerOptions<
    */
   readonly commitIntervalMs?: number | undefined;
   /**
-   * The prefetch buffer size, for all partitions together (rule H7).
+   * The memory budget for fetched, decompressed and waiting records of all partitions together (rule H7). If
+   * `maxDecompressedBytes` is larger, batches that are being handled may take up to that instead.
    * @defaultValue `67_108_864`
    */
   readonly fetchAheadBytes?: number | undefined;
+  /**
+   * How long a broker may hold a fetch while it has less than `fetchMinBytes` (`fetch.max.wait.ms`).
+   * @defaultValue `500`
+   */
+  readonly fetchMaxWaitMs?: number | undefined;
+  /**
+   * How many bytes a broker collects before it responds to a fetch (`fetch.min.bytes`). More means fewer requests and
+   * higher latency. A backlog is fetched without waiting.
+   * @defaultValue `1`
+   */
+  readonly fetchMinBytes?: number | undefined;
+  /**
+   * How long a broker may stay silent after a fetch request, beyond `fetchMaxWaitMs` (`request.timeout.ms`). A response
+   * that keeps arriving does not time out.
+   * @defaultValue 3 to 30 seconds, adapted to the broker's response times
+   */
+  readonly requestTimeoutMs?: number | undefined;
+  /**
+   * The consumer's rack or availability zone (`client.rack`). Brokers with a `replica.selector.class` then let it fetch
+   * from a follower there (KIP-392). If the follower fails, it fetches from the leader.
+   * @defaultValue none: it fetches from leaders
+   */
+  readonly rack?: string | undefined;
   /**
    * The metadata refresh interval (`metadata.max.age.ms`), and so how soon the group leader notices
    * new partitions.
@@ -224,7 +248,16 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'hooks'> {
 interface GivenOptions
   extends Omit<
     Resolved<ConsumerOptions>,
-    'decode' | 'dedup' | 'groupInstanceId' | 'handle' | 'handleBatch' | 'logger' | 'topics' | 'transactions'
+    | 'decode'
+    | 'dedup'
+    | 'groupInstanceId'
+    | 'handle'
+    | 'handleBatch'
+    | 'logger'
+    | 'rack'
+    | 'requestTimeoutMs'
+    | 'topics'
+    | 'transactions'
   > {
   readonly topics: readonly string[];
   readonly decode: DecodeFunction<unknown> | undefined;
@@ -234,8 +267,13 @@ interface GivenOptions
   readonly handleBatch: BatchHandler | undefined;
   readonly transactions: TransactionRunner | undefined;
   readonly groupInstanceId: string | undefined;
+  readonly rack: string | undefined;
+  readonly requestTimeoutMs: number | undefined;
   readonly logger: ConsumerLogger | undefined;
 }
+
+/** Brokers close a connection that is idle for ten minutes. */
+const longestFetchWaitMs = 300_000;
 
 const timer = (byDefault: number, minMs: number) => duration(byDefault, { minMs, maxMs: longestTimerMs });
 
@@ -299,6 +337,10 @@ const readers: FieldReaders<GivenOptions> = {
   waitForBrokersMs: duration(0),
   commitIntervalMs: timer(1_000, 0),
   fetchAheadBytes: wholeNumber(67_108_864, { min: 1 }),
+  fetchMaxWaitMs: wholeNumber(500, { min: 1, max: longestFetchWaitMs }),
+  fetchMinBytes: wholeNumber(1, { min: 1, max: 0x7fffffff }),
+  requestTimeoutMs: optional(duration(0, { minMs: 1, maxMs: longestTimerMs - longestFetchWaitMs })),
+  rack: optional(text),
   metadataMaxAgeMs: timer(60_000, 1),
   codecs: (given = [], field) => arrayOf('codecs', codec)(given, field),
   maxDecompressedBytes: wholeNumber(67_108_864, { min: 1 }),
@@ -352,6 +394,12 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
     throw new ConfigError(
       `Options heartbeatIntervalMs: ${heartbeatIntervalMs} and sessionTimeoutMs: ${sessionTimeoutMs} conflict: a single lost heartbeat would expire the session. Set heartbeatIntervalMs to at most a third of sessionTimeoutMs.`,
       ['heartbeatIntervalMs', 'sessionTimeoutMs'],
+    );
+  }
+  if (resolved.fetchMinBytes > Math.max(1, resolved.fetchAheadBytes / 4)) {
+    throw new ConfigError(
+      `Options fetchMinBytes: ${resolved.fetchMinBytes} and fetchAheadBytes: ${resolved.fetchAheadBytes} conflict: a response would not fit in the memory budget. Set fetchMinBytes to at most a quarter of fetchAheadBytes.`,
+      ['fetchMinBytes', 'fetchAheadBytes'],
     );
   }
   const delays = delayTopics(resolved.onFailure.delays ?? [], 'onFailure.delays');

@@ -5,7 +5,7 @@ import {
   readBatchHeader,
   recordBatchMagic,
 } from '@sendonce/producer-core/record-batch';
-import type { FetchedBatch } from '../partition/fetched-batch.ts';
+import { type FetchedBatch, withOwnMemory } from '../partition/fetched-batch.ts';
 
 export interface AbortedTransaction {
   readonly producerId: bigint;
@@ -34,7 +34,8 @@ function endsInAbort(records: Buffer, at: number, { recordCount }: RecordBatchHe
  * `named` is the response's list of aborted transactions. Each spans from its first offset to its
  * marker.
  */
-export function splitBatches(records: Buffer, named: readonly AbortedTransaction[]): FetchedBatch[] {
+export function splitBatches(piece: Uint8Array, named: readonly AbortedTransaction[]): FetchedBatch[] {
+  const records = Buffer.from(piece.buffer, piece.byteOffset, piece.byteLength);
   // Kafka sorts them by first offset, but not every compatible broker does.
   const aborted = named.toSorted((one, other) => Number(one.firstOffset - other.firstOffset));
   const batches: FetchedBatch[] = [];
@@ -58,4 +59,20 @@ export function splitBatches(records: Buffer, named: readonly AbortedTransaction
     at = end;
   }
   return batches;
+}
+
+/** Moves a partition's batches out of the response, so that they do not keep other partitions' records alive. */
+export function withoutResponse(batches: readonly FetchedBatch[]): readonly FetchedBatch[] {
+  const first = batches[0]?.bytes;
+  if (first === undefined) return batches;
+  const last = batches.at(-1)!.bytes;
+  // A transport may return records in several pieces.
+  if (first.buffer !== last.buffer) return batches.map((batch) => ({ ...batch, bytes: withOwnMemory(batch.bytes) }));
+  const start = first.byteOffset;
+  const own = withOwnMemory(new Uint8Array(first.buffer, start, last.byteOffset + last.length - start));
+  if (own.buffer === first.buffer) return batches;
+  return batches.map(({ bytes, baseOffset, nextOffset, leaderEpoch, isSkipped }) => {
+    const at = bytes.byteOffset - start;
+    return { bytes: own.subarray(at, at + bytes.length), baseOffset, nextOffset, leaderEpoch, isSkipped };
+  });
 }

@@ -81,6 +81,8 @@ export type ConsumerEvent =
       readonly has: bigint | null;
       readonly rewoundTo: bigint | null;
     } & TopicPartition)
+  /** A broker withholds fetches for `throttleMs` because the client exceeds a quota. Emitted at most once a minute for each broker. */
+  | { readonly type: 'throttled'; readonly brokerId: number; readonly throttleMs: number }
   /** The topic was deleted and recreated. The partition is read from its beginning. */
   | ({ readonly type: 'topic-recreated' } & TopicPartition)
   /**

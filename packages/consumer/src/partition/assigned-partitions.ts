@@ -7,6 +7,7 @@ import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { within } from '../time/within.ts';
 import type { Committer } from './committer.ts';
+import type { MemoryBudget } from './memory-budget.ts';
 import { Partition } from './partition.ts';
 
 const lastCommitMs = 2_000;
@@ -21,6 +22,7 @@ export class AssignedPartitions {
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
   readonly #committer: Committer;
+  readonly #budget: MemoryBudget;
   /** Resolves once the partition is revoked and its handlers have finished. */
   readonly #work: (partition: Partition) => Promise<void>;
   readonly #onChange: () => void;
@@ -30,6 +32,7 @@ export class AssignedPartitions {
   constructor(
     partitions: Map<string, Partition>,
     committer: Committer,
+    budget: MemoryBudget,
     runtime: Runtime,
     observer: Observer,
     errors: OngoingErrors,
@@ -41,6 +44,7 @@ export class AssignedPartitions {
     this.#observer = observer;
     this.#errors = errors;
     this.#committer = committer;
+    this.#budget = budget;
     this.#work = work;
     this.#onChange = onChange;
   }
@@ -52,7 +56,7 @@ export class AssignedPartitions {
   /** `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
     for (const each of taken) {
-      const partition = new Partition(each, group, this.#runtime, this.#onChange);
+      const partition = new Partition(each, group, this.#runtime, this.#budget, this.#onChange);
       this.partitions.set(partition.name, partition);
       // A handler from before the partition was lost may still be running, and a second must not
       // overlap it.

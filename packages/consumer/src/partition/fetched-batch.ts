@@ -9,3 +9,11 @@ export interface FetchedBatch {
   /** It has no messages to deliver: it is a transaction marker, or was aborted. */
   readonly isSkipped: boolean;
 }
+
+/** Copies bytes that are a view of a much larger allocation, which a waiting message would otherwise keep alive. */
+export function withOwnMemory(bytes: Uint8Array): Buffer {
+  if (bytes.buffer.byteLength <= 1.125 * bytes.length) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  const copy = Buffer.allocUnsafeSlow(bytes.length);
+  copy.set(bytes);
+  return copy;
+}

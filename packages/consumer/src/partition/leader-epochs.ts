@@ -30,6 +30,11 @@ export class LeaderEpochs {
     if (leaderEpoch !== this.#starts.at(-1)?.leaderEpoch) this.#starts.push({ offset, leaderEpoch });
   }
 
+  /** Forgets what was fetched from `offset` on, which will be fetched again. */
+  dropFrom(offset: number): void {
+    while (this.#starts.length > 0 && this.#starts.at(-1)!.offset >= offset) this.#starts.pop();
+  }
+
   /** The epoch of the record before `offset`, which is committed with that offset. */
   before(offset: number): number {
     return this.#starts.findLast((start) => start.offset < offset)?.leaderEpoch ?? this.#initial;

@@ -4,9 +4,11 @@ import type { GroupMetadata } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { Alarm } from '../time/alarm.ts';
+import { BatchBuffer } from './batch-buffer.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import type { FetchedBatch } from './fetched-batch.ts';
 import { LeaderEpochs, type Position } from './leader-epochs.ts';
+import type { MemoryBudget } from './memory-budget.ts';
 import type { Reading } from './reading.ts';
 import { untilDueMs } from './until-due.ts';
 
@@ -40,6 +42,7 @@ export class Partition implements TopicPartition {
   topicId: string | undefined;
   /** Wakes its worker. */
   readonly alarm: Alarm;
+  readonly buffer: BatchBuffer;
   readonly #runtime: Runtime;
   readonly #onChange: () => void;
   readonly #end = new AbortController();
@@ -47,8 +50,10 @@ export class Partition implements TopicPartition {
   #state: PartitionState = 'starting';
   #isPaused = false;
   #isHeld = false;
-  #batches: FetchedBatch[] = [];
-  #bufferedBytes = 0;
+  /** The fetch offset from which the unopened batches came. */
+  #bufferedFrom = -1;
+  /** When the first of the evicted batches of a retry topic is due, on the wall clock. */
+  #evictedUntilMs: number | null = null;
   #changes = 0;
   #interruptions = 0;
   #readTo = -1;
@@ -74,8 +79,6 @@ export class Partition implements TopicPartition {
   isCommitting = false;
   /** The broker to which a fetch for it is in flight. */
   inFlightBroker: number | null = null;
-  /** Orders partitions by when they last received records. */
-  filledAt = 0;
   /** The last known committed offset; -1 if none. */
   committedTo = -1;
   /** The high watermark or last stable offset from the last fetch; -1 if unknown. */
@@ -85,8 +88,8 @@ export class Partition implements TopicPartition {
   lastStableOffset = -1;
   /** Until when, on the monotonic clock, its broker withholds fetches because of a quota. */
   throttledUntilMs = Number.NEGATIVE_INFINITY;
-  /** Its records cannot be fetched or decoded until other partitions free some of the memory budget. */
-  isWaitingForMemory = false;
+  /** The memory budget has no room for its next batch. */
+  isWaitingToFetch = false;
   /** When bytes of a pending fetch response for it last arrived, on the monotonic clock: a slow link is not a stall. */
   receivingAtMs = Number.NEGATIVE_INFINITY;
   logStartOffset = -1;
@@ -101,12 +104,19 @@ export class Partition implements TopicPartition {
   truncatedAt: Position | null = null;
 
   /** `onChange` wakes the start-offset lookup, the fetcher and the committer. */
-  constructor({ topic, partition }: TopicPartition, group: GroupMetadata, runtime: Runtime, onChange: () => void) {
+  constructor(
+    { topic, partition }: TopicPartition,
+    group: GroupMetadata,
+    runtime: Runtime,
+    budget: MemoryBudget,
+    onChange: () => void,
+  ) {
     this.topic = topic;
     this.partition = partition;
     this.name = nameOf(this);
     this.#group = group;
     this.alarm = new Alarm(runtime);
+    this.buffer = new BatchBuffer(budget, () => this.alarm.ring());
     this.#runtime = runtime;
     this.#onChange = onChange;
   }
@@ -169,11 +179,16 @@ export class Partition implements TopicPartition {
   /** It has messages in progress, or ready to be handled. */
   get hasWork(): boolean {
     if (this.#state === 'starting') return false;
-    return this.#readTo > this.handledTo || (this.#bufferedBytes > 0 && !this.isWaiting);
+    return this.#readTo > this.handledTo || (this.bufferedBytes > 0 && !this.isWaiting);
   }
 
   get bufferedBytes(): number {
-    return this.#bufferedBytes;
+    return this.buffer.unreadBytes;
+  }
+
+  /** Its records cannot be fetched or decoded until other partitions free some of the memory budget. */
+  get isWaitingForMemory(): boolean {
+    return this.isWaitingToFetch || this.buffer.budget.isWaitingToDecompress(this.buffer.account);
   }
 
   /** Earlier offsets have been decoded, or precede the start position. */
@@ -306,15 +321,17 @@ export class Partition implements TopicPartition {
   leave(): void {
     this.end();
     if (this.#state === 'ending') this.#become('gone');
+    this.buffer.budget.close(this.buffer.account);
   }
 
   // ---- Messages
 
   /** Buffers batches fetched from `fetchOffset`. */
   add(batches: readonly FetchedBatch[]): void {
+    if (this.buffer.next === undefined) this.#bufferedFrom = this.#fetchOffset;
+    this.#evictedUntilMs = null;
+    this.buffer.add(batches);
     for (const batch of batches) {
-      this.#batches.push(batch);
-      this.#bufferedBytes += batch.bytes.length;
       this.#fetchOffset = batch.nextOffset;
       this.epochs.add(batch.baseOffset, batch.leaderEpoch);
     }
@@ -337,8 +354,9 @@ export class Partition implements TopicPartition {
 
   /** The time until its next batch is due; infinite if it is paused or has none. */
   get dueInMs(): number {
-    const [batch] = this.#batches;
-    if (this.isPaused || batch === undefined) return Number.POSITIVE_INFINITY;
+    const batch = this.buffer.next;
+    if (this.isPaused) return Number.POSITIVE_INFINITY;
+    if (batch === undefined) return this.evictedForMs || Number.POSITIVE_INFINITY;
     return this.#delayMs === 0 ? 0 : untilDueMs(batch, this.#delayMs, this.#runtime.wallClockMs());
   }
 
@@ -349,12 +367,28 @@ export class Partition implements TopicPartition {
 
   /** The next batch, if one is due. */
   get next(): FetchedBatch | undefined {
-    return this.dueInMs > 0 ? undefined : this.#batches[0];
+    return this.dueInMs > 0 ? undefined : this.buffer.next;
   }
 
-  /** Removes `next` from the buffer. */
-  dropNext(): void {
-    this.#bufferedBytes -= this.#batches.shift()?.bytes.length ?? 0;
+  /** Removes `next` from the buffer. Its memory stays counted until its messages are handled. */
+  dropNext(decompressedBytes: number): void {
+    this.#bufferedFrom = this.buffer.next!.nextOffset;
+    this.buffer.shift(decompressedBytes);
+  }
+
+  /** Gives back borrowed memory if it is paused or its records are not due. They are fetched again when needed. */
+  evictIfIdle(): void {
+    const { account, budget, next } = this.buffer;
+    if (next === undefined || account.fetchedBytes <= budget.shareBytes) return;
+    const { dueInMs } = this;
+    if (dueInMs === 0 || this.handledTo < this.#bufferedFrom) return;
+    this.refetch(this.#bufferedFrom);
+    if (!this.isPaused) this.#evictedUntilMs = this.#runtime.wallClockMs() + dueInMs;
+  }
+
+  /** The time until its evicted records are due, before which it is not fetched; 0 if there are none. */
+  get evictedForMs(): number {
+    return this.#evictedUntilMs === null ? 0 : Math.max(0, this.#evictedUntilMs - this.#runtime.wallClockMs());
   }
 
   /** Records that the messages before `offset` have been decoded. */
@@ -366,12 +400,14 @@ export class Partition implements TopicPartition {
   refetch(offset: number): void {
     this.#forget();
     this.#fetchOffset = offset;
+    this.epochs.dropFrom(offset);
   }
 
   /** Records that every message before `offset` has an outcome. */
   handled(offset: number): void {
     this.#handledTo = offset;
     this.#lastHandled = null;
+    this.buffer.release(offset);
   }
 
   /**
@@ -382,8 +418,8 @@ export class Partition implements TopicPartition {
   }
 
   #forget(): void {
-    this.#batches = [];
-    this.#bufferedBytes = 0;
+    this.buffer.clear();
+    this.#evictedUntilMs = null;
   }
 
   #interrupt(): void {
@@ -394,6 +430,8 @@ export class Partition implements TopicPartition {
 
   #change(): void {
     this.#changes++;
+    // A paused partition must not keep its turn. Its worker queues again if it still needs to.
+    if (this.isPaused) this.buffer.budget.stopWaiting(this.buffer.account);
     this.alarm.ring();
     this.#onChange();
   }

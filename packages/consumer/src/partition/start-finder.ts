@@ -186,7 +186,7 @@ export class StartFinder {
     ]);
     const failed = lookups.find((each) => each.status === 'rejected');
     if (failed !== undefined) return failed.reason;
-    const unresolved = this.#starting.filter((each) => starting.includes(each) && !this.#hasOngoingError(each));
+    const unresolved = starting.filter((each) => each.state === 'starting' && !this.#hasOngoingError(each));
     if (unresolved.length === 0) return null;
     const names = unresolved.map(({ name }) => name).join(', ');
     return new SendonceError(`Cannot find the start offset of ${names}: no leader returned one.`, {

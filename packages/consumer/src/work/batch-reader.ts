@@ -11,7 +11,7 @@ import {
   recordBatchMagic,
 } from '@sendonce/producer-core/record-batch';
 import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
-import type { FetchedBatch } from '../partition/fetched-batch.ts';
+import { type FetchedBatch, withOwnMemory } from '../partition/fetched-batch.ts';
 import type { Partition } from '../partition/partition.ts';
 
 const codecNames: readonly (CodecName | undefined)[] = [undefined, 'gzip', 'snappy', 'lz4', 'zstd'];
@@ -49,11 +49,19 @@ export class BatchReader {
   }
 
   /**
-   * Opens a batch at the partition's read position.
+   * Opens a batch at the partition's read position, unless the memory budget has no room to decompress it.
    * @throws {RecordBatchError} if the batch is corrupt.
    */
-  open({ bytes, baseOffset: first, leaderEpoch }: FetchedBatch, { topic, partition, readTo }: Partition): OpenBatch {
+  open(
+    { bytes, baseOffset: first, leaderEpoch }: FetchedBatch,
+    { topic, partition, readTo, buffer }: Partition,
+  ): OpenBatch | 'no-memory' {
     const header = readBatchHeader(bytes);
+    const roomBytes = header.codecId === 0 ? Number.POSITIVE_INFINITY : buffer.decompressionRoom;
+    if (roomBytes < bytes.length) {
+      buffer.waitToDecompress(roomBytes);
+      return 'no-memory';
+    }
     if (header.magic !== recordBatchMagic) {
       throw new RecordBatchError(
         'UNSUPPORTED_MAGIC',
@@ -77,19 +85,41 @@ export class BatchReader {
       value: fields.value,
       headers: fields.headers === null ? noHeaders : listOf(fields.headers),
     });
-    const limits = { codecs: this.#codecs, maxDecompressedBytes: this.maxDecompressedBytes };
-    const records = new RecordReader(bytes, header, limits, toMessage);
-    // The broker returns whole batches, even if the position is in the middle of one.
-    return new OpenBatch(records, first < readTo ? readTo : null);
+    const { maxDecompressedBytes } = this;
+    let decompressedBytes = 0;
+    const measured = (codec: CompressionCodec): CompressionCodec => ({
+      name: codec.name,
+      id: codec.id,
+      compress: codec.compress,
+      decompress: (section, maxBytes) => {
+        const records = withOwnMemory(codec.decompress(section, Math.min(maxBytes, roomBytes)));
+        decompressedBytes = records.length;
+        return records;
+      },
+    });
+    const codecs = this.#codecs.filter(({ id }) => id === header.codecId).map(measured);
+    try {
+      const records = new RecordReader(bytes, header, { codecs, maxDecompressedBytes }, toMessage);
+      // The broker returns whole batches, even if the position is in the middle of one.
+      return new OpenBatch(records, first < readTo ? readTo : null, decompressedBytes);
+    } catch (error) {
+      // Codecs report an exceeded limit in different ways. A corrupt batch fails again when there is room.
+      if (roomBytes >= maxDecompressedBytes || decompressedBytes > 0) throw error;
+      buffer.waitToDecompress(roomBytes);
+      return 'no-memory';
+    }
   }
 }
 
 /** A partly decoded batch. */
 export class OpenBatch {
+  /** 0 for a batch without compression, whose messages are views of the fetched bytes. */
+  readonly decompressedBytes: number;
   readonly #records: RecordReader<ConsumerMessage>;
   readonly #from: number | null;
 
-  constructor(records: RecordReader<ConsumerMessage>, from: number | null) {
+  constructor(records: RecordReader<ConsumerMessage>, from: number | null, decompressedBytes: number) {
+    this.decompressedBytes = decompressedBytes;
     this.#records = records;
     this.#from = from;
   }

@@ -98,6 +98,10 @@ export class Worker {
       // It may have been paused meanwhile.
       if (partition.interruptions !== interruptions || this.#next !== batch) continue;
       const read = error === null ? this.#read() : { batch, error };
+      if (read === null) {
+        await partition.alarm.wait();
+        continue;
+      }
       if ('error' in read) {
         const { baseOffset, nextOffset } = read.batch;
         const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ${textOf(read.error)}${adviceOn(read.error)}`;
@@ -139,9 +143,9 @@ export class Worker {
 
   /**
    * Decodes only as many messages as are wanted, from one batch or several: decoded messages take
-   * many times their wire size.
+   * many times their wire size. `null` if the next batch has to wait for memory.
    */
-  #read(): Read | Unreadable {
+  #read(): Read | Unreadable | null {
     const partition = this.#partition;
     const { wanted } = this.#handling;
     if (this.#unreadable !== null) {
@@ -160,8 +164,10 @@ export class Worker {
         if (this.#begun === null) {
           if (nextOffset >= 0 && !batch.isSkipped && this.#reader.missingCodec(batch) !== null) break;
           const open = batch.isSkipped ? null : this.#reader.open(batch, partition);
+          if (open === 'no-memory' && nextOffset < 0) return null;
+          if (open === 'no-memory') break;
           this.#begun = { batch, open };
-          partition.dropNext();
+          partition.dropNext(open?.decompressedBytes ?? 0);
         }
         const { open } = this.#begun;
         const more = open?.read(wanted - messages.length) ?? [];

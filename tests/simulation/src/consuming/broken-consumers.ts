@@ -18,7 +18,7 @@ const assignedPartitions = 'consumer/src/partition/assigned-partitions.ts';
 const committer = 'consumer/src/partition/committer.ts';
 const groupLoop = 'consumer/src/group-loop.ts';
 const assignment = 'consumer/src/group/assignment.ts';
-const fetcher = 'consumer/src/fetch/fetcher.ts';
+const fetchState = 'consumer/src/fetch/fetch-state.ts';
 const classicMember = 'consumer/src/group/classic-member.ts';
 
 const seedsMax = 100;
@@ -202,14 +202,14 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     seedsMax,
     patches: [
       {
-        file: fetcher,
-        find: 'if (this.#isInFlight(partition, leader) || partition.bufferedBytes',
-        replace: 'if (partition.bufferedBytes',
+        file: fetchState,
+        find: 'if (attempt === null || attempt.epochs !== this.partition.epochs) return false;',
+        replace: 'if (attempt === null || this.servedAt >= 0) return false;',
       },
       {
-        file: fetcher,
-        find: "if (partition.state !== 'running' || partition.fetchOffset !== from) return;",
-        replace: '',
+        file: fetchState,
+        find: 'const { state, epochs, fetchOffset } = this.partition;',
+        replace: 'const { state, epochs, fetchOffset } = this.partition;\n    if (state === "running") return true;',
       },
     ],
   },
@@ -262,8 +262,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...operations,
     patches: [
       {
-        file: fetcher,
-        find: 'return epoch >= 0 && last >= 0 && epoch !== last && epoch !== partition.validatedBy?.epoch;',
+        file: fetchState,
+        find: 'return epoch >= 0 && epochs.last >= 0 && epoch !== epochs.last && epoch !== validatedBy?.epoch;',
         replace: 'return false;',
       },
     ],

@@ -1,0 +1,275 @@
+import {
+  type ProtocolRequestOptions,
+  type ProtocolTransport,
+  protocolErrorCodes,
+  type Runtime,
+} from '@sendonce/producer-core/transport';
+import type { Observer } from '../observe/observer.ts';
+import { BrokerState } from './broker-state.ts';
+import { epochEnds } from './epoch-ends.ts';
+import type { PlannedFetch } from './fetch-plan.ts';
+import { type FetchResponse, type PartitionResponse, sendFetch } from './fetch-request.ts';
+import { type FetchTarget, isIncremental, sessionErrors, withoutSession } from './fetch-session.ts';
+import type { Attempt, FetchState } from './fetch-state.ts';
+import { lateAfterMs, type Recovery } from './recovery.ts';
+
+export interface ExchangeOptions {
+  readonly transport: ProtocolTransport;
+  readonly runtime: Runtime;
+  readonly isolation: 'read_committed' | 'read_uncommitted';
+  readonly rack: string | undefined;
+  readonly requestTimeoutMs: number | undefined;
+  readonly metadataMaxAgeMs: number;
+}
+
+type RequestOptions = Omit<ProtocolRequestOptions, 'versions'>;
+
+interface Requested extends FetchTarget {
+  readonly attempt: Attempt;
+  readonly reservedBytes: number;
+}
+
+const { NONE, OFFSET_OUT_OF_RANGE } = protocolErrorCodes;
+
+/** After a follower fails, its leader serves the partitions for this long, instead of recommending it again at once. */
+const withoutRackMs = 30_000;
+
+/** Sends the fetcher's requests, and applies their responses to the partitions. */
+export class Exchanges {
+  readonly #options: ExchangeOptions;
+  readonly #runtime: Runtime;
+  readonly #recovery: Recovery;
+  readonly #observer: Observer;
+  readonly #onEnded: () => void;
+  readonly #brokers = new Map<number, BrokerState>();
+  /** Counts the times that a partition got records. */
+  #served = 0;
+
+  constructor(options: ExchangeOptions, recovery: Recovery, observer: Observer, onEnded: () => void) {
+    this.#options = options;
+    this.#runtime = options.runtime;
+    this.#recovery = recovery;
+    this.#observer = observer;
+    this.#onEnded = onEnded;
+  }
+
+  brokerOf(brokerId: number): BrokerState {
+    const known = this.#brokers.get(brokerId);
+    if (known !== undefined) return known;
+    const broker = new BrokerState();
+    this.#brokers.set(brokerId, broker);
+    return broker;
+  }
+
+  /** Asks a new leader whether it has the partitions' positions (KIP-320). Does nothing if no connection is free. */
+  validate(brokerId: number, states: readonly FetchState[]): void {
+    void this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
+      const leaders = states.map(({ leader }) => leader);
+      const queries = states.map(({ partition: { topic, partition, epochs }, leader }) => ({
+        topic,
+        partition,
+        currentLeaderEpoch: leader.epoch,
+        leaderEpoch: epochs.last,
+      }));
+      const ends = await epochEnds(this.#options.transport, brokerId, queries, options);
+      for (const [index, attempt] of attempts.entries()) {
+        const { partition } = attempt.state;
+        if (attempt.state.awaits(attempt))
+          this.#recovery.validated(partition, leaders[index]!, ends.get(partition.name));
+      }
+    });
+  }
+
+  fetch(planned: PlannedFetch<FetchState>): void {
+    const states = planned.partitions.map(({ candidate }) => candidate);
+    void this.#exchange(planned, states, (attempts, options) => this.#fetch(planned, attempts, options));
+  }
+
+  /** Runs one request on a free connection, with its timeout. Never rejects. */
+  async #exchange(
+    use: Pick<PlannedFetch<FetchState>, 'brokerId' | 'kind' | 'maxWaitMs'>,
+    states: readonly FetchState[],
+    request: (attempts: readonly Attempt[], options: RequestOptions) => Promise<void>,
+  ): Promise<void> {
+    const runtime = this.#runtime;
+    const broker = this.brokerOf(use.brokerId);
+    const sentAtMs = runtime.monotonicMs();
+    const connection = broker.acquire(use, sentAtMs);
+    if (connection === undefined) return;
+    const attempts = states.map((state) => state.begin());
+    let progressAtMs = Number.NEGATIVE_INFINITY;
+    const onLate = (): void => {
+      if (runtime.monotonicMs() - progressAtMs > lateAfterMs) void this.#recovery.refreshMetadata();
+      for (const { partition } of states) partition.receivingAtMs = Math.max(partition.receivingAtMs, progressAtMs);
+      lateTimer = runtime.schedule(lateAfterMs, onLate);
+    };
+    let lateTimer = runtime.schedule(use.maxWaitMs + lateAfterMs, onLate);
+    const onProgress = (): void => {
+      progressAtMs = runtime.monotonicMs();
+    };
+    const timeoutMs = use.maxWaitMs + (this.#options.requestTimeoutMs ?? broker.timeout.ms);
+    try {
+      await request(attempts, { timeoutMs, connection, onProgress });
+      broker.timeout.succeeded(runtime.monotonicMs() - sentAtMs - use.maxWaitMs);
+    } catch (error) {
+      const nowMs = runtime.monotonicMs();
+      broker.timeout.failed(nowMs - sentAtMs);
+      if (nowMs - sentAtMs >= timeoutMs) broker.size.timedOut(nowMs);
+      this.#failAll(attempts, ({ partition }) => this.#recovery.failed(partition, error));
+    } finally {
+      runtime.cancel(lateTimer);
+      broker.release(connection);
+      for (const attempt of attempts) attempt.state.end(attempt);
+      this.#onEnded();
+    }
+  }
+
+  async #fetch(
+    planned: PlannedFetch<FetchState>,
+    attempts: readonly Attempt[],
+    options: RequestOptions,
+  ): Promise<void> {
+    const { brokerId, maxWaitMs, minBytes, maxBytes } = planned;
+    const { transport, isolation, rack = '' } = this.#options;
+    const broker = this.brokerOf(brokerId);
+    const targets = planned.partitions.map(({ candidate, maxBytes, reservedBytes }, index): Requested => {
+      const owner = candidate.partition;
+      const { topic, topicId, partition, fetchOffset } = owner;
+      const leaderEpoch = candidate.leader.epoch;
+      owner.validatedBy = candidate.leader;
+      const attempt = attempts[index]!;
+      return { owner, topic, topicId, partition, fetchOffset, leaderEpoch, maxBytes, reservedBytes, attempt };
+    });
+    const usesTopicIds = targets.every(({ topicId }) => topicId !== undefined);
+    const session = planned.kind === 'session' ? broker.session : null;
+    const request = session?.next(targets, usesTopicIds) ?? withoutSession(targets);
+    const rackId = this.#runtime.monotonicMs() < broker.withoutRackUntilMs ? '' : rack;
+    const parameters = {
+      maxWaitMs,
+      minBytes,
+      maxBytes,
+      rackId,
+      isolationLevel: isolation === 'read_committed' ? 1 : 0,
+    };
+    let firstByteAtMs: number | undefined;
+    const onProgress = (): void => {
+      firstByteAtMs ??= this.#runtime.monotonicMs();
+      options.onProgress?.();
+    };
+    let response: FetchResponse;
+    try {
+      response = await sendFetch(transport, brokerId, request, parameters, usesTopicIds, { ...options, onProgress });
+    } catch (error) {
+      session?.failed();
+      unreserve(targets);
+      throw error;
+    }
+    const nowMs = this.#runtime.monotonicMs();
+    const { errorCode, throttleTimeMs, recordBytes } = response;
+    session?.responded(response);
+    broker.size.received(recordBytes, nowMs - (firstByteAtMs ?? nowMs), nowMs);
+    if (throttleTimeMs > 0 && broker.throttle(throttleTimeMs, nowMs)) this.#reportThrottle(brokerId, throttleTimeMs);
+    if (errorCode === NONE && !(throttleTimeMs > 0 && response.isEmpty)) {
+      this.#apply(targets, response, isIncremental(request));
+      return;
+    }
+    unreserve(targets);
+    // A session that the broker has evicted or lost is replaced at once.
+    if (errorCode !== NONE && !(isIncremental(request) && sessionErrors.includes(errorCode)))
+      this.#failAll(attempts, ({ partition }) => this.#recovery.refused(partition, errorCode));
+  }
+
+  #apply(targets: readonly Requested[], response: FetchResponse, isIncremental: boolean): void {
+    const withoutBatches: (readonly [Requested, PartitionResponse])[] = [];
+    let hadBatches = false;
+    for (const target of targets) {
+      const { attempt, reservedBytes } = target;
+      const { state } = attempt;
+      const { partition } = state;
+      const found = response.of(target);
+      partition.buffer.budget.change(state.account, -reservedBytes);
+      // A session reports these only once, so they count even if the position has changed.
+      if (found?.errorCode === NONE && partition.topicId === target.topicId) this.#noteOffsets(state, found);
+      if (!state.awaits(attempt)) hadBatches ||= hasBytes(found);
+      else if (found === undefined && isIncremental) this.#succeeded(state);
+      else if (found === undefined)
+        this.#fail(attempt, () => this.#recovery.invalid(partition, 'The Fetch response omits the partition.'));
+      else if (found.errorCode === OFFSET_OUT_OF_RANGE)
+        this.#fail(attempt, () => this.#recovery.leavePosition(partition, null));
+      else if (found.errorCode !== NONE) this.#fail(attempt, () => this.#recovery.refused(partition, found.errorCode));
+      else {
+        if (!state.take(found, reservedBytes)) withoutBatches.push([target, found]);
+        else {
+          hadBatches = true;
+          if (partition.fetchOffset !== attempt.fetchOffset) state.servedAt = ++this.#served;
+          this.#succeeded(state);
+        }
+        this.#followRedirect(attempt, found.preferredReadReplica);
+      }
+    }
+    for (const [{ attempt, maxBytes, reservedBytes }, found] of withoutBatches) {
+      const { state } = attempt;
+      // The first partition with records gets a whole batch, whatever the limits.
+      if (!hadBatches && hasBytes(found)) {
+        this.#fail(attempt, () => this.#recovery.invalid(state.partition, 'The Fetch response has no complete batch.'));
+        continue;
+      }
+      this.#succeeded(state);
+      if (state.brokerId !== attempt.brokerId) continue;
+      if (!hadBatches) state.foundEmpty();
+      else if (reservedBytes > 0) state.passedOver(maxBytes);
+    }
+  }
+
+  #noteOffsets({ partition }: FetchState, response: PartitionResponse): void {
+    const { highWatermark, lastStableOffset, logStartOffset } = response;
+    partition.highWatermark = Number(highWatermark);
+    partition.lastStableOffset = Number(lastStableOffset >= 0n ? lastStableOffset : highWatermark);
+    const isCommittedOnly = this.#options.isolation === 'read_committed';
+    partition.readableTo = isCommittedOnly ? partition.lastStableOffset : partition.highWatermark;
+    partition.logStartOffset = Number(logStartOffset);
+  }
+
+  #succeeded({ partition }: FetchState): void {
+    // The position is in this leader's log, so the next leader can validate it even if no record comes.
+    partition.epochs.assume(partition.validatedBy?.epoch ?? -1);
+    this.#recovery.succeeded(partition);
+  }
+
+  /** The leader is asked again after `metadataMaxAgeMs`, since the follower may fall behind. */
+  #followRedirect({ state, brokerId }: Attempt, preferred: number): void {
+    if (preferred < 0 || preferred === brokerId || brokerId !== state.leader.brokerId) return;
+    state.replica = { brokerId: preferred, untilMs: this.#runtime.monotonicMs() + this.#options.metadataMaxAgeMs };
+  }
+
+  #failAll(attempts: readonly Attempt[], atLeader: (state: FetchState) => void): void {
+    for (const attempt of attempts) if (attempt.state.awaits(attempt)) this.#fail(attempt, atLeader);
+  }
+
+  /** A follower's error only sends the partition back to its leader, which alone decides that an offset is out of range. */
+  #fail({ state, brokerId }: Attempt, atLeader: (state: FetchState) => void): void {
+    if (state.replica?.brokerId !== brokerId) {
+      atLeader(state);
+      return;
+    }
+    state.replica = null;
+    this.brokerOf(state.leader.brokerId).withoutRackUntilMs = this.#runtime.monotonicMs() + withoutRackMs;
+  }
+
+  #reportThrottle(brokerId: number, throttleMs: number): void {
+    this.#observer.event({ type: 'throttled', brokerId, throttleMs });
+    this.#observer.warn(
+      `Broker ${brokerId} throttles this consumer for ${throttleMs} ms because it exceeds a quota (consumer_byte_rate or request_percentage). It continues at the allowed rate; raise the quota if lag grows.`,
+      'SENDONCE_THROTTLED',
+    );
+  }
+}
+
+function unreserve(targets: readonly Requested[]): void {
+  for (const { attempt, reservedBytes } of targets)
+    attempt.state.partition.buffer.budget.change(attempt.state.account, -reservedBytes);
+}
+
+function hasBytes(response: PartitionResponse | undefined): boolean {
+  return response?.records?.some(({ length }) => length > 0) ?? false;
+}

@@ -1,0 +1,77 @@
+import { fetch } from '@sendonce/kafka-protocol';
+import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/producer-core/transport';
+import { groupByTopic } from '../model/topic-partition.ts';
+import type { FetchTarget, SessionRequest } from './fetch-session.ts';
+
+type FetchBody = ReturnType<typeof fetch.decodeResponse>['body'];
+export type PartitionResponse = FetchBody['responses'][number]['partitions'][number];
+
+export interface FetchParameters {
+  readonly maxWaitMs: number;
+  readonly minBytes: number;
+  readonly maxBytes: number;
+  readonly isolationLevel: number;
+  readonly rackId: string;
+}
+
+export interface FetchResponse extends Pick<FetchBody, 'errorCode' | 'sessionId' | 'throttleTimeMs'> {
+  readonly recordBytes: number;
+  readonly isEmpty: boolean;
+  readonly of: (target: FetchTarget) => PartitionResponse | undefined;
+}
+
+/** Later versions name topics by ID, so that a recreated topic is not mistaken for the old one. */
+const lastVersionWithNames = 12;
+const newestVersion = 18;
+
+export async function sendFetch(
+  transport: ProtocolTransport,
+  brokerId: number,
+  { sessionId, sessionEpoch, sent, forgotten }: SessionRequest,
+  parameters: FetchParameters,
+  usesTopicIds: boolean,
+  options: Omit<ProtocolRequestOptions, 'versions'>,
+): Promise<FetchResponse> {
+  const request = {
+    ...parameters,
+    sessionId,
+    sessionEpoch,
+    topics: byTopic(sent, ({ partition, leaderEpoch, fetchOffset, maxBytes }) => ({
+      partition,
+      currentLeaderEpoch: leaderEpoch,
+      fetchOffset: BigInt(fetchOffset),
+      partitionMaxBytes: maxBytes,
+    })),
+    forgottenTopicsData: byTopic(forgotten, ({ partition }) => partition),
+  };
+  const versions = { min: 4, max: usesTopicIds ? newestVersion : lastVersionWithNames };
+  const { version, body } = await transport.request(brokerId, fetch, request, { ...options, versions });
+  const keyOf = ({ topic, topicId }: Pick<FetchTarget, 'topic' | 'topicId'>) =>
+    version > lastVersionWithNames ? topicId : topic;
+  const topics = new Map<string | undefined, Map<number, PartitionResponse>>();
+  let recordBytes = 0;
+  for (const each of body.responses) {
+    const partitions = topics.get(keyOf(each)) ?? new Map<number, PartitionResponse>();
+    topics.set(keyOf(each), partitions);
+    for (const response of each.partitions) {
+      partitions.set(response.partitionIndex, response);
+      for (const { length } of response.records ?? []) recordBytes += length;
+    }
+  }
+  return {
+    errorCode: body.errorCode,
+    sessionId: body.sessionId,
+    throttleTimeMs: body.throttleTimeMs,
+    recordBytes,
+    isEmpty: topics.size === 0,
+    of: (target) => topics.get(keyOf(target))?.get(target.partition),
+  };
+}
+
+function byTopic<T>(targets: readonly FetchTarget[], entryOf: (target: FetchTarget) => T) {
+  return groupByTopic(targets).map(({ topic, partitions }) => ({
+    topic,
+    topicId: partitions[0]!.topicId,
+    partitions: partitions.map(entryOf),
+  }));
+}

@@ -1,0 +1,96 @@
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import type { TopicPartition } from '../model/topic-partition.ts';
+
+/** What a request says about a partition. */
+export interface FetchTarget extends TopicPartition {
+  /** The assignment that it belongs to. The broker's cached offsets mean nothing to a later one. */
+  readonly owner: { readonly name: string };
+  readonly topicId: string | undefined;
+  readonly fetchOffset: number;
+  readonly leaderEpoch: number;
+  readonly maxBytes: number;
+}
+
+export interface SessionRequest {
+  readonly sessionId: number;
+  readonly sessionEpoch: number;
+  /** All partitions of a full request; of an incremental one, those that are new or have changed. */
+  readonly sent: readonly FetchTarget[];
+  readonly forgotten: readonly FetchTarget[];
+}
+
+const { FETCH_SESSION_ID_NOT_FOUND, FETCH_SESSION_TOPIC_ID_ERROR, INVALID_FETCH_SESSION_EPOCH, NONE } =
+  protocolErrorCodes;
+
+export const sessionErrors: readonly number[] = [
+  FETCH_SESSION_ID_NOT_FOUND,
+  INVALID_FETCH_SESSION_EPOCH,
+  FETCH_SESSION_TOPIC_ID_ERROR,
+];
+
+/** A full request that closes the named session, if any, and asks for a new one. */
+const initialEpoch = 0;
+const int32Max = 0x7fffffff;
+
+export function withoutSession(targets: readonly FetchTarget[]): SessionRequest {
+  return { sessionId: 0, sessionEpoch: -1, sent: targets, forgotten: [] };
+}
+
+export function isIncremental({ sessionEpoch }: SessionRequest): boolean {
+  return sessionEpoch > initialEpoch;
+}
+
+/** The client's side of an incremental fetch session (KIP-227). One request is in flight at a time. */
+export class FetchSession {
+  #id = 0;
+  #epoch = initialEpoch;
+  #usesTopicIds = false;
+  /** What the broker has, by partition name. */
+  readonly #cached = new Map<string, FetchTarget>();
+
+  /** The request after which the broker reads exactly these partitions. */
+  next(targets: readonly FetchTarget[], usesTopicIds: boolean): SessionRequest {
+    const cached = this.#cached;
+    const sent: FetchTarget[] = [];
+    let isFull = this.#epoch === initialEpoch || usesTopicIds !== this.#usesTopicIds;
+    for (const target of targets) {
+      const before = cached.get(target.owner.name);
+      if (before !== undefined && (before.owner !== target.owner || before.topicId !== target.topicId)) isFull = true;
+      if (before !== undefined && !isFull && isSame(before, target)) continue;
+      cached.set(target.owner.name, target);
+      sent.push(target);
+    }
+    let forgotten: FetchTarget[] = [];
+    if (cached.size > targets.length) {
+      const kept = new Set(targets.map(({ owner }) => owner));
+      forgotten = [...cached.values()].filter(({ owner }) => !kept.has(owner));
+      for (const { owner } of forgotten) cached.delete(owner.name);
+    }
+    this.#usesTopicIds = usesTopicIds;
+    if (!isFull) return { sessionId: this.#id, sessionEpoch: this.#epoch, sent, forgotten };
+    this.#epoch = initialEpoch;
+    return { sessionId: this.#id, sessionEpoch: initialEpoch, sent: targets, forgotten: [] };
+  }
+
+  responded({ errorCode, sessionId }: { readonly errorCode: number; readonly sessionId: number }): void {
+    if (errorCode !== NONE) {
+      if (errorCode === FETCH_SESSION_ID_NOT_FOUND) this.#id = 0;
+      this.failed();
+      return;
+    }
+    // Without an ID, the broker has granted no session or has closed it.
+    this.#id = sessionId;
+    this.#epoch = sessionId === 0 ? initialEpoch : (this.#epoch % int32Max) + 1;
+  }
+
+  /** The broker may or may not have applied the request, so the next one replaces the session. */
+  failed(): void {
+    this.#epoch = initialEpoch;
+  }
+}
+
+function isSame(one: FetchTarget, other: FetchTarget): boolean {
+  return (
+    one.fetchOffset === other.fetchOffset && one.leaderEpoch === other.leaderEpoch && one.maxBytes === other.maxBytes
+  );
+}

@@ -1,0 +1,146 @@
+import { protocolErrorCodes, protocolErrorName, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
+import { clusterPlace, fetchingPlaceOf } from '../observe/error-sources.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import { LeaderEpochs, type Position } from '../partition/leader-epochs.ts';
+import type { Partition } from '../partition/partition.ts';
+import { Alarm } from '../time/alarm.ts';
+import { backoffMs } from '../time/backoff.ts';
+import { within } from '../time/within.ts';
+import type { EpochEnd } from './epoch-ends.ts';
+
+const longestPauseMs = 1_000;
+/** Errors that end sooner, as in a leader change, are not reported. */
+const graceMs = 5_000;
+/** If a response is this late, metadata is refreshed: the broker may be frozen and no longer the leader. */
+export const lateAfterMs = 1_000;
+/** A leader in an earlier epoch than the position is taken to be stale for so many tries. After that, the epoch is taken to be another log's. */
+const staleLeaderTries = 30;
+
+/**
+ * What happens to a partition whose fetch fails or whose position is not in the log. It waits for a backoff and a metadata
+ * refresh, and does not block the others.
+ */
+export class Recovery {
+  readonly #runtime: Runtime;
+  readonly #cluster: ClusterView;
+  readonly #errors: OngoingErrors;
+  readonly #onRetry: () => void;
+  readonly #alarm: Alarm;
+  /** Consecutive failures per partition. */
+  readonly #failures = new Map<Partition, number>();
+  readonly #needsMetadata = new Set<Partition>();
+  #isFindingLeaders = false;
+  #isClosed = false;
+
+  constructor(runtime: Runtime, cluster: ClusterView, errors: OngoingErrors, onRetry: () => void) {
+    this.#runtime = runtime;
+    this.#cluster = cluster;
+    this.#errors = errors;
+    this.#onRetry = onRetry;
+    this.#alarm = new Alarm(runtime);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#alarm.ring();
+  }
+
+  isPostponed(partition: Partition): boolean {
+    return this.#needsMetadata.size > 0 && this.#needsMetadata.has(partition);
+  }
+
+  hasNoLeader(partition: Partition): void {
+    this.#needsMetadata.add(partition);
+  }
+
+  /** Starts the wait of postponed partitions. A revoked partition's errors are left to its next owner. */
+  proceed(): void {
+    for (const partition of this.#failures.keys()) {
+      if (partition.state !== 'gone') continue;
+      this.#failures.delete(partition);
+      this.#needsMetadata.delete(partition);
+      this.#errors.forget(fetchingPlaceOf(partition));
+    }
+    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) void this.#findLeaders();
+  }
+
+  succeeded(partition: Partition): void {
+    if (this.#failures.size > 0 && this.#failures.delete(partition)) this.#errors.ended(fetchingPlaceOf(partition));
+  }
+
+  refused(partition: Partition, errorCode: number): void {
+    const reason = this.#cluster.faultOf(partition.topic) ?? `The broker returned ${protocolErrorName(errorCode)}.`;
+    this.invalid(partition, reason);
+  }
+
+  invalid(partition: Partition, reason: string): void {
+    this.failed(partition, new SendonceError(reason, { code: 'FETCH', retriable: true }));
+  }
+
+  failed(partition: Partition, error: unknown): void {
+    if (this.#isClosed || partition.state !== 'running') return;
+    this.#postpone(partition);
+    this.#errors.failed(fetchingPlaceOf(partition), error, graceMs);
+  }
+
+  /** Applies the leader's response to the validation of the partition's position. */
+  validated(partition: Partition, leader: Leader, end: EpochEnd | undefined): void {
+    const { last } = partition.epochs;
+    if (end?.errorCode !== protocolErrorCodes.NONE) {
+      this.refused(partition, end?.errorCode ?? protocolErrorCodes.UNKNOWN_SERVER_ERROR);
+    } else if (end.offset >= 0) {
+      const agreed = partition.epochs.agreesUntil(end);
+      if (agreed.offset >= partition.fetchOffset) partition.validatedBy = leader;
+      else this.leavePosition(partition, agreed);
+    } else if (last > leader.epoch && (this.#failures.get(partition) ?? 0) < staleLeaderTries) {
+      const reason = `The position has leader epoch ${last}, but the leader, broker ${leader.brokerId}, is in epoch ${leader.epoch}.`;
+      this.invalid(partition, reason);
+    } else partition.epochs = new LeaderEpochs(-1);
+  }
+
+  /** The fetch position is not in the leader's log. What was fetched is handled first: it may be gone from there. */
+  leavePosition(partition: Partition, truncatedAt: Position | null): void {
+    if (partition.handledTo < partition.fetchOffset) {
+      this.#postpone(partition);
+      return;
+    }
+    this.succeeded(partition);
+    partition.truncatedAt = truncatedAt;
+    partition.restart();
+  }
+
+  async refreshMetadata(): Promise<void> {
+    try {
+      await this.#cluster.refresh();
+      this.#errors.ended(clusterPlace);
+    } catch (error) {
+      if (!this.#isClosed) this.#errors.failed(clusterPlace, error, graceMs);
+    }
+  }
+
+  #postpone(partition: Partition): void {
+    this.#failures.set(partition, (this.#failures.get(partition) ?? 0) + 1);
+    this.#needsMetadata.add(partition);
+    partition.validatedBy = null;
+  }
+
+  /** Refreshes metadata with exponential backoff, so that a leaderless partition costs almost nothing. */
+  async #findLeaders(): Promise<void> {
+    this.#isFindingLeaders = true;
+    let failures = 0;
+    for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
+    await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
+    // The broker that serves metadata may be frozen too. Meanwhile the known leaders are retried.
+    if (!this.#isClosed) await within(lateAfterMs, this.refreshMetadata(), this.#runtime);
+    for (const partition of this.#needsMetadata) {
+      if (this.#cluster.leaderOf(partition) >= 0 || partition.state === 'gone') this.#needsMetadata.delete(partition);
+      else {
+        const reason = this.#cluster.faultOf(partition.topic) ?? `Partition ${partition.name} has no leader.`;
+        this.failed(partition, new SendonceError(reason, { code: 'NO_LEADER', retriable: true }));
+      }
+    }
+    this.#isFindingLeaders = false;
+    this.#onRetry();
+  }
+}
