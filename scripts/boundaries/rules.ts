@@ -23,7 +23,10 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
     imports: [...contract, '@sendonce/kafka-protocol', 'snappy', 'lz4-napi', '@node-rs/crc32'],
   },
   '@sendonce/transport-kafka': { imports: [...contract, '@sendonce/kafka-protocol'] },
-  '@sendonce/consumer': { imports: [...contract, '@sendonce/kafka-protocol'] },
+  // The producer and the Kafka transport are for its program alone.
+  '@sendonce/consumer': {
+    imports: [...contract, '@sendonce/kafka-protocol', '@sendonce/producer-core', '@sendonce/transport-kafka'],
+  },
   '@sendonce/consumer-dedup': { imports: ['ioredis', 'pg', '@electric-sql/pglite'] },
   '@sendonce/otel': {
     imports: [
@@ -40,7 +43,9 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   '@sendonce/outbox': { imports: ['@sendonce/producer-core', ...contract] },
 
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.
-  '@sendonce/test-services': { imports: ['kafkajs', 'ioredis', 'pg', 'prisma', '@prisma/client', '@prisma/adapter-pg'] },
+  '@sendonce/test-services': {
+    imports: ['kafkajs', 'ioredis', 'pg', 'prisma', '@prisma/client', '@prisma/adapter-pg'],
+  },
   // Producer and memory broker under random faults. Private: nobody installs it.
   '@sendonce/simulation': {
     imports: [

@@ -14,6 +14,7 @@ import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
 import { missingTopicCodes } from '../failure/missing-topics.ts';
+import { guarded } from '../hooks/guarded.ts';
 import type { Failure, Verdict } from '../model/failure-policy.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
@@ -56,6 +57,8 @@ export interface ReturnParkedOptions extends Pick<ConsumerOptions, 'transport' |
    * @defaultValue the topic's name followed by `.return`
    */
   readonly groupId?: string | undefined;
+  /** Called after each transaction, with the counts so far. Its errors are ignored. */
+  readonly onProgress?: ((counts: ReturnedCounts) => void) | undefined;
   /** Stops the run early. Messages that are not committed by then stay in the dead-letter topic. */
   readonly signal?: AbortSignal | undefined;
 }
@@ -84,6 +87,7 @@ const readers: FieldReaders<Given> = {
   topic: text,
   select: withDefault(() => true, callback('(message) => boolean')),
   groupId: optional(text),
+  onProgress: withDefault(() => {}, callback('(counts) => …')),
   signal: optional(withMethods('throwIfAborted', 'addEventListener')),
   logger: optional(withMethods('info', 'warn')),
   runtime,
@@ -243,6 +247,7 @@ class Redrive {
       left: left + counts.left,
       withoutOrigin: withoutOrigin + counts.withoutOrigin,
     };
+    guarded(() => this.#given.onProgress({ ...this.#counts }));
   }
 
   /**

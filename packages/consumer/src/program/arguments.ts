@@ -1,0 +1,102 @@
+import { parseArgs } from 'node:util';
+import { longestTimerMs, text, wholeNumber } from '@sendonce/producer-core/option-reader';
+import { ConfigError } from '@sendonce/producer-core/transport';
+import type { ConsumerMessage } from '../model/message.ts';
+import { messageOf } from '../model/thrown.ts';
+import { type ConnectionFlags, connectionFlags } from './connection.ts';
+import { filterFlags, filterOf } from './filter.ts';
+
+export const usage = `Lists the messages in a dead-letter topic, and replays them to their original topics.
+
+  sendonce-dead-letters list TOPIC [options]     Show the messages that are not replayed yet. Commits nothing.
+  sendonce-dead-letters replay TOPIC [options]   Replay them exactly once. Those that a filter leaves out stay.
+
+  --json               One JSON object per line, with values and headers, instead of a table.
+  --all                list: include messages that were replayed, and the copies that a filtered replay left.
+  --dry-run            replay: show what would be replayed, and write nothing.
+  --replay-group ID    The consumer group and transactional ID of replays. Default: TOPIC.return
+  --timeout SECONDS    Fail after this long without progress. Default: 30
+  --help
+
+Filters; a message must match all:
+  --error TEXT         The reason contains this text, in any letter case.
+  --code CODE          The error's code.
+  --origin TOPIC[:PARTITION[:OFFSET]]
+  --group ID           The consumer group in which it failed.
+  --key TEXT
+  --header NAME=VALUE  May be repeated.
+
+Connection; each is also read from the environment, --sasl-password as KAFKA_SASL_PASSWORD:
+  --brokers LIST       host:port, separated by commas. Required.
+  --ssl                Use TLS. The next four imply it.
+  --ssl-ca FILE, --ssl-cert FILE, --ssl-key FILE   A PEM file, or PEM text.
+  --ssl-passphrase TEXT
+  --sasl-mechanism NAME                            plain, scram-sha-256, scram-sha-512 or oauthbearer.
+  --sasl-username NAME, --sasl-password TEXT       Prefer the environment: other users can see a command line.
+  --sasl-token TEXT                                For oauthbearer.
+  --unencrypted-credentials-to HOSTS               Hosts that may receive a password or token without TLS.
+
+Exit codes: 0 done, 1 failed, 2 invalid arguments, 3 some messages have no origin to replay to, 130 interrupted.`;
+
+/** The parsed command line. */
+export interface Arguments {
+  readonly command: 'list' | 'dry-run' | 'replay';
+  readonly topic: string;
+  readonly isJson: boolean;
+  readonly isAll: boolean;
+  readonly groupId: string;
+  readonly timeoutMs: number;
+  readonly select: (message: ConsumerMessage) => boolean;
+  readonly connection: ConnectionFlags;
+}
+
+const options = {
+  json: { type: 'boolean' },
+  all: { type: 'boolean' },
+  'dry-run': { type: 'boolean' },
+  'replay-group': { type: 'string' },
+  timeout: { type: 'string' },
+  help: { type: 'boolean', short: 'h' },
+  ...filterFlags,
+  ...connectionFlags,
+} as const;
+
+/**
+ * `null` for `--help`.
+ * @throws {ConfigError}
+ */
+export function readArguments(args: readonly string[]): Arguments | null {
+  const { values, positionals, tokens } = parsed(args);
+  if (values.help) return null;
+  // The last would win silently, and a replay would select other messages than were meant.
+  const names = tokens.flatMap((token) => (token.kind === 'option' && token.name !== 'header' ? [token.name] : []));
+  const repeated = names.find((name, index) => names.indexOf(name) < index);
+  if (repeated !== undefined) throw new ConfigError(`--${repeated} is given twice.`, [repeated]);
+  const [command, topic, ...others] = positionals;
+  // They are not quoted: a misplaced one may be a password.
+  if ((command !== 'list' && command !== 'replay') || !topic || others.length > 0)
+    throw new ConfigError('Expected "list TOPIC" or "replay TOPIC".', ['command']);
+  const foreign = command === 'list' ? 'dry-run' : 'all';
+  if (values[foreign]) throw new ConfigError(`--${foreign} is not an option of ${command}.`, [foreign]);
+  return {
+    command: values['dry-run'] ? 'dry-run' : command,
+    topic,
+    isJson: values.json ?? false,
+    isAll: values.all ?? false,
+    groupId: text(values['replay-group'] ?? `${topic}.return`, '--replay-group'),
+    timeoutMs:
+      1_000 * wholeNumber(30, { min: 1, max: Math.floor(longestTimerMs / 1_000) })(values.timeout, '--timeout'),
+    select: filterOf(values),
+    connection: values,
+  };
+}
+
+function parsed(args: readonly string[]) {
+  try {
+    return parseArgs({ args: [...args], options, allowPositionals: true, tokens: true });
+  } catch (error) {
+    // Node's advice on positional arguments does not apply.
+    const problem = messageOf(error).replace(/\. To specify a positional.*/s, '.');
+    throw new ConfigError(problem.replaceAll('\n', ' '), ['arguments']);
+  }
+}

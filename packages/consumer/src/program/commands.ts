@@ -1,0 +1,136 @@
+import { createProducer } from '@sendonce/producer-core';
+import { type ProtocolTransport, platformRuntime } from '@sendonce/producer-core/transport';
+import { originOf } from '../failure/dead-letter-record.ts';
+import { missingTopicCodes } from '../failure/missing-topics.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { textOf } from '../observe/error-text.ts';
+import { readWithoutGroup } from '../tools/read-without-group.ts';
+import { type ReturnedCounts, returnParked } from '../tools/return-parked.ts';
+import type { Arguments } from './arguments.ts';
+import { jsonLines, table } from './format.ts';
+
+/** What a command works with. */
+export interface Session {
+  createTransport(): ProtocolTransport;
+  /** Writes results, and resolves once the reader has room for more. False if it has gone. */
+  print(lines: readonly string[]): Promise<boolean>;
+  /** Writes a line for the operator, apart from the results. */
+  report(line: string): void;
+  /** Restarts the timeout. */
+  onProgress(): void;
+  readonly signal: AbortSignal;
+}
+
+/** The topic's own limit decides what fits. */
+const maxRequestSize = 104_857_600;
+const reportEveryMs = 1_000;
+
+/** Prints the selected messages. For a dry run, only those that have an origin, and returns what a replay would count. */
+export async function list(args: Arguments, session: Session): Promise<ReturnedCounts> {
+  const { command, topic, groupId, isAll, isJson, select } = args;
+  const { signal } = session;
+  const format = isJson ? jsonLines : table();
+  const counts = { returned: 0, left: 0, withoutOrigin: 0 };
+  const transport = session.createTransport();
+  const hasOrigin = originChecker(transport);
+  let reported: string | undefined;
+  const onRetry = (error: unknown): void => {
+    if (textOf(error) !== reported) session.report(`Retrying: ${textOf(error)}`);
+    reported = textOf(error);
+  };
+  try {
+    await transport.connect(signal);
+    const afterGroupId = isAll ? undefined : groupId;
+    for await (const page of readWithoutGroup({
+      transport,
+      topic,
+      afterGroupId,
+      runtime: platformRuntime,
+      onRetry,
+      signal,
+    })) {
+      session.onProgress();
+      const shown: ConsumerMessage[] = [];
+      for (const message of page) {
+        if (!select(message)) counts.left++;
+        else if (command === 'dry-run' && !(await hasOrigin(message))) counts.withoutOrigin++;
+        else shown.push(message);
+      }
+      counts.returned += shown.length;
+      if (shown.length > 0 && !(await session.print(format(shown)))) return counts;
+    }
+    const total = counts.returned + counts.left;
+    session.report(
+      command === 'list' ? `Listed ${counts.returned} of ${total} messages.` : summaryOf('Would replay', counts),
+    );
+    return counts;
+  } finally {
+    await transport.close();
+  }
+}
+
+export async function replay({ topic, groupId, isJson, select }: Arguments, session: Session): Promise<ReturnedCounts> {
+  const logger = { info: () => {}, warn: (line: string) => session.report(line) };
+  const { signal } = session;
+  const transport = session.createTransport();
+  // `createProducer` takes no signal.
+  await transport.connect(signal).catch(async (error: unknown) => {
+    await transport.close();
+    throw error;
+  });
+  await using producer = await createProducer({
+    transport,
+    transactionalId: groupId,
+    maxRequestSize,
+    bufferMemory: 2 * maxRequestSize,
+    logger,
+  });
+  let reportedAtMs = Number.NEGATIVE_INFINITY;
+  let unreported: ReturnedCounts | null = null;
+  const onProgress = (counts: ReturnedCounts): void => {
+    session.onProgress();
+    const isDue = performance.now() - reportedAtMs >= reportEveryMs;
+    unreported = isDue ? null : counts;
+    if (!isDue) return;
+    reportedAtMs = performance.now();
+    session.report(summaryOf('So far: replayed', counts));
+  };
+  try {
+    const counts = await returnParked({
+      transport: session.createTransport(),
+      producer,
+      topic,
+      groupId,
+      select,
+      onProgress,
+      logger,
+      signal,
+    });
+    await session.print([isJson ? JSON.stringify(counts) : summaryOf('Replayed', counts)]);
+    return counts;
+  } catch (error) {
+    if (unreported !== null) session.report(summaryOf('So far: replayed', unreported));
+    throw error;
+  }
+}
+
+function summaryOf(verb: string, { returned, left, withoutOrigin }: ReturnedCounts): string {
+  const stuck = withoutOrigin === 0 ? '' : `, and ${withoutOrigin} name no original topic that exists`;
+  return `${verb} ${returned} of ${returned + left + withoutOrigin} messages; ${left} do not match the filters${stuck}.`;
+}
+
+function originChecker(transport: ProtocolTransport): (message: ConsumerMessage) => Promise<boolean> {
+  const exists = new Map<string, boolean>();
+  return async (message) => {
+    const topic = originOf(message)?.topic;
+    if (topic === undefined) return false;
+    if (!exists.has(topic)) {
+      const { topics } = await transport.metadata([topic], { allowAutoTopicCreation: false });
+      exists.set(
+        topic,
+        topics.some(({ errorCode }) => !missingTopicCodes.includes(errorCode)),
+      );
+    }
+    return exists.get(topic)!;
+  };
+}

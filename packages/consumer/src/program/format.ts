@@ -1,0 +1,81 @@
+import { isUtf8 } from 'node:buffer';
+import { inOneLine } from '@sendonce/producer-core/transport';
+import type { ConsumerMessage } from '../model/message.ts';
+import { parked } from './filter.ts';
+
+/** Turns each page of messages into lines. Any producer chooses their text, so nothing in it may control a terminal. */
+export type Format = (messages: readonly ConsumerMessage[]) => string[];
+
+/** `JSON.stringify` escapes only the ASCII control characters. */
+const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu;
+
+export const jsonLines: Format = (messages) =>
+  messages.map((message) => {
+    const { topic, partition, offset, timestamp, key, value, headers } = message;
+    const textOf = (field: string): string | null => parked(message, field) ?? null;
+    const numberOf = (field: string): number | null => (textOf(field) === null ? null : Number(textOf(field)));
+    const json = JSON.stringify({
+      topic,
+      partition,
+      offset: String(offset),
+      time: timeOf(timestamp),
+      origin:
+        textOf('topic') === null
+          ? null
+          : { topic: textOf('topic'), partition: numberOf('partition'), offset: textOf('offset') },
+      group: textOf('group'),
+      attempts: numberOf('attempts'),
+      code: textOf('error-code'),
+      error: textOf('error'),
+      key: bytesOf(key),
+      value: bytesOf(value),
+      headers: headers.map(([name, bytes]) => [name, bytesOf(bytes)]),
+    });
+    return json.replace(unprintable, (character) =>
+      character
+        .split('')
+        .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+        .join(''),
+    );
+  });
+
+/** Rows are printed as they are read, so a column may widen from one page to the next. */
+export function table(): Format {
+  let widths: number[] | undefined;
+  return (messages) => {
+    const rows = messages.map(rowOf);
+    if (widths === undefined) rows.unshift('POSITION TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR'.split(' '));
+    for (const row of rows) widths = row.map((cell, column) => Math.max(cell.length, widths?.[column] ?? 0));
+    return rows.map((row) =>
+      row
+        .map((cell, column) => cell.padEnd(widths![column]!))
+        .join('  ')
+        .trimEnd(),
+    );
+  };
+}
+
+function rowOf(message: ConsumerMessage): string[] {
+  const { partition, offset, timestamp, key } = message;
+  const cell = (text: string | null | undefined, max = 60): string => (text ? inOneLine(text, max) : '-');
+  const origin = ['topic', 'partition', 'offset'].flatMap((field) => parked(message, field) ?? []).join(':');
+  return [
+    `${partition}:${offset}`,
+    cell(timeOf(timestamp)),
+    cell(origin, 300),
+    cell(parked(message, 'group')),
+    cell(parked(message, 'attempts')),
+    cell(key === null || isUtf8(key) ? key?.toString() : `0x${key.toString('hex')}`),
+    cell(parked(message, 'error-code')),
+    cell(parked(message, 'error'), 1_000),
+  ];
+}
+
+function bytesOf(bytes: Buffer | null): string | { readonly base64: string } | null {
+  return bytes && (isUtf8(bytes) ? bytes.toString() : { base64: bytes.toString('base64') });
+}
+
+/** `null` for a record without a timestamp, or with one that no date has. */
+function timeOf(timestamp: number): string | null {
+  return timestamp < 0 ? null : new Date(timestamp).toJSON();
+}

@@ -1,0 +1,150 @@
+import { fetch } from '@sendonce/kafka-protocol';
+import { type CompressionCodec, decodeRecordBatch, loadAvailableCodecs } from '@sendonce/producer-core/record-batch';
+import {
+  type ProtocolTransport,
+  protocolErrorCodes,
+  protocolErrorName,
+  type Runtime,
+  SendonceError,
+} from '@sendonce/producer-core/transport';
+import { ClusterView } from '../cluster/cluster-view.ts';
+import { splitBatches } from '../fetch/split-batches.ts';
+import { Coordinator } from '../group/coordinator.ts';
+import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { committedOffsets, offsetsAt } from '../partition/start-offsets.ts';
+import { Alarm } from '../time/alarm.ts';
+
+export interface ReadOptions {
+  /** Connected. */
+  readonly transport: ProtocolTransport;
+  readonly topic: string;
+  /** Starts at this group's offsets; without it, at the oldest records. */
+  readonly afterGroupId: string | undefined;
+  readonly runtime: Runtime;
+  /** Called for each retriable error. Requests are retried until `signal` aborts. */
+  readonly onRetry: (error: unknown) => void;
+  readonly signal: AbortSignal;
+}
+
+interface Range extends TopicPartition {
+  readonly from: number;
+  readonly to: number;
+}
+
+const fetchBytes = 1_048_576;
+const requestTimeoutMs = 30_000;
+const retryAfterMs = 250;
+/** Later versions name a topic by its id. */
+const versions = { min: 4, max: 12 };
+
+/**
+ * Yields the committed messages that a topic has at the start, a fetch at a time and one partition after another. It joins no group and
+ * commits nothing, so it does not disturb a redrive and needs no more than the right to read.
+ * @throws {SendonceError} `TOPIC_UNKNOWN` if the topic does not exist or may not be read.
+ */
+export async function* readWithoutGroup(options: ReadOptions): AsyncGenerator<ConsumerMessage[], void, undefined> {
+  const { transport, topic, runtime, onRetry, signal } = options;
+  const cluster = new ClusterView(transport, [topic]);
+  const retried = async <T>(request: () => Promise<T>): Promise<T> => {
+    for (let isRetry = false; ; isRetry = true) {
+      signal.throwIfAborted();
+      try {
+        if (isRetry) await refresh(cluster, topic);
+        return await request();
+      } catch (error) {
+        if (!(error instanceof SendonceError && error.retriable)) throw error;
+        onRetry(error);
+        await new Alarm(runtime).wait(retryAfterMs);
+      }
+    }
+  };
+  const codecs = await loadAvailableCodecs();
+  for (const range of await retried(() => rangesOf(cluster, options))) {
+    for (let from = range.from; from < range.to; ) {
+      const { messages, next } = await retried(() => fetchRange(transport, cluster, { ...range, from }, codecs));
+      from = next;
+      yield messages;
+    }
+  }
+}
+
+async function refresh(cluster: ClusterView, topic: string): Promise<void> {
+  await cluster.refresh();
+  const fault = cluster.faultOf(topic);
+  if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN' });
+}
+
+async function rangesOf(
+  cluster: ClusterView,
+  { transport, topic, afterGroupId, runtime }: ReadOptions,
+): Promise<Range[]> {
+  await refresh(cluster, topic);
+  const partitions = Array.from({ length: cluster.partitionCounts.get(topic) ?? 0 }, (_, partition) => ({
+    topic,
+    partition,
+  }));
+  const committed =
+    afterGroupId === undefined
+      ? undefined
+      : await committedOffsets(new Coordinator(transport, afterGroupId, runtime), afterGroupId, partitions);
+  const starts = await offsetsAt(transport, cluster, partitions, 'earliest', 'read_committed');
+  const ends = await offsetsAt(transport, cluster, partitions, 'latest', 'read_committed');
+  return partitions.map((partition) => {
+    const name = nameOf(partition);
+    const [start, to] = [starts.get(name), ends.get(name)];
+    if (start === undefined || to === undefined) throw notRead(partition, 'its leader returned no offsets');
+    const offset = committed?.get(name)?.offset ?? start;
+    // An offset past the end is from a deleted topic of the same name.
+    return { ...partition, from: offset < start || offset > to ? start : offset, to };
+  });
+}
+
+async function fetchRange(
+  transport: ProtocolTransport,
+  cluster: ClusterView,
+  range: Range,
+  codecs: readonly CompressionCodec[],
+): Promise<{ readonly messages: ConsumerMessage[]; readonly next: number }> {
+  const { topic, partition, from, to } = range;
+  const leader = cluster.leaderOf(range);
+  if (leader < 0) throw notRead(range, 'it has no leader');
+  const partitions = [{ partition, fetchOffset: BigInt(from), partitionMaxBytes: fetchBytes }];
+  const request = {
+    maxWaitMs: 500,
+    minBytes: 1,
+    maxBytes: fetchBytes,
+    isolationLevel: 1,
+    topics: [{ topic, partitions }],
+  };
+  const { body } = await transport.request(leader, fetch, request, {
+    timeoutMs: requestTimeoutMs,
+    connection: 'fetch',
+    versions,
+  });
+  const response = body.responses[0]?.partitions[0];
+  const errorCode = response?.errorCode ?? body.errorCode;
+  if (errorCode === protocolErrorCodes.OFFSET_OUT_OF_RANGE) {
+    // Retention has removed records meanwhile.
+    const start = (await offsetsAt(transport, cluster, [range], 'earliest', 'read_committed')).get(nameOf(range));
+    if (start !== undefined && start > from) return { messages: [], next: start };
+  }
+  if (errorCode !== protocolErrorCodes.NONE) {
+    const isRetriable = errorCode !== protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED;
+    throw notRead(range, `the broker returned ${protocolErrorName(errorCode)}`, isRetriable);
+  }
+  const batches = (response?.records ?? []).flatMap(({ buffer, byteOffset, byteLength }) =>
+    splitBatches(Buffer.from(buffer, byteOffset, byteLength), response!.abortedTransactions ?? []),
+  );
+  const next = batches.at(-1)?.nextOffset ?? from;
+  if (next <= from) throw notRead(range, `the broker returned no records from offset ${from}`);
+  const messages = batches
+    .flatMap(({ bytes, isSkipped }) => (isSkipped ? [] : decodeRecordBatch(bytes, { codecs }).records))
+    .filter(({ offset }) => offset >= from && offset < to)
+    .map((record) => ({ topic, partition, ...record, headers: MessageHeaders.from(record.headers) as MessageHeaders }));
+  return { messages, next };
+}
+
+function notRead(partition: TopicPartition, reason: string, retriable = true): SendonceError {
+  return new SendonceError(`Cannot read ${nameOf(partition)}: ${reason}.`, { code: 'FETCH', retriable });
+}

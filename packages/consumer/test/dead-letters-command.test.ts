@@ -1,0 +1,228 @@
+import { execFileSync, spawn } from 'node:child_process';
+import { once } from 'node:events';
+import { mkdtempSync, readFileSync, rmSync } from 'node:fs';
+import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { PassThrough } from 'node:stream';
+import { text } from 'node:stream/consumers';
+import { createProducer, type ProducerRecord } from '@sendonce/producer-core';
+import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
+import { expect, onTestFinished, test } from 'vitest';
+import { run } from '../src/program/run.ts';
+
+const logger = { info: () => {}, warn: () => {} };
+
+async function command(args: string, environment: Record<string, string> = {}) {
+  const [stdout, stderr] = [new PassThrough(), new PassThrough()];
+  const texts = Promise.all([text(stdout), text(stderr)]);
+  const code = await run(args.split(' '), { environment, stdout, stderr, interrupt: new AbortController().signal });
+  for (const stream of [stdout, stderr]) stream.end();
+  const [out, err] = await texts;
+  return { code, out, err };
+}
+
+const linesOf = (out: string) =>
+  out
+    .split('\n')
+    .filter(Boolean)
+    .map((line) => JSON.parse(line));
+
+function letter(
+  offset: number,
+  headers: Record<string, string> = {},
+  more: Partial<ProducerRecord> = {},
+): ProducerRecord {
+  const provenance = {
+    topic: 'payments',
+    partition: '0',
+    offset: String(offset),
+    group: 'ledger',
+    attempts: '3',
+    error: 'Error: No account',
+    ...headers,
+  };
+  const pairs = Object.entries(provenance).map(([name, value]) => [`parked-${name}`, value] as const);
+  return { topic: 'dlq', partition: 0, key: `k${offset}`, value: `v${offset}`, headers: pairs, timestamp: 0, ...more };
+}
+
+async function start(letters: readonly ProducerRecord[], listen: ListenOptions = {}) {
+  const cluster = createMemoryCluster({ topics: { payments: {}, dlq: { partitions: 2 } } });
+  const address = await cluster.listen(listen);
+  onTestFinished(() => address.close());
+  await using producer = await createProducer({ transport: cluster.transport(), compression: 'gzip', logger });
+  await Promise.all(letters.map((record) => producer.send(record)));
+  return { cluster, environment: { KAFKA_BROKERS: address.brokers.join(',') } };
+}
+
+function startProgram(args: string, environment: Record<string, string>) {
+  const main = join(import.meta.dirname, '../src/program/main.ts');
+  const program = spawn(process.execPath, ['--conditions=@sendonce/source', main, ...args.split(' ')], {
+    env: environment,
+  });
+  onTestFinished(() => void program.kill('SIGKILL'));
+  return { program, ended: Promise.all([once(program, 'exit').then(([code]) => code), text(program.stderr)]) };
+}
+
+/** Accepts connections and never responds. */
+async function startSilentBroker() {
+  const server = createServer((socket) => socket.resume().on('error', () => {}));
+  await once(server.listen(0, '127.0.0.1'), 'listening');
+  onTestFinished(() => void server.close());
+  return { server, environment: { KAFKA_BROKERS: `127.0.0.1:${(server.address() as AddressInfo).port}` } };
+}
+
+test('list prints a table, leaves out aborted records, and commits nothing', async () => {
+  const { cluster, environment } = await start([
+    letter(7, { 'error-code': 'E1' }),
+    { topic: 'dlq', partition: 1, value: null, timestamp: 0 },
+  ]);
+  await using producer = await createProducer({ transport: cluster.transport(), transactionalId: 't', logger });
+  const aborted = producer.transaction(async (tx) => Promise.reject(await tx.send(letter(8))));
+  await expect(aborted).rejects.toBeDefined();
+  const listed = await command('list dlq', environment);
+  expect(listed).toEqual({
+    code: 0,
+    out: `POSITION  TIME                      ORIGIN        GROUP   ATTEMPTS  KEY  CODE  ERROR
+0:0       1970-01-01T00:00:00.000Z  payments:0:7  ledger  3         k7   E1    Error: No account
+1:0       1970-01-01T00:00:00.000Z  -             -       -         -    -     -
+`,
+    err: 'Listed 2 of 2 messages.\n',
+  });
+  expect(await command('list dlq', environment)).toEqual(listed);
+  expect(cluster.committedOffset('dlq.return', 'dlq', 0)).toBeNull();
+});
+
+test('control characters are escaped in both formats, and JSON loses no bytes', async () => {
+  const hostile = 'a\x1b[2J\r\n\x7f\x9b\u202e\u2028\u{e0001}b';
+  const fields = Object.fromEntries(
+    ['topic', 'group', 'attempts', 'error', 'error-code', hostile].map((name) => [name, hostile]),
+  );
+  const { environment } = await start([letter(0, fields, { key: hostile, value: Buffer.of(0xff) })]);
+  const [table, json] = [await command('list dlq', environment), await command('list dlq --json', environment)];
+  expect(table.out).toMatch(/^([ -~]+\n){2}$/);
+  expect(json.out).toMatch(/^[ -~]+\n$/);
+  expect(linesOf(json.out)).toMatchObject([{ offset: '0', key: hostile, error: hostile, value: { base64: '/w==' } }]);
+});
+
+test('each filter selects its messages', async () => {
+  const { environment } = await start([
+    letter(0),
+    letter(1, { error: 'Timed out', 'error-code': 'E1' }),
+    letter(2, { group: 'audit', topic: 'refunds' }),
+  ]);
+  const expected = {
+    '--error ACCOUNT': ['v0', 'v2'],
+    '--code E1': ['v1'],
+    '--origin payments': ['v0', 'v1'],
+    '--origin payments:0:1': ['v1'],
+    '--group audit': ['v2'],
+    '--key k0': ['v0'],
+    '--header parked-group=ledger --header parked-offset=1': ['v1'],
+    '--code E1 --key k0': [],
+  };
+  for (const [filter, values] of Object.entries(expected)) {
+    const { out } = await command(`list dlq --json ${filter}`, environment);
+    expect([filter, linesOf(out).map(({ value }) => value)]).toEqual([filter, values]);
+  }
+});
+
+test('a dry run writes nothing; a replay returns the selected messages once, and list shows the rest', async () => {
+  const { environment } = await start([letter(0), letter(1, { error: 'other' }), letter(2, { topic: 'deleted' })]);
+  const valuesIn = async (args: string) =>
+    linesOf((await command(`list --json ${args}`, environment)).out).map(({ value }) => value);
+  const summary = '1 of 3 messages; 1 do not match the filters, and 1 name no original topic that exists.\n';
+  const dry = await command('replay dlq --error account --dry-run --json', environment);
+  expect([dry.code, linesOf(dry.out).length, dry.err]).toEqual([3, 1, `Would replay ${summary}`]);
+  expect([await valuesIn('payments'), await valuesIn('dlq --all')]).toEqual([[], ['v0', 'v1', 'v2']]);
+  expect(await command('replay dlq --error account', environment)).toEqual({
+    code: 3,
+    out: `Replayed ${summary}`,
+    err: expect.stringContaining(`So far: replayed ${summary}`),
+  });
+  expect([await valuesIn('payments'), await valuesIn('dlq')]).toEqual([['v0'], ['v1', 'v2']]);
+  const second = await command('replay dlq --origin payments --json', environment);
+  expect([second.code, linesOf(second.out)]).toEqual([0, [{ returned: 1, left: 1, withoutOrigin: 0 }]]);
+  expect([await valuesIn('payments'), await valuesIn('dlq')]).toEqual([['v0', 'v1'], ['v2']]);
+});
+
+test('it connects with TLS and SASL, prefers flags to the environment, and prints no secret', async () => {
+  const folder = mkdtempSync(join(tmpdir(), 'sendonce-tls-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const [keyFile, certFile] = [join(folder, 'key.pem'), join(folder, 'cert.pem')];
+  const request =
+    'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -subj /CN=localhost -addext subjectAltName=DNS:localhost';
+  execFileSync('openssl', [...request.split(' '), '-keyout', keyFile, '-out', certFile], { stdio: 'ignore' });
+  const tls = { key: readFileSync(keyFile, 'utf8'), cert: readFileSync(certFile, 'utf8') };
+  const started = await start([letter(0)], { tls, users: { ops: 'right-secret' }, advertisedHost: 'localhost' });
+  const sasl = {
+    KAFKA_SASL_MECHANISM: 'SCRAM-SHA-512',
+    KAFKA_SASL_USERNAME: 'ops',
+    KAFKA_SASL_PASSWORD: 'wrong-secret',
+  };
+  const environment = { ...started.environment, ...sasl };
+  const runs = [
+    await command(`list dlq --ssl-ca ${certFile} --sasl-password right-secret`, environment),
+    await command('replay dlq --sasl-mechanism plain --sasl-password right-secret', {
+      ...environment,
+      KAFKA_SSL_CA: tls.cert,
+    }),
+    await command(`list dlq --ssl-ca ${certFile}`, environment),
+    await command('list dlq --ssl', environment),
+  ];
+  expect(runs).toMatchObject([
+    { code: 0, err: 'Listed 1 of 1 messages.\n' },
+    { code: 0, out: expect.stringContaining('Replayed 1 of 1') },
+    { code: 1, err: expect.stringMatching(/authenticat/i) },
+    { code: 1, err: expect.stringMatching(/certificate/i) },
+  ]);
+  expect(JSON.stringify(runs)).not.toContain('-secret');
+});
+
+test.for([
+  ['list', 'Expected "list TOPIC"'],
+  ['list dlq --ssl secret', 'Expected "list TOPIC"'],
+  ['list dlq --pasword=secret', "Unknown option '--pasword'."],
+  ['list dlq --dry-run', '--dry-run is not an option of list'],
+  ['replay dlq --all', '--all is not an option of replay'],
+  ['replay dlq --error=', '--error is empty'],
+  ['replay dlq --code a --code b', '--code is given twice'],
+  ['list dlq --origin a:b', '--origin must be'],
+  ['list dlq --header a', '--header must be'],
+  ['list dlq --timeout 1s', '--timeout'],
+  ['list dlq', 'Set --brokers or KAFKA_BROKERS'],
+  ['list dlq --brokers ops:secret@127.0.0.1', 'brokers'],
+  ['list dlq --brokers 127.0.0.1 --sasl-password secret', 'Set --sasl-mechanism'],
+  ['list dlq --brokers 127.0.0.1 --ssl-key secret', 'neither PEM text nor a readable file'],
+] as const)('"%s" is refused with exit code 2', async ([args, problem]) => {
+  const { code, out, err } = await command(args);
+  expect([code, out, err]).toEqual([2, '', expect.stringContaining(problem)]);
+  expect(err).not.toContain('secret');
+});
+
+test('--help needs no other argument', async () => {
+  expect(await command('--help')).toEqual({ code: 0, out: expect.stringContaining('Exit codes'), err: '' });
+});
+
+test.for(['list', 'replay'])('%s fails for a missing topic, and after --timeout for a silent broker', async (name) => {
+  const missing = await command(`${name} typo`, (await start([])).environment);
+  expect(missing).toMatchObject({ code: 1, err: expect.stringContaining('Topic "typo" does not exist') });
+  const silent = await command(`${name} dlq --timeout 1`, (await startSilentBroker()).environment);
+  expect(silent).toMatchObject({ code: 1, err: expect.stringContaining('No progress for 1 s') });
+});
+
+test('the program ends quietly when its output is closed', async () => {
+  const { environment } = await start(Array.from({ length: 2_000 }, (_, offset) => letter(offset)));
+  const { program, ended } = startProgram('list dlq --json', environment);
+  await once(program.stdout, 'data');
+  program.stdout.destroy();
+  expect(await ended).toEqual([0, '']);
+});
+
+test('Ctrl-C ends the program with exit code 130', async () => {
+  const { server, environment } = await startSilentBroker();
+  const { program, ended } = startProgram('list dlq', environment);
+  await once(server, 'connection');
+  program.kill('SIGINT');
+  expect(await ended).toEqual([130, 'Interrupted.\n']);
+});
