@@ -184,7 +184,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     this.#runner = runner as Runner<never>;
     this.#maintainEveryMs = Math.min(maintainMostMs, settings.retentionMs / maintainChecksPerRetention);
     const stray = strayCharacterWarning('namespace', settings.namespace);
-    if (stray !== null) warn(settings.logger, 'SENDONCE_STRAY_CHARACTER', stray);
+    if (stray !== null) warn(settings, 'SENDONCE_STRAY_CHARACTER', stray);
   }
 
   async process<T extends M, R>(
@@ -347,7 +347,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   }
 
   async #open(): Promise<void> {
-    const { retentionMs, storeTimeoutMs, logger } = this.#settings;
+    const { retentionMs, storeTimeoutMs } = this.#settings;
     const store = this.#store;
     const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
     const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
@@ -359,7 +359,8 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
         );
       },
     );
-    for (const warning of Array.isArray(warnings) ? warnings : []) warn(logger, 'SENDONCE_WEAK_GUARANTEES', warning);
+    for (const warning of Array.isArray(warnings) ? warnings : [])
+      warn(this.#settings, 'SENDONCE_WEAK_GUARANTEES', warning);
     await this.#legacy.open(warnings === undefined);
   }
 
@@ -409,11 +410,11 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   }
 
   #warnOfMissingTopic(): void {
-    const { namespace, logger, scope } = this.#settings;
+    const { namespace, scope } = this.#settings;
     if (this.#hasWarnedOfMissingTopic || scope.scope === 'namespace') return;
     this.#hasWarnedOfMissingTopic = true;
     warn(
-      logger,
+      this.#settings,
       'SENDONCE_TOPIC_NOT_TOLD',
       `${namespace}: a message was passed without its topic, so its key cannot be distinguished from the same key in another topic. Pass { topic, partition } with the message, or set scope: 'namespace' if keys are unique across topics`,
     );
@@ -451,13 +452,14 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   }
 
   readonly #onBlocked: OnBlocked = ({ at, message, outcome: { status }, error, deliveries, retryInMs }) => {
-    const { namespace, hooks, logger } = this.#settings;
+    const { namespace, hooks } = this.#settings;
     const source = placeOf(readSource(message, at));
     callHook(hooks, hooks.onPartitionBlocked, () => ({ namespace, source, status, error, deliveries, retryInMs }));
     warn(
-      logger,
+      this.#settings,
       'SENDONCE_PARTITION_BLOCKED',
       `${namespace}: ${at.topic}-${at.partition} is blocked at offset ${source.offset} (${status}, delivery ${deliveries}): ${reasonOf(error)}. Retrying in ${retryInMs / 1_000} s; use onUncommittable to dead-letter or skip the message`,
+      { ...source, err: error },
     );
   };
 

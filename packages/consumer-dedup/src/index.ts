@@ -63,7 +63,8 @@ export type {
   StoreOperationEvent,
   TransactionRetryEvent,
 } from './model/hooks.ts';
-export type { DedupLogger } from './model/logger.ts';
+export type { LoggedError } from './model/logged-error.ts';
+export type { DedupLogEntry, DedupLogger } from './model/logger.ts';
 export {
   type ConsumedMessage,
   type HeaderValue,

@@ -3,7 +3,7 @@ import type { FingerprintSource } from './key/fingerprint.ts';
 import { idempotencyKeyHeader, type KeySource } from './key/key.ts';
 import { checkOriginalTopics, type KeyScopeOptions } from './key/key-scope.ts';
 import { type DedupHooks, hookNames } from './model/hooks.ts';
-import type { DedupLogger } from './model/logger.ts';
+import type { DedupLogEntry, DedupLogger } from './model/logger.ts';
 import type { ConsumedMessage, OriginalTopic } from './model/message.ts';
 import { choice, fail, flag, flagOrAuto, given, wholeNumber } from './model/option-values.ts';
 import type { DedupStore } from './model/store.ts';
@@ -100,10 +100,10 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
   /** Callbacks for outcomes, store operations and lease events. */
   readonly hooks?: DedupHooks | undefined;
   /**
-   * Receives warnings, such as a blocked partition.
+   * Receives warnings, such as a blocked partition: pino, winston, `console`, Nest's `Logger`, or your own.
    * @defaultValue none: warnings go to `process.emitWarning`
    */
-  readonly logger?: DedupLogger | undefined;
+  readonly logger?: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
 }
 
 export interface Settings {
@@ -120,7 +120,7 @@ export interface Settings {
   readonly leaseMs: number;
   readonly commitOffsets: boolean;
   readonly hooks: DedupHooks;
-  readonly logger: DedupLogger | undefined;
+  readonly logger: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
 }
 
 const dayMs = 86_400_000;
@@ -166,8 +166,8 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
       fail('hooks', `has no ${name}; the hooks are ${hookNames.join(', ')}`);
   }
   const { logger } = options;
-  if (logger !== undefined && typeof logger?.warn !== 'function') {
-    fail('logger', "must have a warn(message) method; omit it to use Node's process warnings");
+  if (logger !== undefined && typeof logger !== 'function' && typeof logger?.warn !== 'function') {
+    fail('logger', "must have a warn(message) method, or be a function; omit it to use Node's process warnings");
   }
   const commitOffsets = flag('commitOffsets', options.commitOffsets);
   if (store.kind === 'lease' && commitOffsets) {

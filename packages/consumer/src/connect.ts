@@ -17,7 +17,7 @@ export async function connect(
       return await transport.connect();
     } catch (error) {
       const { pauseMs, warning } = attempts.after(error);
-      if (warning !== null) observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS');
+      if (warning !== null) observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS', { err: error });
       await new Alarm(runtime).wait(pauseMs);
     }
   }

@@ -21,6 +21,7 @@ import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
 import { Observer } from './observe/observer.ts';
 import { OngoingErrors } from './observe/ongoing-errors.ts';
+import { UnhandledMessages } from './observe/unhandled-messages.ts';
 import { type ConsumerOptions, paddedIdWarnings, type ResolvedOptions, resolveOptions } from './options.ts';
 import { AssignedPartitions } from './partition/assigned-partitions.ts';
 import { Committer } from './partition/committer.ts';
@@ -66,6 +67,7 @@ export class Consumer implements AsyncDisposable {
   readonly #runtime: Runtime;
   readonly #transport: ProtocolTransport;
   readonly #errors: OngoingErrors;
+  readonly #unhandled: UnhandledMessages;
   readonly #partitions = new Map<string, Partition>();
   readonly #member: GroupMember;
   readonly #assigned: AssignedPartitions;
@@ -91,8 +93,9 @@ export class Consumer implements AsyncDisposable {
     this.#runtime = runtime;
     this.#transport = transport;
     const partitions = this.#partitions;
-    const observer = new Observer(options.hooks, options.logger);
-    this.#errors = new OngoingErrors(runtime, observer);
+    const observer = new Observer(options);
+    this.#errors = new OngoingErrors(runtime, observer, partitions);
+    this.#unhandled = new UnhandledMessages(runtime, observer);
     this.#changes = new Alarm(runtime);
     const cluster = new ClusterView(transport, topics, () => this.#fetcher.wake());
     const coordinator = new Coordinator(transport, groupId, runtime);
@@ -147,7 +150,9 @@ export class Consumer implements AsyncDisposable {
       this.#errors,
       partitions,
     );
-    const work = createWork(layered, observer, this.#errors, this.#committer, () => this.#fetcher.wake());
+    const work = createWork(layered, observer, this.#errors, this.#unhandled, this.#committer, () =>
+      this.#fetcher.wake(),
+    );
     this.#assigned = new AssignedPartitions(
       partitions,
       this.#committer,
@@ -330,6 +335,7 @@ export class Consumer implements AsyncDisposable {
     this.#fetcher.close();
     this.#starts.close();
     this.#committer.close();
+    this.#unhandled.close();
     // If the request fails, the coordinator removes the member when its session times out.
     await within(
       leaveMaxMs,
@@ -368,8 +374,8 @@ export async function createConsumer<Claim, BatchClaim, Transaction extends Offs
   options: ConsumerOptions<Claim, BatchClaim, Transaction, Value>,
 ): Promise<Consumer> {
   const resolved = resolveOptions(options);
-  const { transport, waitForBrokersMs, runtime, hooks, logger } = resolved;
-  const observer = new Observer(hooks, logger);
+  const { transport, waitForBrokersMs, runtime } = resolved;
+  const observer = new Observer(resolved);
   for (const warning of paddedIdWarnings(resolved)) observer.warn(warning, 'SENDONCE_PADDED_ID');
   // Otherwise every handler would inherit the caller's async context, such as a start-up span or the request that created the consumer.
   return await outsideCallers(async () => {

@@ -9,6 +9,7 @@ import {
   fail,
   limit,
   listOf,
+  logger,
   longestTimerMs,
   oneOf,
   optional,
@@ -22,7 +23,7 @@ import {
   withMethods,
 } from '@sendonce/producer-core/option-reader';
 import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
-import { ConfigError, type ProtocolTransport, type Runtime } from '@sendonce/producer-core/transport';
+import { type AnyLogger, ConfigError, type ProtocolTransport, type Runtime } from '@sendonce/producer-core/transport';
 import { decodeFunction } from './decode/decode-function.ts';
 import { HookCaller } from './hooks/hook-caller.ts';
 import type { ConsumerHooks } from './hooks/hooks.ts';
@@ -222,10 +223,10 @@ export interface ConsumerOptions<
   /** Callbacks for the consumer's events and attempts, such as `telemetry.consumerHooks`. */
   readonly hooks?: ConsumerHooks | undefined;
   /**
-   * Receives log lines.
+   * pino, winston, `console`, Nest's `Logger`, or your own.
    * @defaultValue none: warnings go to `process.emitWarning`
    */
-  readonly logger?: ConsumerLogger | undefined;
+  readonly logger?: ConsumerLogger | AnyLogger | undefined;
   /**
    * The clock, timers and random numbers, for tests.
    * @defaultValue the platform's
@@ -269,7 +270,7 @@ interface GivenOptions
   readonly groupInstanceId: string | undefined;
   readonly rack: string | undefined;
   readonly requestTimeoutMs: number | undefined;
-  readonly logger: ConsumerLogger | undefined;
+  readonly logger: AnyLogger | undefined;
 }
 
 /** Brokers close a connection that is idle for ten minutes. */
@@ -345,7 +346,7 @@ const readers: FieldReaders<GivenOptions> = {
   codecs: (given = [], field) => arrayOf('codecs', codec)(given, field),
   maxDecompressedBytes: wholeNumber(67_108_864, { min: 1 }),
   hooks: readHooks,
-  logger: optional(withMethods('info', 'warn')),
+  logger,
   runtime,
 };
 

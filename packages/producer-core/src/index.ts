@@ -40,6 +40,8 @@ export type {
   TransactionInfo,
 } from './hooks/hooks.ts';
 export type { IdempotencyKeyReader } from './idempotency-key.ts';
+export type { LoggedError } from './log/logged-error.ts';
+export type { AnyLogger, LogEntry, LogFields } from './log/logger.ts';
 export type { Partitioner, ProducerOptions, TransactionalProducerOptions } from './options.ts';
 export type { OnSettled } from './partition/settler.ts';
 export { partitionForKey } from './partitioner/murmur2.ts';

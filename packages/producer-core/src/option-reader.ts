@@ -1,6 +1,7 @@
 /** Option validation shared by all packages, so that invalid options are reported consistently (rule C15). */
 
 import { ConfigError } from './errors.ts';
+import { type AnyLogger, isLogger } from './log/logger.ts';
 import { flagFromText, listFromText, numberFromText, numberTextProblem, pemFromText, unquoted } from './option-text.ts';
 import type { CompressionCodec } from './record-batch/codecs/codec.ts';
 import { longestTimerMs, platformRuntime, type Runtime } from './runtime.ts';
@@ -183,6 +184,10 @@ export function withMethods<T>(...methods: readonly (keyof T & string)[]): Field
     return fail(field, `an object with ${methods.join(', ')} (missing: ${missing.join(', ')})`, given);
   };
 }
+
+export const logger: FieldReader<AnyLogger | undefined> = optional((given, field) =>
+  isLogger(given) ? given : fail(field, 'an object with info (or log) and warn, or a function', given),
+);
 
 /** A function. `what` describes its arguments and result in the error message. */
 export function callback<T>(what: string): FieldReader<T> {

@@ -1,6 +1,7 @@
 import { ConfigError } from './errors.ts';
 import { hookNames, type ProducerHooks, type ProducerLogger } from './hooks/hooks.ts';
 import type { IdempotencyKeyReader } from './idempotency-key.ts';
+import type { AnyLogger } from './log/logger.ts';
 import {
   callback,
   checkFields,
@@ -9,6 +10,7 @@ import {
   type FieldReader,
   type FieldReaders,
   flag,
+  logger,
   longestTimerMs,
   numberFromText,
   oneOf,
@@ -141,10 +143,10 @@ export interface ProducerOptions {
    */
   readonly hooks?: ProducerHooks | undefined;
   /**
-   * Receives log messages. Without one, warnings go to `process.emitWarning` and the start-up line is not logged.
+   * pino, winston, `console`, Nest's `Logger`, or your own. Without one, warnings go to `process.emitWarning` and the start-up line is not logged.
    * @defaultValue none
    */
-  readonly logger?: ProducerLogger | undefined;
+  readonly logger?: ProducerLogger | AnyLogger | undefined;
   /**
    * The clock, timers and randomness (rule C17).
    * @defaultValue `platformRuntime`
@@ -179,7 +181,7 @@ export interface ResolvedOptions extends Defaulted {
   readonly partitioner: Partitioner | undefined;
   readonly idempotencyKey: IdempotencyKeyReader | undefined;
   readonly hooks: ProducerHooks;
-  readonly logger: ProducerLogger | undefined;
+  readonly logger: AnyLogger | undefined;
   readonly transactionalId: string | undefined;
   readonly transactionTimeoutMs: number;
 }
@@ -239,7 +241,7 @@ const readers: FieldReaders<ResolvedOptions> = {
   partitioner: optional(callback('(record, partitionCount) => partition')),
   idempotencyKey: optional(callback('(record) => key, or undefined for none')),
   hooks: readHooks,
-  logger: optional(withMethods('info', 'warn')),
+  logger,
   runtime,
   transactionalId: optional(text),
   transactionTimeoutMs: wholeNumber(60_000, { min: 1, max: longestTimerMs }),

@@ -325,7 +325,7 @@ export class SessionProducer extends Producer {
       } catch (error) {
         signal.throwIfAborted();
         const { pauseMs, warning } = attempts.after(error);
-        if (warning !== null) this.#observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS');
+        if (warning !== null) this.#observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS', { err: error });
         await pause(pauseMs, signal, runtime, this.#deadlines);
       }
     }
@@ -437,7 +437,7 @@ export class SessionProducer extends Producer {
       );
       this.#deferred.add(() => {
         this.#observer.event({ type: 'fatal', error });
-        this.#observer.warn(`The producer ${clientId} has stopped: ${error.message}`, 'SENDONCE_FATAL');
+        this.#observer.warn(`The producer ${clientId} has stopped: ${error.message}`, 'SENDONCE_FATAL', { err: error });
       });
     });
     this.#release();

@@ -1,21 +1,70 @@
-/** Receives warnings. `console` fits. */
+import { type LoggedError, loggedError } from './logged-error.ts';
+import type { MessageSource } from './message.ts';
+
+/**
+ * Receives warnings. pino, winston, `console` and Nest's `Logger` also receive their fields, in their own calling convention. Any other object
+ * receives only the line, because its second parameter could mean anything.
+ */
 export interface DedupLogger {
   warn(message: string): void;
 }
 
+/** What a function that is given as `logger` receives. Optional fields are present where they apply. */
+export interface DedupLogEntry {
+  readonly level: 'warn';
+  readonly message: string;
+  readonly code: string;
+  readonly namespace?: string | undefined;
+  readonly topic?: string | undefined;
+  readonly partition?: number | undefined;
+  /** A string, since JSON has no 64-bit integers. */
+  readonly offset?: string | undefined;
+  readonly err?: LoggedError | undefined;
+}
+
+export interface LogSettings {
+  readonly logger?: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
+  readonly namespace?: string;
+}
+
+type Fields = Omit<DedupLogEntry, 'level' | 'message'>;
+
 /**
  * Without a logger, warnings go to `process.emitWarning`. A failing logger never fails processing.
  */
-export function warn(logger: DedupLogger | undefined, code: string, message: string): void {
+export function warn(
+  { logger, namespace }: LogSettings,
+  code: string,
+  message: string,
+  { topic, partition, offset, err }: Partial<MessageSource> & { readonly err?: unknown } = {},
+): void {
   if (logger === undefined) {
     process.emitWarning(message, { type: 'SendonceWarning', code });
     return;
   }
+  const logged = err === undefined ? null : loggedError(err, message);
+  const optional = Object.entries({ namespace, topic, partition, offset: offset?.toString(), err: logged });
+  const fields: Fields = { code, ...Object.fromEntries(optional.filter(([, value]) => (value ?? null) !== null)) };
   try {
-    logger.warn(message);
+    const returned: unknown =
+      'warn' in logger
+        ? Reflect.apply(logger.warn, logger, argumentsFor(logger, message, fields))
+        : logger({ level: 'warn', message, ...fields });
+    if (returned instanceof Promise) returned.catch(() => {});
   } catch {
     // Ignored, like the errors of hooks.
   }
+}
+
+/** As in producer-core, which says why each library is called so. */
+function argumentsFor(logger: object, message: string, fields: Fields): unknown[] {
+  const has = (...members: (string | symbol)[]): boolean => members.every((member) => member in logger);
+  if (has(Symbol.for('pino.serializers')))
+    return [{ ...fields, err: fields.err && Object.assign(Object.create(null), fields.err) }, message];
+  if (has('transports', 'add', 'child')) return [{ ...fields, message }];
+  if (has('table', 'groupEnd')) return [message.replaceAll('%', '%%'), fields];
+  const isNest = has('localInstance') || has('printMessages') || has('overrideLogger');
+  return isNest ? [message, fields] : [message];
 }
 
 const maxReasonCharacters = 300;

@@ -65,7 +65,7 @@ export function redisStore(options: RedisStoreOptions): LeaseStore {
     throw new DedupConfigError('prefix: must be text without NUL', ['prefix']);
   }
   const stray = strayCharacterWarning('prefix', prefix);
-  if (stray !== null) warn(undefined, 'SENDONCE_STRAY_CHARACTER', stray);
+  if (stray !== null) warn({}, 'SENDONCE_STRAY_CHARACTER', stray);
   return new RedisStore(client, prefix, options);
 }
 

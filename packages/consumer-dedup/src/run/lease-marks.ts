@@ -69,13 +69,14 @@ export class LeaseMarks {
 
   #reportForgotten<M>(forgotten: readonly Handled<M>[]): void {
     if (forgotten.length === 0) return;
-    const { namespace, hooks, logger } = this.#settings;
+    const { namespace, hooks } = this.#settings;
     const keys = forgotten.map(({ group }) => group.businessKey);
     callHook(hooks, hooks.onClaimsForgotten, () => ({ namespace, keys }));
     warn(
-      logger,
+      this.#settings,
       'SENDONCE_CLAIMS_FORGOTTEN',
       `${namespace}: the store lost ${keys.length === 1 ? 'a claim' : `${keys.length} claims`} while the handler ran. The finished messages are still marked as done. If the store was flushed or lost data, it has lost other keys too, and their duplicates will be processed again. Otherwise retentionMs is shorter than the handler's run time`,
+      forgotten[0]!.group.source,
     );
   }
 }

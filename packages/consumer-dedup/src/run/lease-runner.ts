@@ -168,7 +168,7 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
     held: readonly Held<M>[],
     keeper: LeaseKeeper,
   ): Promise<Failure | null> {
-    const { namespace, keepResult, logger } = this.#settings;
+    const { namespace, keepResult } = this.#settings;
     const progress = new LeaseProgress(held, this.#marks, keeper, keepResult);
     let results: readonly R[];
     let kept: readonly (string | null)[];
@@ -198,7 +198,10 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
       else if (held.length > 1) this.#reportRepeats(held, cause);
       if (marked.length < held.length) return { reason: 'handler', cause };
       const what = `${namespace}: the handler threw after it had marked all its messages as done, so they count as processed`;
-      warn(logger, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonOf(cause)}`);
+      warn(this.#settings, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonOf(cause)}`, {
+        ...held[0]?.group.source,
+        err: cause,
+      });
       return null;
     }
     await this.#complete(held, keeper, progress, results, kept, found);
@@ -267,7 +270,7 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
   }
 
   #reportRepeats<M>(held: readonly Held<M>[], error: unknown): void {
-    const { namespace, hooks, logger } = this.#settings;
+    const { namespace, hooks } = this.#settings;
     callHook(hooks, hooks.onBatchRepeated, () => ({
       namespace,
       keys: held.map(({ group }) => group.businessKey),
@@ -276,9 +279,10 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
     if (this.#hasWarnedOfRepeats) return;
     this.#hasWarnedOfRepeats = true;
     warn(
-      logger,
+      this.#settings,
       'SENDONCE_BATCH_REPEATED',
       `${namespace}: the handler of ${held.length} messages threw and had marked none as done. They are tried again one at a time, so effects that it had finished happen a second time. Call context.markDone(message) after each effect`,
+      { ...held[0]!.group.source, err: error },
     );
   }
 

@@ -85,13 +85,14 @@ export class LegacyMode {
       if (signal.aborted || this.#hasResult || !this.isOn) return;
       this.#warn(
         `the store could not be searched for keys of earlier releases (${reasonOf(error)}), so each key is also stored in their format. Set legacyKeys: false if there are none`,
+        error,
       );
     }
   }
 
-  #warn(warning: string): void {
+  #warn(warning: string, err?: unknown): void {
     if (this.#warned.has(warning)) return;
     this.#warned.add(warning);
-    warn(this.#settings.logger, 'SENDONCE_LEGACY_KEYS', `${this.#settings.namespace}: ${warning}`);
+    warn(this.#settings, 'SENDONCE_LEGACY_KEYS', `${this.#settings.namespace}: ${warning}`, { err });
   }
 }

@@ -63,7 +63,7 @@ class Deduplication {
     this.#groupId = options.groupId;
     this.#delays = options.delays;
     this.waits = new Waits(options.runtime);
-    this.#observer = new Observer(options.hooks, options.logger);
+    this.#observer = new Observer(options);
   }
 
   async handle(message: ConsumerMessage, given: MessageContext, handle: MessageHandler): Promise<void> {

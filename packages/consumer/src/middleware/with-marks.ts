@@ -16,9 +16,9 @@ const unsupported: BatchMarks['markDone'] = () => {
 
 /** Gives `handleBatch` its `markDone`. With a deduplicator the marks are kept in its store; without one, in memory. */
 export function withMarks(options: ResolvedOptions): ResolvedOptions {
-  const { handleBatch, dedup, transactions, hooks, logger } = options;
+  const { handleBatch, dedup, transactions } = options;
   if (handleBatch === undefined) return options;
-  const observer = new Observer(hooks, logger);
+  const observer = new Observer(options);
   if (dedup !== undefined) return { ...options, handleBatch: markedInStore(handleBatch, observer) };
   if (transactions !== undefined)
     return { ...options, handleBatch: (messages, context) => handleBatch(messages, marking(context, ignored)) };
@@ -80,7 +80,13 @@ function markedInMemory(handle: BatchHandler, done: WeakSet<object>, observer: O
       const next = messages.find((message) => !done.has(message));
       if (next === undefined) {
         const what = 'handleBatch threw after it had marked all its messages as done, so they count as handled';
-        observer.warn(`${what}: ${textOf(error)}`, 'SENDONCE_FAILED_AFTER_DONE');
+        const { topic, partition: index, offset } = open[0]!;
+        observer.warn(`${what}: ${textOf(error)}`, 'SENDONCE_FAILED_AFTER_DONE', {
+          topic,
+          partition: index,
+          offset,
+          err: error,
+        });
         return;
       }
       // Committed even if the partition is being revoked, so that its next owner does not repeat them.

@@ -23,3 +23,11 @@ export function fetchingPlaceOf(partition: TopicPartition): string {
 export function topicPlaceOf(topic: string): string {
   return `topic ${topic}`;
 }
+
+/** The topic and partition that a source's name was made from, for log fields. */
+export function locationOf(place: string): Partial<TopicPartition> {
+  const [, topic, partition] =
+    /^(?:partition|fetching from) (.+)-(\d+)$/.exec(place) ?? /^topic (.+)$/.exec(place) ?? [];
+  if (topic === undefined) return {};
+  return partition === undefined ? { topic } : { topic, partition: Number(partition) };
+}

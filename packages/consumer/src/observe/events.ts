@@ -103,7 +103,7 @@ export interface EventHooks {
   onEvent?: ((event: ConsumerEvent) => void) | undefined;
 }
 
-/** Receives the consumer's log lines. `console` fits. */
+/** The simplest logger: it receives each line without its fields. See `AnyLogger` for the others. */
 export interface ConsumerLogger {
   info(message: string): void;
   warn(message: string): void;

@@ -1,17 +1,25 @@
-import { inOneLine } from '@sendonce/producer-core/transport';
-import type { ConsumerEvent, ConsumerLogger, EventHooks } from './events.ts';
+import { type AnyLogger, inOneLine, type LogDetails, writeLog } from '@sendonce/producer-core/transport';
+import type { ConsumerEvent, EventHooks } from './events.ts';
 
 const lineMax = 2_000;
+
+export interface ObserverOptions {
+  readonly groupId: string;
+  readonly hooks: EventHooks;
+  readonly logger: AnyLogger | undefined;
+}
 
 /**
  * Calls hooks and the logger, and ignores their errors. Log text may quote records, brokers and
  * other members, so it is kept to one line (see `SECURITY.md`).
  */
 export class Observer {
+  readonly #groupId: string;
   readonly #hooks: EventHooks;
-  readonly #logger: ConsumerLogger | undefined;
+  readonly #logger: AnyLogger | undefined;
 
-  constructor(hooks: EventHooks, logger: ConsumerLogger | undefined) {
+  constructor({ groupId, hooks, logger }: ObserverOptions) {
+    this.#groupId = groupId;
     this.#hooks = hooks;
     this.#logger = logger;
   }
@@ -20,15 +28,19 @@ export class Observer {
     this.#guard(() => this.#hooks.onEvent?.(event));
   }
 
-  info(message: string): void {
-    this.#guard(() => this.#logger?.info(inOneLine(message, lineMax)));
+  info(message: string, details: LogDetails = {}): void {
+    this.#log('info', inOneLine(message, lineMax), details);
   }
 
   /** Without a logger, warnings go to `process.emitWarning`. */
-  warn(message: string, code: string): void {
+  warn(message: string, code: string, details: LogDetails = {}): void {
     const line = inOneLine(message, lineMax);
     if (this.#logger === undefined) process.emitWarning(line, { type: 'SendonceWarning', code });
-    else this.#guard(() => this.#logger!.warn(line));
+    else this.#log('warn', line, { code, ...details });
+  }
+
+  #log(level: 'info' | 'warn', line: string, details: LogDetails): void {
+    this.#guard(() => this.#logger && writeLog(this.#logger, level, line, { groupId: this.#groupId, ...details }));
   }
 
   #guard(call: () => unknown): void {

@@ -1,5 +1,7 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { LogDetails, Runtime } from '@sendonce/producer-core/transport';
 import { messageOf } from '../model/thrown.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import { locationOf } from './error-sources.ts';
 import type { Observer } from './observer.ts';
 
 /** An ongoing error is reported again at this interval. */
@@ -16,8 +18,12 @@ export interface OngoingError {
 interface Known extends OngoingError {
   /** An error that is resolved before then is not reported. */
   readonly graceEndMs: number;
+  readonly offset: bigint | undefined;
   reportedAtMs: number | null;
 }
+
+/** The assigned partitions by name. */
+type Positions = ReadonlyMap<string, { readonly handledTo: number }>;
 
 /** A one-off problem, already over when it is reported. */
 export interface Incident {
@@ -33,17 +39,22 @@ export interface Incident {
 export class OngoingErrors {
   readonly #runtime: Runtime;
   readonly #observer: Observer;
+  readonly #positions: Positions;
   readonly #known = new Map<string, Known>();
   /** The latest per source, oldest first. */
   readonly #incidents = new Map<string, Incident>();
 
-  constructor(runtime: Runtime, observer: Observer) {
+  constructor(runtime: Runtime, observer: Observer, positions: Positions) {
     this.#runtime = runtime;
     this.#observer = observer;
+    this.#positions = positions;
   }
 
-  /** An error that is resolved within `graceMs`, as in a leader change, is not reported. */
-  failed(place: string, error: unknown, graceMs = 0): void {
+  /**
+   * An error that is resolved within `graceMs`, as in a leader change, is not reported. `offset` is
+   * the failing message's; by default the partition's position is logged.
+   */
+  failed(place: string, error: unknown, graceMs = 0, offset?: bigint): void {
     const known = this.#known.get(place);
     const sinceMs = known?.sinceMs ?? this.#runtime.monotonicMs();
     const ongoing: Known = {
@@ -51,6 +62,7 @@ export class OngoingErrors {
       sinceMs,
       reason: messageOf(error),
       error,
+      offset,
       graceEndMs: sinceMs + graceMs,
       reportedAtMs: known?.reportedAtMs ?? null,
     };
@@ -65,14 +77,14 @@ export class OngoingErrors {
     if (known.reportedAtMs === null) return;
     const lastedMs = this.#runtime.monotonicMs() - known.sinceMs;
     this.#observer.event({ type: 'trouble-ended', place, lastedMs });
-    this.#observer.info(`Consumer recovered (${place}) after ${inSeconds(lastedMs)}.`);
+    this.#observer.info(`Consumer recovered (${place}) after ${inSeconds(lastedMs)}.`, this.#detailsOf(place));
   }
 
   /** Logs an incident, and keeps it for `health()`. */
   happened(place: string, reason: string, code: string): void {
     this.#incidents.delete(place);
     this.#incidents.set(place, { place, atMs: this.#runtime.monotonicMs(), reason });
-    this.#observer.warn(reason, code);
+    this.#observer.warn(reason, code, this.#detailsOf(place));
   }
 
   /** Drops an error without reporting a recovery. */
@@ -106,13 +118,21 @@ export class OngoingErrors {
   }
 
   #report(ongoing: Known): void {
-    const { place, sinceMs, reason, error, reportedAtMs } = ongoing;
+    const { place, sinceMs, reason, error, offset, reportedAtMs } = ongoing;
     const nowMs = this.#runtime.monotonicMs();
     if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
     ongoing.reportedAtMs = nowMs;
     this.#observer.event({ type: 'trouble', place, reason, lastsMs: nowMs - sinceMs, error });
     const duration = nowMs > sinceMs ? `, ongoing for ${inSeconds(nowMs - sinceMs)}` : '';
-    this.#observer.warn(`Consumer error (${place}${duration}): ${reason}`, 'SENDONCE_CONSUMER_TROUBLE');
+    const details = { ...this.#detailsOf(place), ...(offset !== undefined && { offset }), err: error };
+    this.#observer.warn(`Consumer error (${place}${duration}): ${reason}`, 'SENDONCE_CONSUMER_TROUBLE', details);
+  }
+
+  #detailsOf(place: string): LogDetails {
+    const { topic, partition } = locationOf(place);
+    if (topic === undefined || partition === undefined) return { topic };
+    const offset = this.#positions.get(nameOf({ topic, partition }))?.handledTo ?? -1;
+    return { topic, partition, offset: offset < 0 ? undefined : offset };
   }
 }
 

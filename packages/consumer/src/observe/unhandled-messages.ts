@@ -1,33 +1,65 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
+import type { ConsumerMessage } from '../model/message.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import { textOf } from './error-text.ts';
 import type { Observer } from './observer.ts';
 
-/** At most one log line a minute. */
-const repeatAfterMs = 60_000;
+const summaryAfterMs = 60_000;
+
+type Action = 'dead-lettered' | 'skipped';
+
+interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offset'> {
+  readonly action: Action;
+  readonly error: unknown;
+}
 
 /**
- * Logs dead-lettered and skipped messages: the first at once, then at most once a minute (rule H1).
+ * Logs dead-lettered and skipped messages: the first at once, and those that follow in one summary
+ * a minute, so that every one is counted (rule H1).
  */
 export class UnhandledMessages {
   readonly #runtime: Runtime;
   readonly #observer: Observer;
-  #reportedAtMs = Number.NEGATIVE_INFINITY;
-  #suppressed = 0;
+  /** Runs for a minute after each line. */
+  #timer: TimerHandle | null = null;
+  #counts = new Map<Action, number>();
+  /** The latest that is not logged yet. */
+  #last: Unhandled | null = null;
+  #isClosed = false;
 
   constructor(runtime: Runtime, observer: Observer) {
     this.#runtime = runtime;
     this.#observer = observer;
   }
 
-  report(what: string, why: string): void {
-    const nowMs = this.#runtime.monotonicMs();
-    if (nowMs - this.#reportedAtMs < repeatAfterMs) {
-      this.#suppressed++;
-      return;
+  report({ topic, partition, offset }: ConsumerMessage, action: Action, error: unknown): void {
+    const unhandled = { topic, partition, offset, action, error };
+    if (this.#timer === null) this.#warn('The message', unhandled);
+    else {
+      this.#last = unhandled;
+      this.#counts.set(action, (this.#counts.get(action) ?? 0) + 1);
     }
-    const others =
-      this.#suppressed > 0 ? ` (${this.#suppressed} more dead-lettered or skipped since the last warning)` : '';
-    this.#reportedAtMs = nowMs;
-    this.#suppressed = 0;
-    this.#observer.warn(`${what}${others}: ${why}`, 'SENDONCE_PUT_ASIDE');
+  }
+
+  /** Logs the pending summary. */
+  close(): void {
+    this.#isClosed = true;
+    if (this.#timer !== null) this.#runtime.cancel(this.#timer);
+    this.#summarize();
+  }
+
+  #summarize(): void {
+    const last = this.#last;
+    const counts = Array.from(this.#counts, ([action, count]) => `${count} more ${action}`).join(' and ');
+    this.#timer = null;
+    this.#last = null;
+    this.#counts = new Map();
+    if (last !== null) this.#warn(`Messages since the last warning: ${counts}. The latest`, last);
+  }
+
+  #warn(subject: string, { action, error, ...at }: Unhandled): void {
+    if (!this.#isClosed) this.#timer = this.#runtime.schedule(summaryAfterMs, () => this.#summarize());
+    const line = `${subject} at offset ${at.offset} of ${nameOf(at)} was ${action}: ${textOf(error)}`;
+    this.#observer.warn(line, 'SENDONCE_PUT_ASIDE', { ...at, err: error });
   }
 }

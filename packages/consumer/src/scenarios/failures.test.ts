@@ -207,7 +207,8 @@ test('H1: dead-lettered messages are logged, in one line a minute', async () => 
   });
   expect(group.warnings).toEqual([
     'The message at offset 0 of payments-0 was dead-lettered: no such account',
-    'The message at offset 10 of payments-0 was dead-lettered (9 more dead-lettered or skipped since the last warning): no such account',
+    'Messages since the last warning: 9 more dead-lettered. The latest at offset 9 of payments-0 was dead-lettered: no such account',
+    'Messages since the last warning: 10 more dead-lettered. The latest at offset 19 of payments-0 was dead-lettered: no such account',
   ]);
 });
 

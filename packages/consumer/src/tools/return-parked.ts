@@ -1,6 +1,7 @@
 import {
   callback,
   type FieldReaders,
+  logger,
   optional,
   type Resolved,
   readOptions,
@@ -89,7 +90,7 @@ const readers: FieldReaders<Given> = {
   groupId: optional(text),
   onProgress: withDefault(() => {}, callback('(counts) => …')),
   signal: optional(withMethods('throwIfAborted', 'addEventListener')),
-  logger: optional(withMethods('info', 'warn')),
+  logger,
   runtime,
 };
 

@@ -1,6 +1,6 @@
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { UnhandledMessages } from '../observe/unhandled-messages.ts';
+import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -22,6 +22,7 @@ export function createWork(
   options: ResolvedOptions,
   observer: Observer,
   errors: OngoingErrors,
+  unhandled: UnhandledMessages,
   committer: Committer,
   onRoom: () => void,
 ): (partition: Partition) => Promise<void> {
@@ -30,7 +31,6 @@ export function createWork(
   const onHandled = (): void => committer.schedule();
   const reader = new BatchReader(codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(runtime);
-  const unhandled = new UnhandledMessages(runtime, observer);
   const limit = new HandlerLimit(options.maxConcurrentHandlers);
   const handlingOf = (partition: Partition, failureHandler: FailureHandler): Handling => {
     if (handle === undefined)

@@ -6,7 +6,6 @@ import type { Failure, FailurePolicy, Verdict } from '../model/failure-policy.ts
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { printed } from '../model/thrown.ts';
-import { nameOf } from '../model/topic-partition.ts';
 import { placeOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -72,9 +71,16 @@ export class FailureHandler {
    * Reports that the partition is blocked, and backs off. False if it was interrupted since
    * `interruptions`.
    */
-  async block(what: string, code: string, cause: unknown, failures: number, interruptions: number): Promise<boolean> {
+  async block(
+    what: string,
+    code: string,
+    cause: unknown,
+    failures: number,
+    interruptions: number,
+    offset?: bigint,
+  ): Promise<boolean> {
     if (this.#partition.interruptions !== interruptions) return false;
-    this.#failed(what, code, cause);
+    this.#failed(what, code, cause, offset);
     return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#dependencies.runtime), interruptions);
   }
 
@@ -123,7 +129,7 @@ export class FailureHandler {
         const type = verdict.outcome === 'parked' ? 'message-parked' : 'message-skipped';
         const action = verdict.outcome === 'parked' ? 'dead-lettered' : 'skipped';
         observer.event({ type, topic, partition, offset, attempts: attempt, error });
-        unhandled.report(`The message at offset ${offset} of ${nameOf(message)} was ${action}`, textOf(error));
+        unhandled.report(message, action, error);
         return true;
       }
       if (this.#partition.interruptions !== interruptions) return false;
@@ -131,8 +137,8 @@ export class FailureHandler {
       const retryInMs = verdict.afterMs ?? backoffMs(failures, retryBackoffMaxMs, runtime, retryBackoffMs);
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
       const what = `The message at offset ${offset} failed: ${textOf(error)}`;
-      if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error);
-      else this.#failed(`${what}. ${invalidVerdictText(result.returned)}`, 'INVALID_VERDICT', error);
+      if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error, offset);
+      else this.#failed(`${what}. ${invalidVerdictText(result.returned)}`, 'INVALID_VERDICT', error, offset);
       // Without a timer, a handler that keeps failing would starve the event loop.
       if (!(await this.#pause(retryInMs || 1, interruptions))) return false;
       try {
@@ -173,7 +179,8 @@ export class FailureHandler {
           return null;
         }
         const what = `The message at offset ${failure.message.offset} failed (${textOf(failure.error)}), and onFailure also failed: ${textOf(error)}`;
-        if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions))) return null;
+        if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions, failure.message.offset)))
+          return null;
       }
     }
   }
@@ -185,7 +192,7 @@ export class FailureHandler {
       // A revoked partition's errors are left to its next owner.
       if (!this.#partition.isWorkedOn) return;
       const what = `The message at offset ${message.offset} failed (${textOf(error)}) and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
-      this.#failed(what, 'NOT_PARKED', error);
+      this.#failed(what, 'NOT_PARKED', error, message.offset);
     });
     try {
       return await verdict;
@@ -194,8 +201,8 @@ export class FailureHandler {
     }
   }
 
-  #failed(what: string, code: string, cause: unknown): void {
-    this.#dependencies.errors.failed(placeOf(this.#partition), new SendonceError(what, { code, cause }));
+  #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
+    this.#dependencies.errors.failed(placeOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }
 
   /** False if the partition was interrupted meanwhile. */

@@ -20,5 +20,6 @@ export function reportOldTimestamp(
     `Topic ${topic.name} is being sent records with timestamp ${new Date(timestamp).toISOString()}. Brokers expire producer state by record timestamp ` +
       `(after producerIdExpirationMs, ${producerIdExpirationMs} ms), so a retry of such a record may be written twice. Deduplicate them by a business key.`,
     'SENDONCE_RETRIES_UNPROTECTED',
+    { topic: topic.name },
   );
 }

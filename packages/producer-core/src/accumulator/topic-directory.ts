@@ -149,6 +149,7 @@ export class TopicDirectory implements MetadataListener {
       this.#observer.warn(
         `Topic ${topic} does not exist. Its records wait for up to maxBlockMs. Create it, or correct its name.`,
         'SENDONCE_TOPIC_MISSING',
+        { topic },
       );
     });
   }
@@ -207,6 +208,7 @@ export class TopicDirectory implements MetadataListener {
       this.#observer.warn(
         `Topic ${topic.name} was deleted and recreated, so previously acknowledged records are gone. Pending records go to the new topic.`,
         'SENDONCE_TOPIC_RECREATED',
+        { topic: topic.name },
       );
     });
   }

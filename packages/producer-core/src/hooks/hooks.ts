@@ -257,7 +257,7 @@ export const hookNames = [
   'onEvent',
 ] as const satisfies readonly (keyof ProducerHooks)[];
 
-/** Receives the producer's log messages. `console` works as is; pino needs a two-line adapter. */
+/** The simplest logger: it receives each line without its fields. See `AnyLogger` for the others. */
 export interface ProducerLogger {
   info(message: string): void;
   warn(message: string): void;

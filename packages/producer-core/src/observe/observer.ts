@@ -9,11 +9,11 @@ import type {
   ProducerIdOutcome,
   ProducerIdRequest,
   ProducerInfo,
-  ProducerLogger,
   RecordWatch,
   TransactionEnd,
   TransactionInfo,
 } from '../hooks/hooks.ts';
+import { type AnyLogger, type LogDetails, writeLog } from '../log/logger.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import { checkHeaders, type ProducerRecord, type RecordHeaders, type RecordMetadata } from '../record.ts';
 import { BatchView } from './batch-view.ts';
@@ -26,10 +26,10 @@ export class Observer {
   /** Read for every record, so it is a field. */
   readonly watchesRecords: boolean;
   readonly #hooks: ProducerHooks;
-  readonly #logger: ProducerLogger | undefined;
+  readonly #logger: AnyLogger | undefined;
   readonly #producer: ProducerInfo;
 
-  constructor(hooks: ProducerHooks, logger: ProducerLogger | undefined, producer: ProducerInfo) {
+  constructor(hooks: ProducerHooks, logger: AnyLogger | undefined, producer: ProducerInfo) {
     this.#hooks = hooks;
     this.#logger = logger;
     this.#producer = producer;
@@ -166,14 +166,14 @@ export class Observer {
     this.#guard(() => this.#hooks.onEvent?.(event, this.#producer));
   }
 
-  info(message: string): void {
-    this.#guard(() => this.#logger?.info(message));
+  info(message: string, details: LogDetails = {}): void {
+    this.#log('info', message, details);
   }
 
   /** Without a logger a warning still reaches someone: Node prints it. */
-  warn(message: string, code: string): void {
+  warn(message: string, code: string, details: LogDetails = {}): void {
     if (this.#logger === undefined) warn(message, code);
-    else this.#guard(() => this.#logger!.warn(message));
+    else this.#log('warn', message, { code, ...details });
   }
 
   /** Reports failures that have no callback or promise. */
@@ -185,6 +185,11 @@ export class Observer {
   readonly callbackFailed = (): void => {
     this.hookFailures++;
   };
+
+  #log(level: 'info' | 'warn', message: string, details: LogDetails): void {
+    const { clientId } = this.#producer;
+    this.#guard(() => this.#logger && writeLog(this.#logger, level, message, { clientId, ...details }));
+  }
 
   #view(batch: ProducerBatch): BatchInfo {
     batch.view ??= new BatchView(batch, this.#producer);

@@ -7,9 +7,14 @@ export interface ErrorSource {
   readonly name: string;
   /** Only sources with pending records are reported. */
   readonly isWaitedFor: boolean;
+  /** Only a partition has these. */
+  readonly topic?: { readonly name: string };
+  readonly index?: number;
 }
 
 export const cluster: ErrorSource = { name: 'the cluster', isWaitedFor: true };
+
+const locationOf = ({ topic, index }: ErrorSource) => ({ topic: topic?.name, partition: index });
 
 /** A source that has failed since its last success. */
 export interface Failing {
@@ -18,6 +23,8 @@ export interface Failing {
   /** When it failed last. What happened only once, and was not tried again, is no outage. */
   readonly lastAtMs: number;
   readonly reason: string;
+  /** None if a broker is merely silent. */
+  readonly error?: Error;
 }
 
 /** A leader that moves takes less: only what lasts longer is an outage. */
@@ -62,7 +69,7 @@ export class Outages {
     // What was stored meanwhile, anywhere, got through to the cluster.
     const isNew = known === undefined || (source === cluster && this.storedAtMs > known.sinceMs);
     const sinceMs = isNew ? Math.max(triedAtMs, this.storedAtMs) : known.sinceMs;
-    this.#note({ source, sinceMs, lastAtMs: nowMs, reason: error.message });
+    this.#note({ source, sinceMs, lastAtMs: nowMs, reason: error.message, error });
   }
 
   /** A request is in flight, and there has been no response since `triedAtMs`. */
@@ -72,7 +79,7 @@ export class Outages {
   }
 
   #note(failing: Failing): void {
-    const { source, sinceMs, lastAtMs: nowMs, reason } = failing;
+    const { source, sinceMs, lastAtMs: nowMs, reason, error } = failing;
     // An outage without pending records ended unreported.
     if (this.#reportedSinceMs !== null && !this.#isAnyLasting) this.#reportedSinceMs = null;
     this.#failing.set(source, failing);
@@ -84,6 +91,7 @@ export class Outages {
       this.#observer.warn(
         `Unable to write to ${source.name} for ${inSeconds(nowMs - sinceMs)}: ${problem} Pending records are retried for up to deliveryTimeoutMs.`,
         'SENDONCE_OUTAGE',
+        { ...locationOf(source), err: error },
       );
     });
   }
@@ -97,7 +105,7 @@ export class Outages {
     this.#reportedSinceMs = null;
     this.#deferred.add(() => {
       this.#observer.event({ type: 'outage-ended', durationMs });
-      this.#observer.info(`The outage ended after ${inSeconds(durationMs)}.`);
+      this.#observer.info(`The outage ended after ${inSeconds(durationMs)}.`, locationOf(source));
     });
   }
 

@@ -57,6 +57,7 @@ export function reportDataLoss(
       `Partition ${topic.name}-${index} has lost records that it acknowledged to this producer (${trigger}). ` +
         'Check for an unclean leader election or log truncation.',
       'SENDONCE_DATA_LOSS_SUSPECTED',
+      { topic: topic.name, partition: index },
     );
   });
 }

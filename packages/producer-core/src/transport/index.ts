@@ -4,6 +4,8 @@ export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@
 export { afterMicrotasks, type OutsideCallers, outsideCallers } from '#platform';
 export { ConfigError, ProtocolError, SendonceError, TransportError, type TransportErrorKind } from '../errors.ts';
 export { withIdempotencyKey } from '../idempotency-key.ts';
+export type { LoggedError } from '../log/logged-error.ts';
+export { type AnyLogger, type LogDetails, type LogEntry, type LogFields, writeLog } from '../log/logger.ts';
 export { checkRecord } from '../record.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from '../runtime.ts';
 export { scheduleLastCall } from '../time/last-call.ts';

@@ -1,0 +1,200 @@
+import { Console } from 'node:console';
+import { Writable } from 'node:stream';
+import { ConsoleLogger, Logger as NestLogger } from '@nestjs/common';
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { createProducer, type LogEntry, type ProducerOptions } from '@sendonce/producer-core';
+import { pino } from 'pino';
+import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
+import winston from 'winston';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+type Logger = NonNullable<ProducerOptions['logger']>;
+
+afterEach(() => void vi.restoreAllMocks());
+
+/** As a database driver throws it: the row and the password are in its properties and its cause. */
+function driverError(): Error {
+  const cause = new Error('cannot reach postgres://app:hunter2@db');
+  return Object.assign(new RangeError('100%s of the limit\n    at DE89-forged', { cause }), {
+    code: '23514',
+    detail: 'Failing row contains (DE89-secret)',
+    config: { password: 'hunter2' },
+  });
+}
+
+/** Makes a producer, a consumer and a deduplicator log, and handles one message after a failure. */
+async function logTo(logger: Logger): Promise<void> {
+  const group = new SimulatedGroup(2);
+  await group.play(async () => {
+    const { runtime, cluster } = group;
+    const producer = await createProducer({ transport: cluster.transport(), runtime, clientId: 'till', logger });
+    await producer.send({ topic: 'absent', value: 'DE89-secret' }).catch(() => {});
+    await producer.close();
+    await group.send(['first', 'DE89-secret'], 1);
+    await group.consume({
+      logger,
+      handle: ({ offset }, { attempt }) => {
+        if (offset === 1n && attempt === 1) throw driverError();
+      },
+    });
+    await group.until(() => group.committed(1) === 2);
+  });
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'books', logger });
+  const message = { topic: 'payments', partition: 1, offset: 7n, headers: { 'idempotency-key': 'a' } };
+  await dedup.processBatch([message], async (_, { markDone }) => {
+    await markDone(message);
+    throw driverError();
+  });
+  await dedup.close();
+}
+
+function sink(): { readonly stream: Writable; readonly chunks: string[] } {
+  const chunks: string[] = [];
+  const stream = new Writable({
+    write(chunk, _, done) {
+      chunks.push(String(chunk));
+      done();
+    },
+  });
+  return { stream, chunks };
+}
+
+const parsed = (chunks: readonly string[]) => chunks.map((chunk) => JSON.parse(chunk));
+
+/** Each library, with its output as entries. */
+const libraries: Record<string, () => { readonly logger: Logger; entries(): object[] }> = {
+  pino: () => {
+    const { stream, chunks } = sink();
+    const entries = () => parsed(chunks).map(({ msg, ...rest }) => ({ ...rest, message: msg }));
+    return { logger: pino(stream).child({ service: 'ledger' }), entries };
+  },
+  winston: () => {
+    const { stream, chunks } = sink();
+    const logger = winston.createLogger({ transports: [new winston.transports.Stream({ stream })] });
+    return { logger: logger.child({ service: 'ledger' }), entries: () => parsed(chunks) };
+  },
+  Nest: () => {
+    const log = vi.spyOn(console, 'log').mockImplementation(() => {});
+    NestLogger.overrideLogger(new ConsoleLogger({ json: true, flattenParams: true, forceConsole: true }));
+    onTestFinished(() => NestLogger.overrideLogger(new ConsoleLogger()));
+    return { logger: new NestLogger('Ledger'), entries: () => parsed(log.mock.calls.map(([line]) => line)) };
+  },
+  'a function': () => {
+    const entries: LogEntry[] = [];
+    return { logger: (entry) => void entries.push(entry), entries: () => entries };
+  },
+};
+
+test.each(Object.keys(libraries))('%s receives each line with its fields, and no secret', async (name) => {
+  const { logger, entries } = libraries[name]!();
+  await logTo(logger);
+  const at = { topic: 'payments', partition: 1 };
+  const stack = expect.stringContaining('at driverError');
+  const message = expect.stringContaining('100%s of the limit');
+  expect(entries()).toMatchObject([
+    { clientId: 'till', message: expect.stringContaining('till') },
+    { clientId: 'till', code: 'SENDONCE_TOPIC_MISSING', topic: 'absent' },
+    { groupId: 'ledger', code: 'SENDONCE_CONSUMER_TROUBLE', ...at, offset: '1', message, err: { message } },
+    { groupId: 'ledger', ...at, message: expect.stringContaining('recovered') },
+    { namespace: 'books', ...at, offset: '7', message, err: { name: 'RangeError', code: '23514', message, stack } },
+  ]);
+  expect(JSON.stringify(entries()[2])).toContain('at driverError');
+  expect(JSON.stringify(entries())).not.toMatch(/hunter2|DE89-secret|\\n {4}at DE89-forged/);
+});
+
+test('console prints the line as it is, and then its fields', async () => {
+  const { stream, chunks } = sink();
+  await logTo(new Console(stream));
+  const failures = chunks.filter((chunk) => chunk.includes('limit'));
+  expect(failures).toHaveLength(2);
+  for (const chunk of failures) {
+    expect(chunk.split('\n')[0]).toContain('100%s of the limit');
+    expect(chunk).toMatch(/topic: 'payments',\s+partition: 1,\s+offset: '\d'/);
+  }
+  expect(chunks.join()).not.toMatch(/hunter2|DE89-secret/);
+});
+
+test('a logger written for a release is still called as a method, with one string', async () => {
+  class AppLogger {
+    readonly calls: unknown[][] = [];
+    info(...parts: [message: string, context?: string]): void {
+      this.calls.push(parts);
+    }
+    warn(...parts: [message: string, context?: string]): void {
+      this.calls.push(parts);
+    }
+    log(): void {
+      this.calls.push([]);
+    }
+  }
+  const logger = new AppLogger();
+  await logTo(logger);
+  expect(logger.calls).toEqual(Array(5).fill([expect.any(String)]));
+});
+
+test.each([
+  [
+    'throws',
+    (): never => {
+      throw new Error('disk full');
+    },
+  ],
+  ['rejects', () => Promise.reject(new Error('disk full'))],
+])('a logger that %s harms nothing', async (_, fail) => {
+  const write = vi.fn<() => void>(() => {});
+  const failing = () => {
+    write();
+    return fail();
+  };
+  await logTo({ info: failing, warn: failing });
+  await logTo(failing);
+  expect(write).toHaveBeenCalledTimes(10);
+});
+
+test('with concurrency the offset is the failing message’s, not the partition’s position', async () => {
+  const group = new SimulatedGroup(1);
+  const entries: LogEntry[] = [];
+  await group.play(async () => {
+    await group.send(numbers(2));
+    await group.consume({
+      concurrency: 2,
+      logger: (entry) => void entries.push(entry),
+      handle: ({ offset }) => (offset === 0n ? group.pause(5_000) : Promise.reject(new Error('no account'))),
+    });
+    await group.until(() => entries.length > 0);
+  });
+  expect(entries[0]).toMatchObject({ level: 'warn', offset: '1', err: { cause: { message: 'no account' } } });
+});
+
+describe('dead-lettered and skipped messages that are not logged one by one', () => {
+  const consumeFailing = (group: SimulatedGroup) =>
+    group.consume({
+      handle: ({ value }) => Promise.reject(new Error(`no account ${value}`)),
+      onFailure: ({ message }) => ({ outcome: message.offset === 3n ? 'skipped' : 'parked' }),
+    });
+  const lines = [
+    'The message at offset 0 of payments-0 was dead-lettered: no account 0',
+    'Messages since the last warning: 3 more dead-lettered and 1 more skipped. The latest at offset 4 of payments-0 was dead-lettered: no account 4',
+  ];
+
+  test('are summarized after a minute, although no other follows', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await group.send(numbers(5));
+      await consumeFailing(group);
+      await group.pause(300_000);
+      expect(group.warnings).toEqual(lines);
+    });
+    expect(group.warnings).toEqual(lines);
+  });
+
+  test('are summarized on close', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await group.send(numbers(5));
+      await consumeFailing(group);
+      await group.until(() => group.committed() === 5);
+    });
+    expect(group.warnings).toEqual(lines);
+  });
+});
