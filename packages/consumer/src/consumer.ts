@@ -30,11 +30,13 @@ import type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts
 import { StartFinder } from './partition/start-finder.ts';
 import { committedOffsets, offsetsAt, type StartPosition } from './partition/start-offsets.ts';
 import { StoreWatch } from './partition/store-watch.ts';
+import { AssignmentWait } from './progress/assignment-wait.ts';
+import { EndOffsets } from './progress/end-offsets.ts';
+import { ProgressWatch } from './progress/progress-watch.ts';
 import { Alarm } from './time/alarm.ts';
 import { coalesced } from './time/coalesced.ts';
 import { within } from './time/within.ts';
 import { createWork } from './work/create-work.ts';
-import { StallWatch } from './work/stall-watch.ts';
 
 export interface CloseOptions {
   /**
@@ -77,7 +79,7 @@ export class Consumer implements AsyncDisposable {
   readonly #group: GroupLoop;
   readonly #cluster: ClusterView;
   readonly #coordinator: Coordinator;
-  readonly #stalls: StallWatch;
+  readonly #progress: ProgressWatch;
   readonly #storeWatch: StoreWatch;
   /** Rings after a join, when a partition changes state, and on close. */
   readonly #changes: Alarm;
@@ -173,9 +175,16 @@ export class Consumer implements AsyncDisposable {
       options,
       this.#changes,
     );
-    this.#stalls = new StallWatch(runtime, this.#errors, partitions);
+    this.#progress = new ProgressWatch({
+      runtime,
+      observer,
+      errors: this.#errors,
+      partitions,
+      endOffsets: new EndOffsets(transport, cluster, runtime, options.isolation === 'read_committed'),
+      assignmentWait: new AssignmentWait(this.#member, coordinator),
+    });
     options.hooks.started({ groupId, health: () => this.health() });
-    this.#running = Promise.all([this.#group.run(), this.#stalls.run(), this.#storeWatch.run()]);
+    this.#running = Promise.all([this.#group.run(), this.#progress.run(), this.#storeWatch.run()]);
   }
 
   /** The partitions currently assigned to this consumer, excluding those being revoked. */
@@ -189,9 +198,9 @@ export class Consumer implements AsyncDisposable {
     return healthOf({
       state: this.#state,
       topics: topics.filter((topic) => !delays.some((delay) => delay.topic === topic)),
-      partitions: this.#assigned.list,
-      errors: this.#errors,
-      nowMs: this.#runtime.monotonicMs(),
+      ...this.#progress.sample(),
+      errors: this.#errors.all,
+      incidents: this.#errors.incidents,
       wallClockMs: this.#runtime.wallClockMs(),
     });
   }
@@ -258,7 +267,7 @@ export class Consumer implements AsyncDisposable {
 
   /**
    * Fetches the group's committed offsets for all partitions of the subscribed topics, including
-   * those of other members.
+   * those of other members. Offsets in transactions that are still open do not count yet.
    */
   async committed(): Promise<CommittedOffset[]> {
     await this.#cluster.refresh();
@@ -266,7 +275,7 @@ export class Consumer implements AsyncDisposable {
     const all = this.#options.topics.flatMap((topic) =>
       Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
     );
-    const request = () => committedOffsets(this.#coordinator, this.groupId, all);
+    const request = () => committedOffsets(this.#coordinator, this.groupId, all, { isStable: false });
     // It shares its connection with commits, and fails with one that times out.
     const offsets = await request().catch(request);
     return all.map((partition) => {
@@ -327,7 +336,7 @@ export class Consumer implements AsyncDisposable {
 
   async #close(timeoutMs: number): Promise<void> {
     this.#group.close();
-    this.#stalls.close();
+    this.#progress.close();
     this.#storeWatch.close();
     this.#changes.ring();
     await this.#assigned.release(this.#assigned.list, timeoutMs);

@@ -116,6 +116,8 @@ test.each(groupProtocols)(
       expect(consumer.health()).toMatchObject({
         canHandle: false,
         reason: expect.stringContaining('Topic "payments" does not exist'),
+        lag: null,
+        standstill: { cause: 'error' },
       });
       group.cluster.createTopic('payments', {});
       await group.until(() => isFine(consumer));

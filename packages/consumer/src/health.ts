@@ -1,6 +1,9 @@
 import { fetchingPlaceOf, groupPlace, placeOf, topicPlaceOf } from './observe/error-sources.ts';
-import type { OngoingErrors } from './observe/ongoing-errors.ts';
-import type { Partition, PartitionState } from './partition/partition.ts';
+import type { OngoingError, Incident as PastIncident } from './observe/ongoing-errors.ts';
+import type { PartitionState } from './partition/partition.ts';
+import { type Still, standstillAfterMs } from './progress/partition-progress.ts';
+import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from './progress/stalls.ts';
+import { quotaReason, type StandstillCause } from './progress/standstill.ts';
 
 /**
  * - `joining`: joining the group, or the coordinator is unreachable.
@@ -17,15 +20,20 @@ export interface ConsumerHealth {
   /**
    * Whether a new message can be expected to be handled. False outside the group, after ten seconds
    * without a response from the coordinator, when every partition is blocked, and when none of the
-   * topics can be read.
+   * topics can be read. A pause, a quota and an open transaction do not make it false.
    */
   readonly canHandle: boolean;
   /** Why `canHandle` is false; otherwise `null`. */
   readonly reason: string | null;
   /**
-   * Readable messages in the assigned partitions that are not handled yet; `null` while unknown.
+   * Readable messages in the assigned partitions that are not handled yet; `null` while unknown,
+   * as before the first assignment.
    */
   readonly lag: number | null;
+  /** Set while the consumer has no partitions, or has records and no partition advances. */
+  readonly standstill: Standstill | null;
+  /** Names the quota while a broker throttles the consumer; otherwise `null`. */
+  readonly throttled: string | null;
   /** Ongoing errors and stalls, oldest first. Other partitions may still be working. */
   readonly blocked: readonly BlockedPlace[];
   /**
@@ -34,6 +42,14 @@ export interface ConsumerHealth {
    */
   readonly incidents: readonly Incident[];
   readonly partitions: readonly PartitionHealth[];
+}
+
+/** Records are available, or may be, and none has been handled for five seconds or more. */
+export interface Standstill {
+  /** Later releases may add causes. */
+  readonly cause: StandstillCause;
+  readonly since: string;
+  readonly reason: string;
 }
 
 /** An ongoing error or stall, and its source. */
@@ -61,65 +77,102 @@ export interface PartitionHealth {
   readonly offset: string | null;
   /**
    * Offsets left to handle, including compaction gaps and transaction markers; `null` while
-   * unknown.
+   * unknown, or if the leader has not confirmed the end offset for 20 seconds.
    */
   readonly lag: number | null;
+  /** Further offsets that are not readable until an open transaction ends; `null` while unknown. */
+  readonly behindTransaction: number | null;
+  readonly standstill: Standstill | null;
 }
 
-export interface HealthInputs {
+export interface HealthFacts extends ProgressSample {
   readonly state: ConsumerState;
   /** Excludes retry topics. */
   readonly topics: readonly string[];
-  readonly partitions: readonly Partition[];
-  readonly errors: OngoingErrors;
-  readonly nowMs: number;
+  readonly errors: readonly OngoingError[];
+  readonly incidents: readonly PastIncident[];
   readonly wallClockMs: number;
 }
 
-function placesOf(partition: Partition): string[] {
-  return [placeOf(partition), fetchingPlaceOf(partition)];
+/** Partitions that wait for shared resources are not stuck while another has freed some this recently. */
+const starvedAfterMs = 60_000;
+/** Intended, or a consequence of another partition's standstill. */
+const secondaryCauses: readonly StandstillCause[] = ['paused', 'retry-delay', 'handler-limit', 'memory-budget'];
+
+function stateOf(partition: PartitionSample, nowMs: number): PartitionHealth['state'] {
+  if (isBlocked(partition, nowMs)) return 'blocked';
+  if (partition.isPaused || partition.isHeld) return 'paused';
+  return partition.dueInMs > 0 ? 'waiting' : partition.state;
 }
 
-function isBlocked(partition: Partition, errors: OngoingErrors): boolean {
-  return placesOf(partition).some((place) => errors.isLasting(place));
+/** Why no new message can be handled in any partition; `undefined` if one can. */
+function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefined {
+  // An open transaction ends by itself, and taking every member out of service would not help.
+  const isStopped = (each: PartitionSample): boolean =>
+    each.hasLastingError || (isBlocked(each, nowMs) && each.still?.cause !== 'open-transaction');
+  const isStarved = ({ still }: PartitionSample): boolean =>
+    still?.cause === 'memory-budget' || still?.cause === 'handler-limit';
+  const isMoving = partitions.some(({ movedAtMs }) => nowMs - movedAtMs < starvedAfterMs);
+  // New messages do not arrive in retry topics, whose errors matter only if they starve the others.
+  const forNew = partitions.filter(({ isOfRetryTopic }) => !isOfRetryTopic);
+  if (forNew.length === 0 || !forNew.every((each) => isStopped(each) || (isStarved(each) && !isMoving))) return;
+  const stopped = forNew.find(isStopped) ?? partitions.find(isStopped);
+  if (stopped === undefined) return;
+  const places = [placeOf(stopped), fetchingPlaceOf(stopped)];
+  return errors.find(({ place }) => places.includes(place))?.reason ?? stopped.still?.reason;
 }
 
-function partitionHealth(partition: Partition, errors: OngoingErrors): PartitionHealth {
-  const { topic, partition: index, state, isPaused, handledTo, readableTo } = partition;
-  return {
-    topic,
-    partition: index,
-    state: isBlocked(partition, errors) ? 'blocked' : isPaused ? 'paused' : partition.isWaiting ? 'waiting' : state,
-    offset: handledTo < 0 ? null : String(handledTo),
-    lag: readableTo < 0 || handledTo < 0 ? null : Math.max(0, readableTo - handledTo),
-  };
+/** Why no new message can be handled; `null` if one can. */
+function reasonOf(facts: HealthFacts): string | null {
+  const { state, topics, errors, still, nowMs } = facts;
+  const lasting = new Map(errors.filter(({ graceEndMs }) => nowMs >= graceEndMs).map((each) => [each.place, each]));
+  const ofTopics = topics.map((topic) => lasting.get(topicPlaceOf(topic))?.reason);
+  const cause =
+    lasting.get(groupPlace)?.reason ?? blockageOf(facts) ?? (ofTopics.includes(undefined) ? undefined : ofTopics[0]);
+  if (state === 'ready') return cause ?? null;
+  return cause ?? errors[0]?.reason ?? still?.reason ?? `The consumer is ${state}.`;
 }
 
-/** The error sources that prevent every new message from being handled; empty if one can be. */
-function blockingPlaces(topics: readonly string[], partitions: readonly Partition[], errors: OngoingErrors): string[] {
-  if (errors.isLasting(groupPlace)) return [groupPlace];
-  // New messages do not arrive in retry topics.
-  const forNew = partitions.filter(({ triesBefore }) => triesBefore === 0);
-  if (forNew.length > 0 && forNew.every((each) => isBlocked(each, errors))) return forNew.flatMap(placesOf);
-  const topicPlaces = topics.map(topicPlaceOf);
-  return topicPlaces.every((place) => errors.isLasting(place)) ? topicPlaces : [];
+/** The consumer stands still if every partition with records does. The longest unintended standstill speaks for them. */
+function stillOf({ still, partitions, nowMs }: HealthFacts): Still | null {
+  if (partitions.length === 0) return still;
+  if (partitions.some(({ movedAtMs }) => nowMs - movedAtMs < standstillAfterMs)) return null;
+  const all = partitions.flatMap((each) => each.still ?? []).sort((one, other) => one.sinceMs - other.sinceMs);
+  return all.find(({ cause }) => !secondaryCauses.includes(cause)) ?? all[0] ?? null;
 }
 
-export function healthOf({ state, topics, partitions, errors, nowMs, wallClockMs }: HealthInputs): ConsumerHealth {
+function totalLag({ state, still, partitions }: HealthFacts): number | null {
+  // Only a spare member is known to have nothing to do.
+  if (partitions.length === 0) return state === 'ready' && still?.cause === 'unassigned' ? 0 : null;
+  return partitions.reduce<number | null>((sum, { lag }) => (sum === null || lag === null ? null : sum + lag), 0);
+}
+
+/** Decides on the consumer's health from its progress. Errors only explain a lack of it, or announce one. */
+export function healthOf(facts: HealthFacts): ConsumerHealth {
+  const { state, partitions, errors, incidents, nowMs, wallClockMs } = facts;
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();
-  const all = partitions.map((each) => partitionHealth(each, errors));
-  const stops = new Set(blockingPlaces(topics, partitions, errors));
-  const canHandle = state === 'ready' && stops.size === 0;
-  // An older error may be unrelated, as in a retry topic.
-  const cause = errors.all.find(({ place }) => stops.has(place)) ?? errors.all[0];
-  const lags = all.map(({ lag }) => lag);
+  const shown = (still: Still | null): Standstill | null =>
+    still && { cause: still.cause, since: timeOf(still.sinceMs), reason: still.reason };
+  const reason = reasonOf(facts);
   return {
     state,
-    canHandle,
-    reason: canHandle ? null : (cause?.reason ?? `The consumer is ${state}.`),
-    lag: lags.includes(null) ? null : lags.reduce<number>((sum, lag) => sum + lag!, 0),
-    blocked: errors.all.map(({ place, sinceMs, reason }) => ({ name: place, since: timeOf(sinceMs), reason })),
-    incidents: errors.incidents.map(({ place, atMs, reason }) => ({ name: place, at: timeOf(atMs), reason })),
-    partitions: all,
+    canHandle: reason === null,
+    reason,
+    lag: totalLag(facts),
+    standstill: shown(stillOf(facts)),
+    throttled: partitions.some(({ isThrottled }) => isThrottled) ? quotaReason : null,
+    blocked: [...errors, ...stallsOf(facts)]
+      .sort((one, other) => one.sinceMs - other.sinceMs)
+      .map(({ place, sinceMs, reason }) => ({ name: place, since: timeOf(sinceMs), reason })),
+    incidents: incidents.map(({ place, atMs, reason }) => ({ name: place, at: timeOf(atMs), reason })),
+    partitions: partitions.map((each) => ({
+      topic: each.topic,
+      partition: each.partition,
+      state: stateOf(each, nowMs),
+      offset: each.position < 0 ? null : String(each.position),
+      lag: each.lag,
+      behindTransaction: each.behindTransaction,
+      standstill: shown(each.still),
+    })),
   };
 }

@@ -2,7 +2,7 @@ export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './
 export { type DelayThenParkOptions, delayThenPark } from './failure/delay-then-park.ts';
 export type { RedactOptions, Redactor } from './failure/reason.ts';
 export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-park.ts';
-export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth } from './health.ts';
+export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth, Standstill } from './health.ts';
 export { combineConsumerHooks } from './hooks/combine-hooks.ts';
 export type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks/hooks.ts';
 export type {
@@ -34,6 +34,7 @@ export type { ConsumerOptions, InTransaction } from './options.ts';
 export type { PartitionState } from './partition/partition.ts';
 export type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
 export type { StartPosition } from './partition/start-offsets.ts';
+export type { StandstillCause } from './progress/standstill.ts';
 export { type MessagesOfOptions, messagesOf } from './tools/messages-of.ts';
 export {
   type ReturnedCounts,

@@ -5,8 +5,12 @@ import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
  * change.
  */
 export const groupPlace = 'the group';
+/** A long wait for partitions. */
+export const assignmentPlace = 'the assignment';
 /** Errors of metadata requests. */
 export const clusterPlace = 'the cluster';
+/** Errors of start offset lookups. */
+export const startPlace = 'finding out where partitions begin';
 /** A blocked event loop. */
 export const eventLoopPlace = 'the event loop';
 

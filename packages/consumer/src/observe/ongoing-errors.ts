@@ -13,11 +13,11 @@ export interface OngoingError {
   readonly sinceMs: number;
   readonly reason: string;
   readonly error: unknown;
+  /** An error that is resolved before then is not reported. */
+  readonly graceEndMs: number;
 }
 
 interface Known extends OngoingError {
-  /** An error that is resolved before then is not reported. */
-  readonly graceEndMs: number;
   readonly offset: bigint | undefined;
   reportedAtMs: number | null;
 }
@@ -55,8 +55,16 @@ export class OngoingErrors {
    * the failing message's; by default the partition's position is logged.
    */
   failed(place: string, error: unknown, graceMs = 0, offset?: bigint): void {
+    this.#note(place, error, this.#known.get(place)?.sinceMs ?? this.#runtime.monotonicMs(), graceMs, offset);
+  }
+
+  /** As {@link failed}, for a problem that began before it was noticed. */
+  stalled(place: string, error: unknown, sinceMs: number): void {
+    this.#note(place, error, sinceMs, 0, undefined);
+  }
+
+  #note(place: string, error: unknown, sinceMs: number, graceMs: number, offset: bigint | undefined): void {
     const known = this.#known.get(place);
-    const sinceMs = known?.sinceMs ?? this.#runtime.monotonicMs();
     const ongoing: Known = {
       place,
       sinceMs,

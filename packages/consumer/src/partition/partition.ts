@@ -65,6 +65,11 @@ export class Partition implements TopicPartition {
   #lastHandled: ConsumerMessage | null = null;
   /** The handler is processing its messages. */
   isBusy = false;
+  /** False while a handler from an earlier assignment keeps its worker from starting. */
+  hasWorker = false;
+  /** Its handler calls that have, and that wait for, a slot of `maxConcurrentHandlers`. */
+  slotsHeld = 0;
+  slotsAwaited = 0;
   /**
    * Whether the application commits its offsets in transactions; `null` until a message has been
    * handled.
@@ -147,6 +152,10 @@ export class Partition implements TopicPartition {
   /** Paused by the application, or held because its ownership is in doubt. */
   get isPaused(): boolean {
     return this.#isPaused || this.#isHeld;
+  }
+
+  get isPausedByUser(): boolean {
+    return this.#isPaused;
   }
 
   /** Incremented whenever the worker must recheck the state before the next message. */

@@ -4,7 +4,7 @@ import type { Coordinator } from '../group/coordinator.ts';
 import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import { nameOf } from '../model/topic-partition.ts';
-import { placeOf } from '../observe/error-sources.ts';
+import { placeOf, startPlace } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
@@ -56,7 +56,6 @@ function verifiable(offset: number, committed: Position | undefined, end: Positi
   return { offset: hasNewLeader ? Math.min(offset, committed.offset) : offset, leaderEpoch };
 }
 
-const place = 'finding out where partitions begin';
 const graceMs = 5_000;
 const longestPauseMs = 5_000;
 /**
@@ -119,8 +118,8 @@ export class StartFinder {
       if (starting.length === 0 || this.#isClosed) break;
       this.#timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
       const error = await this.#find(starting);
-      if (error === null) this.#errors.ended(place);
-      else if (!this.#isClosed) this.#errors.failed(place, error, graceMs);
+      if (error === null) this.#errors.ended(startPlace);
+      else if (!this.#isClosed) this.#errors.failed(startPlace, error, graceMs);
       this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
       failures = this.#failing.size > 0 ? failures + 1 : 0;
       if (failures > 0 && !this.#isAnyNew) await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
@@ -129,7 +128,7 @@ export class StartFinder {
     }
     this.#isFinding = false;
     this.#failing = new Set();
-    this.#errors.ended(place);
+    this.#errors.ended(startPlace);
   }
 
   /** Starts at an offset whose leader epoch is not known. */

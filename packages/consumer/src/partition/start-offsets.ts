@@ -27,13 +27,14 @@ function timestampOf(position: StartPosition): bigint {
 }
 
 /**
- * Fetches the group's committed offsets by partition name, omitting partitions without one. `'all'`
- * does not wait for open transactions, which other members may have at any time.
+ * Fetches the group's committed offsets by partition name, omitting partitions without one. Unless
+ * `isStable`, it does not wait for open transactions, which other members may have at any time.
  */
 export async function committedOffsets(
   coordinator: Coordinator,
   groupId: string,
   partitions: readonly TopicPartition[] | 'all',
+  { isStable = partitions !== 'all' }: { readonly isStable?: boolean } = {},
 ): Promise<Map<string, GroupOffset>> {
   const topics =
     partitions === 'all'
@@ -45,7 +46,7 @@ export async function committedOffsets(
   const { version, body } = await coordinator.request(
     offsetFetch,
     // Waits for pending transactional commits, whose messages would otherwise be redelivered.
-    { groupId, topics, groups: [{ groupId, topics }], requireStable: topics !== null },
+    { groupId, topics, groups: [{ groupId, topics }], requireStable: isStable },
     { versions: { min: 2, max: 9 } },
   );
   const response = version >= 8 ? body.groups[0]! : body;

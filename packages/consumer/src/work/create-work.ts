@@ -48,6 +48,7 @@ export function createWork(
     return new InOrder(partition, limited, failureHandler, slicer, onHandled);
   };
   return (partition) => {
+    partition.hasWorker = true;
     if (runsTransactions) partition.isInTransactions = true;
     const delay = delays.findIndex(({ topic }) => topic === partition.topic);
     if (delay >= 0) partition.delay(delays[delay]!.afterMs, delay + 1);

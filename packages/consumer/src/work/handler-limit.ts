@@ -23,9 +23,11 @@ export class HandlerLimit {
     if (this.#free === Number.POSITIVE_INFINITY) return handle;
     return async (input, context) => {
       await this.#acquire(partition);
+      partition.slotsHeld++;
       try {
         await handle(input, context);
       } finally {
+        partition.slotsHeld--;
         this.#release();
       }
     };
@@ -38,7 +40,9 @@ export class HandlerLimit {
     while (this.#free === 0) {
       const waiter: Waiter = { partition, hasSlot: false };
       this.#waiting.add(waiter);
+      partition.slotsAwaited++;
       while (!waiter.hasSlot && isWanted()) await partition.alarm.wait();
+      partition.slotsAwaited--;
       this.#waiting.delete(waiter);
       if (waiter.hasSlot && isWanted() && !partition.isPaused) return;
       if (waiter.hasSlot) this.#release();

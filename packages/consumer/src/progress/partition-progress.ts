@@ -1,0 +1,101 @@
+import { type Explanation, explain, type PartitionFacts } from './standstill.ts';
+
+/** A shorter wait is normal. */
+export const standstillAfterMs = 5_000;
+/** End offsets that nothing has confirmed for so long count as unknown. */
+const endsExpireMs = 20_000;
+/** After its cause has ended, a partition gets so long to fetch and handle a message. */
+const resumeMs = 10_000;
+
+/** -1 while unknown. */
+export interface Ends {
+  readonly highWatermark: number;
+  /** The last stable offset with `read_committed`; otherwise the high watermark. */
+  readonly readableTo: number;
+}
+
+export interface Still extends Explanation {
+  readonly sinceMs: number;
+  /** Since when it has had this cause. */
+  readonly causeSinceMs: number;
+}
+
+const noEnds: Ends = { highWatermark: -1, readableTo: -1 };
+
+/** Follows a partition's position and end offsets from one sample to the next. */
+export class PartitionProgress {
+  /** The latest, from a fetch or a lookup. */
+  ends = noEnds;
+  endsAtMs = Number.NEGATIVE_INFINITY;
+  movedAtMs = Number.NEGATIVE_INFINITY;
+  #fetched = noEnds;
+  #position = -1;
+  /** Since when it has not moved although it has records, or may have; `null` while it is caught up. */
+  #sinceMs: number | null = null;
+  /** When it last moved or was known to be caught up. */
+  #fineAtMs: number;
+  #last: { readonly cause: Explanation['cause']; readonly sinceMs: number } | null = null;
+  #explainedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(nowMs: number) {
+    this.#fineAtMs = nowMs;
+  }
+
+  /** Only a change proves that a fetch has reported them: a partition that is not fetched keeps its last ones. */
+  noteFetched({ highWatermark, readableTo }: Ends, nowMs: number): void {
+    const fetched = this.#fetched;
+    if (readableTo < 0 || (highWatermark === fetched.highWatermark && readableTo === fetched.readableTo)) return;
+    this.#fetched = { highWatermark, readableTo };
+    this.noteEnds(this.#fetched, nowMs);
+  }
+
+  noteEnds(ends: Ends, nowMs: number): void {
+    this.ends = ends;
+    this.endsAtMs = nowMs;
+  }
+
+  lagAt(position: number, nowMs: number): Pick<PartitionFacts, 'lag' | 'behindTransaction'> {
+    if (position < 0 || nowMs - this.endsAtMs > endsExpireMs) return { lag: null, behindTransaction: null };
+    const { highWatermark, readableTo } = this.ends;
+    return {
+      lag: Math.max(0, readableTo - position),
+      behindTransaction: Math.max(0, highWatermark - Math.max(readableTo, position)),
+    };
+  }
+
+  /** Takes a sample, and returns the partition's standstill, if it has one. */
+  sample(facts: PartitionFacts, nowMs: number): Still | null {
+    const { position, lag, behindTransaction } = facts;
+    // Finding its position, or losing it and finding the same one again, is no progress.
+    if (position >= 0 && this.#position >= 0 && position !== this.#position) {
+      this.movedAtMs = nowMs;
+      this.#noteFine(nowMs);
+    }
+    if (position >= 0) this.#position = position;
+    if (lag === 0 && behindTransaction === 0 && !facts.isInHandler) {
+      this.#noteFine(Math.max(this.#fineAtMs, this.endsAtMs));
+      return null;
+    }
+    // If the end is unknown, records may have arrived at any time since it was last confirmed.
+    this.#sinceMs ??= lag === null && position >= 0 ? this.#fineAtMs : nowMs;
+    const explanation = this.#explain(facts, nowMs);
+    if (this.#last?.cause !== explanation.cause) this.#last = { cause: explanation.cause, sinceMs: nowMs };
+    if (nowMs - this.#sinceMs < standstillAfterMs) return null;
+    return { ...explanation, sinceMs: this.#sinceMs, causeSinceMs: this.#last.sinceMs };
+  }
+
+  #explain(facts: PartitionFacts, nowMs: number): Explanation {
+    const explanation = explain(facts);
+    if (explanation.cause !== 'unknown') this.#explainedAtMs = nowMs;
+    else if (nowMs - this.#explainedAtMs <= resumeMs)
+      return { cause: 'resuming', reason: 'What held up the partition has just ended, and it is being fetched.' };
+    return explanation;
+  }
+
+  #noteFine(atMs: number): void {
+    this.#fineAtMs = atMs;
+    this.#sinceMs = null;
+    this.#last = null;
+    this.#explainedAtMs = Number.NEGATIVE_INFINITY;
+  }
+}

@@ -1,0 +1,164 @@
+import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { nameOf } from '../model/topic-partition.ts';
+import {
+  assignmentPlace,
+  fetchingPlaceOf,
+  groupPlace,
+  locationOf,
+  placeOf,
+  startPlace,
+} from '../observe/error-sources.ts';
+import type { Observer } from '../observe/observer.ts';
+import { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Partition } from '../partition/partition.ts';
+import { Alarm } from '../time/alarm.ts';
+import type { AssignmentWait } from './assignment-wait.ts';
+import type { EndOffsets } from './end-offsets.ts';
+import { PartitionProgress, type Still } from './partition-progress.ts';
+import { type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
+import type { PartitionFacts } from './standstill.ts';
+
+const checkEveryMs = 5_000;
+/** A response counts as arriving for so long after its latest bytes. */
+const receivingMs = 5_000;
+
+export interface ProgressDependencies {
+  readonly runtime: Runtime;
+  readonly observer: Observer;
+  readonly errors: OngoingErrors;
+  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly endOffsets: EndOffsets;
+  readonly assignmentWait: AssignmentWait;
+}
+
+/**
+ * Gathers the facts from which health is decided, and reports stalls (rule H1). It samples positions periodically, so it adds no cost per
+ * message. Also repeats the reports of ongoing errors.
+ */
+export class ProgressWatch {
+  readonly #dependencies: ProgressDependencies;
+  /** Apart from the errors, whose sources end their own. */
+  readonly #stalls: OngoingErrors;
+  readonly #closing: Alarm;
+  /** By partition name, so that a standstill outlasts being revoked and assigned again. */
+  readonly #progress = new Map<string, PartitionProgress>();
+  #isClosed = false;
+
+  constructor(dependencies: ProgressDependencies) {
+    const { runtime, observer, partitions } = dependencies;
+    this.#dependencies = dependencies;
+    this.#stalls = new OngoingErrors(runtime, observer, partitions);
+    this.#closing = new Alarm(runtime);
+  }
+
+  async run(): Promise<void> {
+    this.sample();
+    while (!this.#isClosed) {
+      await this.#closing.wait(checkEveryMs);
+      if (!this.#isClosed) this.#check();
+    }
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#closing.ring();
+  }
+
+  /** Emits nothing, so hooks may call it. */
+  sample(): ProgressSample {
+    const { runtime, partitions } = this.#dependencies;
+    const nowMs = runtime.monotonicMs();
+    return {
+      nowMs,
+      still: this.#isClosed ? null : this.#assignmentStill(nowMs),
+      partitions: Array.from(partitions.values(), (partition) => this.#sampleOf(partition, nowMs)),
+    };
+  }
+
+  /** A member that is refused by its group, or whose topics are missing, is not merely waiting. */
+  #assignmentStill(nowMs: number): Still | null {
+    const { errors, partitions, assignmentWait } = this.#dependencies;
+    const still = assignmentWait.sample(partitions.size, nowMs);
+    if (still === null) return null;
+    const isCause = (place: string): boolean =>
+      place === groupPlace || (still.cause === 'unassigned' && locationOf(place).topic !== undefined);
+    const error = errors.all.find(({ place }) => isCause(place) && errors.isLasting(place));
+    return error === undefined ? still : { ...still, cause: 'error', reason: error.reason };
+  }
+
+  #check(): void {
+    const { runtime, errors, partitions, endOffsets, assignmentWait } = this.#dependencies;
+    for (const name of this.#progress.keys()) if (!partitions.has(name)) this.#progress.delete(name);
+    const sample = this.sample();
+    const tracked = Array.from(partitions.values(), ({ topic, partition, name }) => ({
+      topic,
+      partition,
+      progress: this.#progress.get(name)!,
+    }));
+    endOffsets.lookUp(tracked, (found) => {
+      const partition = partitions.get(nameOf(found));
+      if (partition !== undefined) this.#sampleOf(partition, runtime.monotonicMs());
+    });
+    void assignmentWait.describe();
+    this.#report(sample);
+    errors.remind();
+  }
+
+  #report(sample: ProgressSample): void {
+    const { errors } = this.#dependencies;
+    const stalls = stallsOf(sample);
+    const places = new Set(stalls.map(({ place }) => place));
+    for (const { place } of this.#stalls.all) {
+      if (places.has(place)) continue;
+      // If an error has taken over, nothing has recovered.
+      if (errors.isLasting(place) || (place === assignmentPlace && sample.still?.cause === 'error'))
+        this.#stalls.forget(place);
+      else this.#stalls.ended(place);
+    }
+    for (const { place, sinceMs, reason, code } of stalls) {
+      // It is repeated only once a minute, and an error is costly to create.
+      if (this.#stalls.find(place)?.reason !== reason)
+        this.#stalls.stalled(place, new SendonceError(reason, { code }), sinceMs);
+    }
+    this.#stalls.remind();
+  }
+
+  #sampleOf(partition: Partition, nowMs: number): PartitionSample {
+    const { errors } = this.#dependencies;
+    const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs);
+    this.#progress.set(partition.name, progress);
+    progress.noteFetched(partition, nowMs);
+    const { state, handledTo: position } = partition;
+    const [place, fetchingPlace] = [placeOf(partition), fetchingPlaceOf(partition)];
+    const isWaitingForCommit = partition.isHeldByCommit || (partition.isInTransactions && partition.committedTo < 0);
+    const facts: PartitionFacts = {
+      state,
+      position,
+      ...progress.lagAt(position, nowMs),
+      isPaused: partition.isPausedByUser,
+      isHeld: partition.isPaused && !partition.isPausedByUser,
+      messageError: errors.find(place)?.reason,
+      fetchError: errors.find(fetchingPlace)?.reason,
+      startError: errors.find(startPlace)?.reason,
+      isInHandler: partition.isBusy || (state === 'running' && partition.readTo > position),
+      isWaitingForSlot: partition.slotsAwaited > 0 && partition.slotsHeld === 0,
+      isWaitingForPredecessor: !partition.hasWorker,
+      isWaitingForCommit: isWaitingForCommit === true && partition.hasWork,
+      isWaitingForMemory: partition.isWaitingForMemory,
+      dueInMs: partition.isWaiting ? partition.dueInMs : 0,
+      isThrottled: partition.throttledUntilMs > nowMs,
+      isReceiving: nowMs - partition.receivingAtMs < receivingMs,
+      inFlightBroker: partition.inFlightBroker,
+    };
+    const still = progress.sample(facts, nowMs);
+    return {
+      ...facts,
+      topic: partition.topic,
+      partition: partition.partition,
+      isOfRetryTopic: partition.triesBefore > 0,
+      hasLastingError: errors.isLasting(place) || errors.isLasting(fetchingPlace),
+      movedAtMs: progress.movedAtMs,
+      still,
+    };
+  }
+}

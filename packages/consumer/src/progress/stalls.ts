@@ -1,0 +1,86 @@
+import type { TopicPartition } from '../model/topic-partition.ts';
+import { assignmentPlace, placeOf } from '../observe/error-sources.ts';
+import type { Still } from './partition-progress.ts';
+import type { PartitionFacts, StandstillCause } from './standstill.ts';
+
+export interface PartitionSample extends TopicPartition, PartitionFacts {
+  readonly isOfRetryTopic: boolean;
+  /** One of its errors has outlasted its grace period. */
+  readonly hasLastingError: boolean;
+  readonly movedAtMs: number;
+  readonly still: Still | null;
+}
+
+/** The consumer's progress at one moment. */
+export interface ProgressSample {
+  readonly nowMs: number;
+  /** Set while it has no partitions, or waits for more. */
+  readonly still: Still | null;
+  readonly partitions: readonly PartitionSample[];
+}
+
+/** A standstill that is unintended and has lasted too long. It is reported like an ongoing error. */
+export interface Stall {
+  readonly place: string;
+  readonly sinceMs: number;
+  readonly reason: string;
+  readonly code: string;
+}
+
+interface Rule {
+  /** How long the cause may last. */
+  readonly afterMs: number;
+  readonly code: string;
+  /** For a cause that partitions share, and that is reported once for all. */
+  readonly place?: string;
+}
+
+const stuck: Rule = { afterMs: 20_000, code: 'STANDSTILL' };
+
+/** The other causes are intended, pass by themselves, or are reported where they arise. */
+const rules: Partial<Record<StandstillCause, Rule>> = {
+  joining: { afterMs: 15_000, code: 'NO_ASSIGNMENT', place: assignmentPlace },
+  membership: { ...stuck, place: 'the membership' },
+  'open-transaction': { afterMs: 20_000, code: 'OPEN_TRANSACTION' },
+  handler: { afterMs: 60_000, code: 'HANDLER_SILENT' },
+  'handler-limit': { ...stuck, afterMs: 60_000, place: 'the handler limit' },
+  'memory-budget': { ...stuck, afterMs: 60_000, place: 'the memory budget' },
+  starting: stuck,
+  commit: stuck,
+  unknown: stuck,
+};
+
+function ruleFor(still: Still | null, nowMs: number): Rule | undefined {
+  const rule = still === null ? undefined : rules[still.cause];
+  return rule !== undefined && nowMs - still!.causeSinceMs >= rule.afterMs ? rule : undefined;
+}
+
+function partitionRule({ still, lag }: PartitionSample, nowMs: number): Rule | undefined {
+  // It may just as well be idle.
+  return still?.cause === 'unknown' && lag === null ? undefined : ruleFor(still, nowMs);
+}
+
+/** Whether the partition is held up by a lasting problem of its own. */
+export function isBlocked(partition: PartitionSample, nowMs: number): boolean {
+  const { hasLastingError, still } = partition;
+  // Errors that keep ending and returning never outlast their grace period.
+  if (hasLastingError || (still?.cause === 'error' && nowMs - still.causeSinceMs >= stuck.afterMs)) return true;
+  const rule = partitionRule(partition, nowMs);
+  return rule !== undefined && rule.place === undefined;
+}
+
+/** One per source. */
+export function stallsOf({ nowMs, still, partitions }: ProgressSample): Stall[] {
+  const stalls = new Map<string, Stall>();
+  const add = ({ code }: Rule, place: string, { sinceMs, reason }: Still): void => {
+    if (sinceMs < (stalls.get(place)?.sinceMs ?? Number.POSITIVE_INFINITY))
+      stalls.set(place, { place, sinceMs, reason, code });
+  };
+  const own = ruleFor(still, nowMs);
+  if (own !== undefined) add(own, own.place!, still!);
+  for (const partition of partitions) {
+    const rule = partitionRule(partition, nowMs);
+    if (rule !== undefined) add(rule, rule.place ?? placeOf(partition), partition.still!);
+  }
+  return [...stalls.values()];
+}

@@ -1,0 +1,119 @@
+/**
+ * Why nothing is being handled. Of the consumer:
+ * - `joining`: it waits for its assignment.
+ * - `unassigned`: the group has given it no partition.
+ * - `error`: it cannot join its group, or its topics cannot be read.
+ *
+ * Of a partition:
+ * - `starting`, `revoking`: its start offset is being looked up, or it is being handed over.
+ * - `paused`: by `pause()`.
+ * - `membership`: the coordinator has not confirmed that this consumer still owns it.
+ * - `error`: a message, a fetch or the start offset lookup fails.
+ * - `handler`: a handler has not returned.
+ * - `handler-limit`: other partitions use all of `maxConcurrentHandlers`.
+ * - `retry-delay`: the next message of a retry topic is not due yet.
+ * - `commit`: an offset commit has to finish first.
+ * - `memory-budget`: other partitions hold the memory for fetched records.
+ * - `open-transaction`: the next records wait for a producer's transaction to end.
+ * - `throttled`: a broker enforces a quota.
+ * - `slow-link`: a fetch response is still arriving.
+ * - `resuming`: another cause has only just ended.
+ * - `unknown`: none of these.
+ */
+export type StandstillCause =
+  | 'joining'
+  | 'unassigned'
+  | 'starting'
+  | 'revoking'
+  | 'paused'
+  | 'membership'
+  | 'error'
+  | 'handler'
+  | 'handler-limit'
+  | 'retry-delay'
+  | 'commit'
+  | 'memory-budget'
+  | 'open-transaction'
+  | 'throttled'
+  | 'slow-link'
+  | 'resuming'
+  | 'unknown';
+
+export interface Explanation {
+  readonly cause: StandstillCause;
+  readonly reason: string;
+}
+
+/** What is known about a partition at one moment. */
+export interface PartitionFacts {
+  readonly state: 'starting' | 'running' | 'ending' | 'gone';
+  /** The offset of the next message to handle; -1 if unknown. */
+  readonly position: number;
+  /** Readable offsets from there on; `null` if unknown. */
+  readonly lag: number | null;
+  /** Offsets that an open transaction keeps from being readable; `null` if unknown. */
+  readonly behindTransaction: number | null;
+  readonly isPaused: boolean;
+  readonly isHeld: boolean;
+  /** Ongoing errors of its messages, of its fetches, and of the lookup of start offsets. */
+  readonly messageError: string | undefined;
+  readonly fetchError: string | undefined;
+  readonly startError: string | undefined;
+  /** Messages were passed on to be handled, and have no outcome yet. */
+  readonly isInHandler: boolean;
+  readonly isWaitingForSlot: boolean;
+  /** A handler from its previous assignment to this consumer is still running. */
+  readonly isWaitingForPredecessor: boolean;
+  readonly isWaitingForCommit: boolean;
+  readonly isWaitingForMemory: boolean;
+  /** Until its next message is due, in a retry topic; 0 otherwise. */
+  readonly dueInMs: number;
+  readonly isThrottled: boolean;
+  readonly isReceiving: boolean;
+  /** The broker to which a fetch is in flight. */
+  readonly inFlightBroker: number | null;
+}
+
+export const quotaReason =
+  'A broker throttles this consumer to enforce a quota. Raise consumer_byte_rate or request_percentage for its user or client ID, or consume less.';
+
+/** Why a partition does not advance. What holds up its next message comes before what holds up later ones. */
+export function explain(facts: PartitionFacts): Explanation {
+  const because = (cause: StandstillCause, reason: string): Explanation => ({ cause, reason });
+  const { state, position, messageError, fetchError, startError, lag, behindTransaction, dueInMs } = facts;
+  if (state === 'ending' || state === 'gone')
+    return because('revoking', 'The partition is being revoked: running handlers finish, and its offset is committed.');
+  if (facts.isPaused) return because('paused', 'The partition is paused. Call resume() to continue.');
+  if (facts.isHeld)
+    return because('membership', 'The coordinator has not confirmed that this consumer still owns its partitions.');
+  if (messageError !== undefined) return because('error', messageError);
+  if (state === 'starting')
+    return startError === undefined
+      ? because('starting', 'The start offset of the partition is being looked up.')
+      : because('error', startError);
+  if (facts.isWaitingForPredecessor)
+    return because('handler', 'A handler has not returned since before the partition was assigned again.');
+  if (facts.isWaitingForSlot)
+    return because('handler-limit', 'Other partitions use all of maxConcurrentHandlers. Raise it, or add consumers.');
+  if (facts.isInHandler)
+    return because('handler', `A handler has not returned, blocking the partition at offset ${position}.`);
+  if (dueInMs > 0) return because('retry-delay', `The next retry is due in ${Math.ceil(dueInMs / 1_000)} s.`);
+  if (facts.isWaitingForCommit)
+    return because('commit', 'An offset commit has to succeed before the next transaction begins.');
+  if (fetchError !== undefined) return because('error', fetchError);
+  if (lag === 0 && behindTransaction !== null && behindTransaction > 0)
+    return because(
+      'open-transaction',
+      `A producer's open transaction at offset ${position} holds back ${behindTransaction} offsets until it ends or times out. Find it with kafka-transactions.sh describe-producers.`,
+    );
+  if (facts.isWaitingForMemory)
+    return because(
+      'memory-budget',
+      'Other partitions hold the memory budget. Raise fetchAheadBytes, or add consumers.',
+    );
+  if (facts.isThrottled) return because('throttled', quotaReason);
+  if (facts.isReceiving) return because('slow-link', 'A fetch response is still arriving: the link is slow.');
+  const available = lag === null ? 'The end of the partition is unknown' : `${lag} offsets are available`;
+  const fetch = facts.inFlightBroker === null ? 'No fetch is' : `A fetch from broker ${facts.inFlightBroker} is`;
+  return because('unknown', `${available}, and nothing is being handled, for no known cause. ${fetch} in flight.`);
+}

@@ -1,0 +1,286 @@
+import { listOffsets } from '@sendonce/kafka-protocol';
+import { createProducer } from '@sendonce/producer-core';
+import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import { describe, expect, test } from 'vitest';
+import type { Consumer } from '../index.ts';
+import { changedTransport } from '../testkit/changed-transport.testkit.ts';
+import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const always = Number.POSITIVE_INFINITY;
+const causes = (consumer: Consumer) => consumer.health().partitions.map(({ standstill }) => standstill?.cause ?? null);
+const troubleCodes = (group: SimulatedGroup) =>
+  group.eventsOf('trouble').map(({ error }) => (error as { readonly code: string }).code);
+
+function transactionalProducer({ cluster, runtime }: SimulatedGroup) {
+  const logger = () => {};
+  return createProducer({
+    transport: cluster.transport(),
+    runtime,
+    transactionalId: 'other',
+    transactionTimeoutMs: 900_000,
+    logger,
+  });
+}
+
+describe('H1: lag', () => {
+  test('of a paused partition follows the log, also after its leader has moved', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const consumer = await group.consume({ handle: () => {} });
+      await consumer.ready();
+      consumer.pause();
+      await group.pause(2_000);
+      group.cluster.partition('payments', 0).moveLeader();
+      await group.send(numbers(500));
+      await group.pause(120_000);
+      expect(consumer.health()).toMatchObject({
+        canHandle: true,
+        lag: 500,
+        standstill: { cause: 'paused' },
+        blocked: [],
+        partitions: [{ state: 'paused', lag: 500 }],
+      });
+      consumer.resume();
+      expect(consumer.health()).toMatchObject({ canHandle: true, standstill: { cause: 'resuming' }, blocked: [] });
+      await group.until(() => group.committed() === 500);
+      expect(consumer.health()).toMatchObject({ lag: 0, standstill: null });
+      expect(group.warnings).toEqual([]);
+    });
+  });
+
+  test('of a blocked partition, and of one that it leaves no memory, follows the log', async () => {
+    const group = new SimulatedGroup(2);
+    await group.play(async () => {
+      const consumer = await group.consume({
+        fetchAheadBytes: 1,
+        handle: () => Promise.reject(new Error('no account')),
+      });
+      for (let round = 0; round < 10; round++) {
+        for (const partition of [0, 1]) await group.send(numbers(50), partition);
+        await group.pause(1_000);
+      }
+      await group.pause(15_000);
+      expect(consumer.health()).toMatchObject({
+        lag: 1_000,
+        standstill: { cause: 'error', reason: expect.stringContaining('no account') },
+        partitions: [{ lag: 500 }, { lag: 500 }],
+      });
+    });
+  });
+
+  test('is unknown, not 0, before the assignment, while the leader is unreachable, and after close', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const consumer = await group.consume({ handle: () => {} });
+      expect(consumer.health()).toMatchObject({ state: 'joining', lag: null, standstill: { cause: 'joining' } });
+      await group.until(() => consumer.health().lag === 0);
+      const losses = (['fetch', 'listOffsets'] as const).map((api) =>
+        group.cluster.faults.loseRequest({ api, times: always }),
+      );
+      await group.pause(25_000);
+      expect(consumer.health()).toMatchObject({ lag: null, partitions: [{ lag: null, behindTransaction: null }] });
+      for (const loss of losses) loss.cancel();
+      await group.until(() => consumer.health().lag === 0);
+      await consumer.close();
+      expect(consumer.health()).toMatchObject({ lag: null, standstill: null });
+    });
+  });
+
+  test('that cannot be looked up does not make an idle consumer unready', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const consumer = await group.consume({ handle: () => {} });
+      await consumer.ready();
+      group.cluster.faults.loseRequest({ api: 'listOffsets', times: always });
+      await group.pause(120_000);
+      expect(consumer.health()).toMatchObject({ canHandle: true, lag: null, blocked: [] });
+    });
+  });
+
+  test('costs one entry of a ListOffsets request per idle partition every ten seconds, and none for a busy one', async () => {
+    const group = new SimulatedGroup(4);
+    const asked: number[] = [];
+    const own = group.cluster.transport();
+    const request: ProtocolTransport['request'] = (brokerId, api, body, options) => {
+      if (api.key === listOffsets.key) {
+        const { topics } = body as unknown as { topics: { partitions: { partitionIndex: number }[] }[] };
+        asked.push(...topics.flatMap(({ partitions }) => partitions.map(({ partitionIndex }) => partitionIndex)));
+      }
+      return own.request(brokerId, api, body, options);
+    };
+    await group.play(async () => {
+      const consumer = await group.consume({ transport: changedTransport(own, { request }), handle: () => {} });
+      await consumer.ready();
+      consumer.pause(consumer.assignment.filter(({ partition }) => partition >= 2));
+      await group.pause(1_000);
+      await group.send(['waits'], 3);
+      for (let second = 0; second < 80; second++) {
+        if (second === 20) asked.length = 0;
+        await group.send(['flows']);
+        await group.pause(1_000);
+      }
+      expect(asked).not.toContain(0);
+      expect(asked).toHaveLength(3 * 6);
+      expect(consumer.health().lag).toBe(1);
+    });
+  });
+
+  test('lag() and committed() do not wait for offsets in an open transaction', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await group.send(numbers(3));
+      const producer = await transactionalProducer(group);
+      const isOpen = Promise.withResolvers<void>();
+      const consumer = await group.consume({
+        transactions: producer,
+        handle: ({ offset }) => {
+          if (offset !== 1n) return;
+          group.cluster.faults.delay({ api: 'endTxn' }, { requestMs: 3_000 });
+          isOpen.resolve();
+        },
+      });
+      await isOpen.promise;
+      await group.pause(1_000);
+      expect(await consumer.lag()).toEqual([{ topic: 'payments', partition: 0, committed: 1n, end: 3n, lag: 2n }]);
+      expect(await consumer.committed()).toMatchObject([{ committed: 1n }]);
+      await group.until(() => group.committed() === 3);
+      await producer.close();
+    });
+  });
+});
+
+describe('H1: health names the cause of a standstill:', () => {
+  test('an open transaction, which is reported and does not fail readiness', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const consumer = await group.consume({ handle: () => {} });
+      const uncommitted = await group.consume({ groupId: 'audit', isolation: 'read_uncommitted', handle: () => {} });
+      const producer = await transactionalProducer(group);
+      const tx = await producer.begin();
+      await tx.send({ topic: 'payments', value: 'open' });
+      await group.send(numbers(100));
+      await group.pause(30_000);
+      expect(consumer.health()).toMatchObject({
+        canHandle: true,
+        standstill: { cause: 'open-transaction' },
+        blocked: [{ name: 'partition payments-0', reason: expect.stringContaining('open transaction at offset 0') }],
+        partitions: [{ state: 'blocked', lag: 0, behindTransaction: 101 }],
+      });
+      expect(uncommitted.health()).toMatchObject({ standstill: null, partitions: [{ behindTransaction: 0 }] });
+      expect(troubleCodes(group)).toEqual(['OPEN_TRANSACTION']);
+      await tx.abort();
+      await group.until(() => group.eventsOf('trouble-ended').length === 1);
+      expect(consumer.health()).toMatchObject({ lag: 0, standstill: null, blocked: [] });
+      await producer.close();
+    });
+  });
+
+  test.each(groupProtocols)('waiting for the partitions of a dead member (%s)', async (groupProtocol) => {
+    const group = new SimulatedGroup(2);
+    await group.play(async () => {
+      const transport = group.cluster.transport();
+      const options = { groupProtocol, handle: () => {} };
+      await (await group.consume({ ...options, transport, hooks: {}, logger: () => {} })).ready();
+      await group.pause(5_000);
+      await transport.close();
+      const consumer = await group.consume(options);
+      await group.pause(35_000);
+      expect(consumer.health()).toMatchObject({ lag: null, standstill: { cause: 'joining' } });
+      expect(consumer.health().blocked[0]).toMatchObject({ name: 'the assignment' });
+      expect(troubleCodes(group)).toEqual(['NO_ASSIGNMENT']);
+      await group.until(() => group.eventsOf('trouble-ended').length === 1);
+      expect(consumer.health()).toMatchObject({ lag: 0, standstill: null, blocked: [] });
+    });
+  });
+
+  test.each(groupProtocols)('being a spare member, which is no problem (%s)', async (groupProtocol) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      for (const _ of [1, 2]) await group.consume({ groupProtocol, handle: () => {} });
+      await group.pause(90_000);
+      const spare = group.consumers.find(({ assignment }) => assignment.length === 0)!;
+      expect(spare.health()).toMatchObject({
+        canHandle: true,
+        lag: 0,
+        standstill: { cause: 'unassigned' },
+        blocked: [],
+      });
+      expect(group.warnings).toEqual([]);
+    });
+  });
+
+  test('a handler that does not return, and the limit that makes other partitions wait for it', async () => {
+    const group = new SimulatedGroup(2);
+    await group.play(async () => {
+      const stuck = Promise.withResolvers<void>();
+      await group.send(['stuck']);
+      const consumer = await group.consume({ maxConcurrentHandlers: 1, handle: () => stuck.promise });
+      await group.pause(10_000);
+      await group.send(['waits'], 1);
+      await group.pause(20_000);
+      expect(causes(consumer)).toEqual(['handler', 'handler-limit']);
+      expect(consumer.health()).toMatchObject({ canHandle: true, standstill: { cause: 'handler' }, blocked: [] });
+      await group.pause(60_000);
+      expect(consumer.health()).toMatchObject({
+        canHandle: false,
+        reason: expect.stringContaining('has not returned'),
+        blocked: [{ name: 'partition payments-0' }, { name: 'the handler limit' }],
+      });
+      stuck.resolve();
+    });
+  });
+
+  test('a retry that is not due, whose wait does not count against its handler', async () => {
+    const delay = { topic: 'payments.retry', afterMs: 120_000 };
+    const group = new SimulatedGroup(1, { topics: { payments: {}, [delay.topic]: {} } });
+    await group.play(async () => {
+      const consumer = await group.consume({
+        handle: () => group.pause(20_000),
+        onFailure: Object.assign(() => ({ outcome: 'retry' }) as const, { delays: [delay] }),
+      });
+      await group.send(['old'], 0, { topic: delay.topic, headers: { 'delayed-group': 'ledger' } });
+      await group.pause(100_000);
+      expect(consumer.health()).toMatchObject({ canHandle: true, standstill: { cause: 'retry-delay' } });
+      await group.pause(60_000);
+      expect(consumer.health()).toMatchObject({ lag: 0, standstill: null });
+      expect(group.warnings).toEqual([]);
+    });
+  });
+
+  test('a start offset that cannot be found, which fails readiness', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      group.cluster.faults.loseRequest({ api: 'offsetFetch', times: always });
+      const consumer = await group.consume({ handle: () => {} });
+      await group.pause(60_000);
+      expect(consumer.health()).toMatchObject({ canHandle: false, lag: null, partitions: [{ state: 'blocked' }] });
+    });
+  });
+
+  test('none that is known: fetches succeed and bring nothing, although the log has grown', async () => {
+    const group = new SimulatedGroup(1);
+    const own = group.cluster.transport();
+    let isWithholding = true;
+    const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
+      const response = await own.request(brokerId, api, body, options);
+      if (api.name !== 'Fetch' || !isWithholding) return response;
+      await group.pause(500);
+      return { ...response, body: { ...response.body, responses: [] } };
+    };
+    await group.play(async () => {
+      const consumer = await group.consume({ transport: changedTransport(own, { request }), handle: () => {} });
+      await consumer.ready();
+      await group.send(numbers(7));
+      await group.pause(45_000);
+      expect(consumer.health()).toMatchObject({
+        canHandle: false,
+        reason: expect.stringContaining('7 offsets are available'),
+        standstill: { cause: 'unknown' },
+        blocked: [{ name: 'partition payments-0' }],
+      });
+      expect(troubleCodes(group)).toEqual(['STANDSTILL']);
+      isWithholding = false;
+      await group.until(() => consumer.health().canHandle && group.committed() === 7);
+    });
+  });
+});
