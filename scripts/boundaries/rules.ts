@@ -36,7 +36,17 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@opentelemetry/api',
     ],
   },
-  '@sendonce/kafkajs': { imports: [] },
+  // The sendonce packages are bundled into it, so the checksum is its own dependency.
+  '@sendonce/kafkajs': {
+    imports: [
+      ...contract,
+      '@sendonce/producer-core',
+      '@sendonce/transport-kafka',
+      '@node-rs/crc32',
+      'kafkajs-original',
+      'kafkajs-original/*',
+    ],
+  },
 
   '@sendonce/nestjs': { imports: [] },
 
