@@ -28,7 +28,7 @@ function settle(subscribers: readonly Subscriber[], partitionCounts: ReadonlyMap
 
 const namesOf = (all: Iterable<readonly TopicPartition[]>): string[] => [...all].flat().map(nameOf).toSorted();
 
-test.each(['cooperative-sticky', 'range', 'RoundRobinAssigner'])(
+test.each(['cooperative-sticky', 'range', 'roundrobin', 'RoundRobinAssigner'])(
   'H5: %s gives each partition to one member that reads its topic',
   (protocol) => {
     fc.assert(
@@ -62,6 +62,21 @@ test('H5: a cooperative assignment never gives out a partition that is still own
   );
 });
 
+test('H5: two rounds also suffice after any assignment that another leader made', () => {
+  fc.assert(
+    fc.property(members, counts, fc.infiniteStream(fc.nat(6)), (subscribers, partitionCounts, draws) => {
+      const drawn = [...partitionCounts].flatMap(([topic, count]) =>
+        Array.from({ length: count }, (_, partition) => ({ topic, partition, owner: draws.next().value })),
+      );
+      const owning = subscribers.map((each, index) => ({
+        ...each,
+        owned: drawn.filter(({ owner }) => owner === index),
+      }));
+      expect(settle(owning, partitionCounts).rounds).toBeLessThanOrEqual(2);
+    }),
+  );
+});
+
 test('H5: members that read the same have as many partitions, one more or less, and none moves without need', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.nat(40), (size, partitions) => {
@@ -80,6 +95,46 @@ test('H5: members that read the same have as many partitions, one more or less, 
       expect(kept.reduce((sum, count) => sum + count, 0)).toBe(partitions - share);
     }),
   );
+});
+
+test.each(['cooperative-sticky', 'range', 'roundrobin'])('H5: %s balances each topic by itself', (protocol) => {
+  fc.assert(
+    fc.property(members, counts, topics, (subscribers, partitionCounts, ofNew) => {
+      const all = [...settle(subscribers, partitionCounts).members, member('new', ofNew)];
+      const settled = protocol === 'cooperative-sticky' ? settle(all, partitionCounts).members : all;
+      const assigned = assignPartitions(protocol, settled, partitionCounts);
+      for (const topic of ofNew) {
+        const sizes = all
+          .filter((each) => each.topics.includes(topic))
+          .map(({ memberId }) => assigned.get(memberId)!.filter((each) => each.topic === topic).length);
+        expect(Math.max(...sizes) - Math.min(...sizes)).toBeLessThanOrEqual(1);
+      }
+    }),
+  );
+});
+
+test('H5: members that read the same topics also have even totals, so small topics are spread', () => {
+  fc.assert(
+    fc.property(fc.integer({ min: 1, max: 6 }), fc.array(fc.nat(5), { maxLength: 12 }), (size, sizes) => {
+      const partitionCounts = new Map(sizes.map((count, index) => [`t${index}`, count]));
+      let group: readonly Subscriber[] = [];
+      for (let index = 0; index < size; index++) {
+        group = settle([...group, member(`m${index}`, [...partitionCounts.keys()])], partitionCounts).members;
+        const totals = group.map(({ owned }) => owned.length);
+        expect(Math.max(...totals) - Math.min(...totals)).toBeLessThanOrEqual(1);
+      }
+    }),
+  );
+});
+
+test('H5: a member that joins a group with a retry topic takes its share of each topic, and nothing else moves', () => {
+  const both = ['orders', 'orders.retry'];
+  const partitionCounts = new Map(both.map((topic) => [topic, 6]));
+  const before = settle([member('a', both), member('b', both)], partitionCounts).members;
+  const after = settle([...before, member('c', both)], partitionCounts).members;
+  for (const { owned } of after) expect(owned.map(({ topic }) => topic)).toEqual(both.flatMap((each) => [each, each]));
+  for (const [index, { owned }] of before.entries())
+    expect(owned).toEqual(expect.arrayContaining([...after[index]!.owned]));
 });
 
 test('range assigns as the Java client does: contiguous ranges, larger for the first members', () => {

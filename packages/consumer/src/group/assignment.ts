@@ -1,5 +1,6 @@
 import { SendonceError } from '@sendonce/producer-core/transport';
 import type { TopicPartition } from '../model/topic-partition.ts';
+import { balance, type Owners } from './balance.ts';
 
 /** A group member, as the assignor sees it. */
 export interface Subscriber {
@@ -12,10 +13,10 @@ export interface Subscriber {
 }
 
 /**
- * Supported assignors, in order of preference. Java clients know `cooperative-sticky` and `range`,
- * and KafkaJS `RoundRobinAssigner`, so a group can migrate with a rolling restart (rule H5).
+ * Supported assignors, in order of preference. Java and librdkafka know the first three,
+ * and KafkaJS the last, so a group can migrate with a rolling restart (rule H5).
  */
-export const protocolNames = ['cooperative-sticky', 'range', 'RoundRobinAssigner'] as const;
+export const protocolNames = ['cooperative-sticky', 'range', 'roundrobin', 'RoundRobinAssigner'] as const;
 
 /**
  * Whether members keep their partitions during a rebalance. Eager protocols revoke everything
@@ -29,11 +30,8 @@ export function isCooperative(protocol: string | null): boolean {
 const largestGroup = 20_000_000;
 /** The fixed cost of a member, in partitions. */
 const memberCost = 1_000;
-/**
- * Bounds the balancing. A step examines one member, or one topic of a pair. Identical subscriptions
- * need at most half of these; others may stay slightly uneven.
- */
-const evenOutSteps = 2 * largestGroup;
+/** Bounds the rehearsals of a second rebalance. Nearly every group needs one at most. */
+const rehearsalsMax = 8;
 
 /**
  * Assignment blocks the event loop, and its input comes from the broker, so its size is bounded.
@@ -47,71 +45,22 @@ export function checkGroupSize(members: number, partitions: number): void {
   );
 }
 
-class Share {
-  readonly subscriber: Subscriber;
-  readonly #topics: ReadonlySet<string>;
-  /** `nth` records the order in which partitions were added. */
-  readonly #byTopic = new Map<string, { readonly partition: TopicPartition; readonly nth: number }[]>();
-  #size = 0;
-  #nth = 0;
-
-  constructor(subscriber: Subscriber) {
-    this.subscriber = subscriber;
-    this.#topics = new Set(subscriber.topics);
-  }
-
-  get size(): number {
-    return this.#size;
-  }
-
-  /** The number of topics of which it has partitions. */
-  get topicCount(): number {
-    return this.#byTopic.size;
-  }
-
-  get partitions(): readonly TopicPartition[] {
-    return [...this.#byTopic.values()].flatMap((ofTopic) => ofTopic.map(({ partition }) => partition));
-  }
-
-  subscribesTo(topic: string): boolean {
-    return this.#topics.has(topic);
-  }
-
-  add(partition: TopicPartition): void {
-    const ofTopic = this.#byTopic.get(partition.topic);
-    const added = { partition, nth: this.#nth++ };
-    if (ofTopic === undefined) this.#byTopic.set(partition.topic, [added]);
-    else ofTopic.push(added);
-    this.#size++;
-  }
-
-  /**
-   * Moves the most recently added partition that `other` subscribes to, which is the least likely
-   * to be owned already. Returns whether there was one.
-   */
-  giveOne(other: Share): boolean {
-    let last = -1;
-    let from: string | null = null;
-    for (const [topic, ofTopic] of this.#byTopic) {
-      const { nth } = ofTopic.at(-1)!;
-      if (nth <= last || !other.subscribesTo(topic)) continue;
-      last = nth;
-      from = topic;
-    }
-    if (from === null) return false;
-    const ofTopic = this.#byTopic.get(from)!;
-    other.add(ofTopic.pop()!.partition);
-    if (ofTopic.length === 0) this.#byTopic.delete(from);
-    this.#size--;
-    return true;
-  }
-}
-
-type OwnerOf = (partition: TopicPartition) => Subscriber | undefined;
-
-/** The current owner of each partition. If two members claim one, the later generation wins. */
-function ownersOf(subscribers: readonly Subscriber[], partitionCounts: ReadonlyMap<string, number>): OwnerOf {
-  const owners = new Map(Array.from(partitionCounts, ([topic, count]) => [topic, new Array<Subscriber>(count)]));
+/**
+ * The current owner of each partition. If two members claim one, the later generation wins.
+ * @throws {SendonceError} `GROUP_TOO_LARGE`
+ */
+function ownersOf(
+  subscribers: readonly Subscriber[],
+  partitionCounts: ReadonlyMap<string, number>,
+): Owners<Subscriber> {
+  const counts = [...partitionCounts].sort(([one], [other]) => (one < other ? -1 : 1));
+  checkGroupSize(
+    subscribers.length,
+    counts.reduce((sum, [, count]) => sum + count, 0),
+  );
+  const owners = new Map(
+    counts.map(([topic, count]) => [topic, new Array<Subscriber | undefined>(count).fill(undefined)]),
+  );
   for (const subscriber of subscribers) {
     for (const { topic, partition } of subscriber.owned) {
       const ofTopic = owners.get(topic);
@@ -120,67 +69,58 @@ function ownersOf(subscribers: readonly Subscriber[], partitionCounts: ReadonlyM
       if (other === undefined || other.generation < subscriber.generation) ofTopic[partition] = subscriber;
     }
   }
-  return ({ topic, partition }) => owners.get(topic)?.[partition];
+  return owners;
 }
 
-/** Balances the assignment with as few moves as possible. */
-function assignSticky(shares: readonly Share[], partitions: readonly TopicPartition[], ownerOf: OwnerOf): void {
-  const byMember = new Map(shares.map((share) => [share.subscriber.memberId, share]));
-  const free: TopicPartition[] = [];
-  for (const partition of partitions) {
-    const owner = byMember.get(ownerOf(partition)?.memberId ?? '');
-    if (owner?.subscribesTo(partition.topic)) owner.add(partition);
-    else free.push(partition);
-  }
-  for (const [topic, ofTopic] of Map.groupBy(free, (partition) => partition.topic)) {
-    const subscribed = shares.filter((share) => share.subscribesTo(topic));
-    if (subscribed.length === 0) continue;
-    for (const partition of ofTopic)
-      subscribed.reduce((least, share) => (share.size < least.size ? share : least)).add(partition);
-  }
-  for (let left = evenOutSteps, steps = 1; steps > 0 && left > 0; left -= steps) steps = moveOne(shares);
+/** Splits each topic into contiguous ranges. The first subscribers get the remainder. */
+function ranges(subscribers: readonly Subscriber[], owners: Owners<Subscriber>): Owners<Subscriber> {
+  const topicsOf = subscribers.map(({ topics }) => new Set(topics));
+  return new Map(
+    Array.from(owners, ([topic, { length }]) => {
+      const subscribed = subscribers.filter((_, index) => topicsOf[index]!.has(topic));
+      const sizeOf = (index: number) =>
+        Math.floor(length / subscribed.length) + (index < length % subscribed.length ? 1 : 0);
+      return [topic, subscribed.flatMap((each, index) => new Array<Subscriber>(sizeOf(index)).fill(each))];
+    }),
+  );
 }
 
 /**
- * Moves a partition to a member that has at least two fewer. Returns the steps taken, or 0 if there
- * is no such pair.
+ * A partition that changes owner stays unassigned until its owner has revoked it and a second rebalance follows. That one is rehearsed: what it
+ * would move is revoked now, so that no third is needed.
  */
-function moveOne(shares: readonly Share[]): number {
-  const mostLoaded = [...shares].sort((one, other) => other.size - one.size);
-  const leastLoaded = mostLoaded.toReversed();
-  let steps = shares.length;
-  for (const donor of mostLoaded) {
-    for (const receiver of leastLoaded) {
-      if (donor.size - receiver.size < 2) break;
-      steps += donor.topicCount;
-      if (donor.giveOne(receiver)) return steps;
+function cooperative(subscribers: readonly Subscriber[], current: Owners<Subscriber>): Owners<Subscriber> {
+  let granted = current;
+  for (let rehearsals = 0; rehearsals <= rehearsalsMax; rehearsals++) {
+    const next = new Map<string, (Subscriber | undefined)[]>();
+    let isAnyRevoked = false;
+    for (const [topic, targets] of balance(subscribers, granted)) {
+      const owners = granted.get(topic)!;
+      const grant = (target: Subscriber | undefined, partition: number): Subscriber | undefined => {
+        const owner = owners[partition];
+        if (owner === undefined) return rehearsals === 0 ? target : undefined;
+        isAnyRevoked ||= owner !== target;
+        return owner === target ? owner : undefined;
+      };
+      next.set(topic, targets.map(grant));
     }
+    granted = next;
+    if (!isAnyRevoked) break;
   }
-  return 0;
+  return granted;
+}
+
+function byMember(subscribers: readonly Subscriber[], owners: Owners<Subscriber>): Map<string, TopicPartition[]> {
+  const assigned = new Map<string, TopicPartition[]>(subscribers.map(({ memberId }) => [memberId, []]));
+  for (const [topic, ofTopic] of owners)
+    for (const [partition, owner] of ofTopic.entries())
+      if (owner !== undefined) assigned.get(owner.memberId)!.push({ topic, partition });
+  return assigned;
 }
 
 /**
- * Range assignment: each topic is split into contiguous ranges, and the first subscribers get the
- * remainder.
- */
-function assignRanges(shares: readonly Share[], partitions: readonly TopicPartition[]): void {
-  for (const [topic, ofTopic] of Map.groupBy(partitions, (partition) => partition.topic)) {
-    const subscribed = shares.filter((share) => share.subscribesTo(topic));
-    const each = Math.floor(ofTopic.length / subscribed.length);
-    const larger = ofTopic.length % subscribed.length;
-    for (const [index, share] of subscribed.entries()) {
-      const from = index * each + Math.min(index, larger);
-      const to = from + each + (index < larger ? 1 : 0);
-      for (const partition of ofTopic.slice(from, to)) share.add(partition);
-    }
-  }
-}
-
-/**
- * Assigns the group's partitions to its members, deterministically.
- *
- * With a cooperative protocol, a partition that changes owner stays unassigned until its owner has
- * revoked it and a second rebalance follows.
+ * Assigns the group's partitions to its members, deterministically. Only the leader computes an assignment, so `roundrobin` need not be
+ * literal: it is balanced like `cooperative-sticky`.
  * @throws {SendonceError} `GROUP_TOO_LARGE`
  */
 export function assignPartitions(
@@ -189,22 +129,17 @@ export function assignPartitions(
   partitionCounts: ReadonlyMap<string, number>,
 ): Map<string, TopicPartition[]> {
   const inOrder = subscribers.toSorted((one, other) => (one.memberId < other.memberId ? -1 : 1));
-  const shares = inOrder.map((subscriber) => new Share(subscriber));
-  const partitions = [...partitionCounts]
-    .sort(([one], [other]) => (one < other ? -1 : 1))
-    .flatMap(([topic, count]) => Array.from({ length: count }, (_, partition) => ({ topic, partition })));
-  checkGroupSize(inOrder.length, partitions.length);
-  const ownerOf = ownersOf(inOrder, partitionCounts);
-  if (protocol === 'range') assignRanges(shares, partitions);
-  else assignSticky(shares, partitions, ownerOf);
-  const mayHave = ({ subscriber }: Share, partition: TopicPartition): boolean => {
-    const owner = ownerOf(partition);
-    return !isCooperative(protocol) || owner === undefined || owner === subscriber;
-  };
-  return new Map(
-    shares.map((share) => [
-      share.subscriber.memberId,
-      share.partitions.filter((partition) => mayHave(share, partition)),
-    ]),
-  );
+  const assign = isCooperative(protocol) ? cooperative : protocol === 'range' ? ranges : balance;
+  return byMember(inOrder, assign(inOrder, ownersOf(inOrder, partitionCounts)));
+}
+
+/**
+ * Leaves every member with what it owns.
+ * @throws {SendonceError} `GROUP_TOO_LARGE`
+ */
+export function keepOwners(
+  subscribers: readonly Subscriber[],
+  partitionCounts: ReadonlyMap<string, number>,
+): Map<string, TopicPartition[]> {
+  return byMember(subscribers, ownersOf(subscribers, partitionCounts));
 }

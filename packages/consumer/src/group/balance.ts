@@ -1,0 +1,131 @@
+/** A group member, as far as balancing is concerned. */
+export interface Subscribing {
+  readonly topics: readonly string[];
+}
+
+/** For each topic, the owner of each partition. */
+export type Owners<Member> = ReadonlyMap<string, readonly (Member | undefined)[]>;
+
+/** Bounds the search for moves. A step examines one member or one topic. Identical subscriptions of any real size need far fewer. */
+const evenOutSteps = 10_000_000;
+
+/** Each subscriber of a topic gets `count / subscribers` of its partitions, rounded down. Some get an extra one from the remainder. */
+class Share<Member> {
+  readonly member: Member;
+  /** The number of its partitions of each subscribed topic that it owns already. */
+  readonly owned = new Map<string, number>();
+  /** The topics of which it owns an extra partition already, so that keeping it moves nothing. */
+  readonly ownedExtras = new Set<string>();
+  /** The topics of which it gets an extra partition that it owns, and one that it does not. */
+  readonly keptExtras = new Set<string>();
+  readonly newExtras = new Set<string>();
+  size = 0;
+
+  constructor(member: Member) {
+    this.member = member;
+  }
+
+  hasExtra(topic: string): boolean {
+    return this.keptExtras.has(topic) || this.newExtras.has(topic);
+  }
+
+  addExtra(topic: string): void {
+    (this.ownedExtras.has(topic) ? this.keptExtras : this.newExtras).add(topic);
+    this.size++;
+  }
+
+  removeExtra(topic: string): void {
+    this.keptExtras.delete(topic);
+    this.newExtras.delete(topic);
+    this.size--;
+  }
+}
+
+const bySize = <Member>(one: Share<Member>, other: Share<Member>): number => one.size - other.size;
+
+/**
+ * New owners for all partitions. The subscribers of each topic get equally many of its partitions, give or take one: a total that counts an
+ * idle retry topic says nothing about the work. Within that, totals are as even as possible, and partitions stay where they are.
+ */
+export function balance<Member extends Subscribing>(
+  members: readonly Member[],
+  owners: Owners<Member>,
+): Owners<Member> {
+  const shares = new Map(members.map((member) => [member, new Share(member)]));
+  const subscribers = new Map<string, Share<Member>[]>(Array.from(owners.keys(), (topic) => [topic, []]));
+  for (const [member, share] of shares) {
+    for (const topic of new Set(member.topics)) {
+      share.owned.set(topic, 0);
+      subscribers.get(topic)?.push(share);
+    }
+  }
+  const topics = Array.from(owners, ([topic, ofTopic]) => {
+    const subscribed = subscribers.get(topic)!;
+    for (const owner of ofTopic) {
+      const owned = owner && shares.get(owner)!.owned;
+      if (owned?.has(topic)) owned.set(topic, owned.get(topic)! + 1);
+    }
+    const least = Math.floor(ofTopic.length / subscribed.length);
+    for (const share of subscribed) {
+      share.size += least;
+      if (share.owned.get(topic)! > least) share.ownedExtras.add(topic);
+    }
+    return { topic, ofTopic, subscribed, least, extras: ofTopic.length % subscribed.length };
+  });
+  // Where there is no choice first, so that the choices can make up for it.
+  const open = topics.map(({ topic, subscribed, extras }) => {
+    const owning = subscribed.filter(({ ownedExtras }) => ownedExtras.has(topic));
+    if (owning.length > extras) return { topic, candidates: owning, count: extras };
+    for (const share of owning) share.addExtra(topic);
+    return { topic, candidates: subscribed.filter((share) => !share.hasExtra(topic)), count: extras - owning.length };
+  });
+  for (const { topic, candidates, count } of open.sort((one, other) => one.candidates.length - other.candidates.length))
+    if (count > 0) for (const share of candidates.sort(bySize).slice(0, count)) share.addExtra(topic);
+  evenOut([...shares.values()]);
+  return new Map(
+    topics.map(({ topic, ofTopic, subscribed, least }) => [
+      topic,
+      fill(ofTopic, new Map(subscribed.map((share) => [share.member, least + Number(share.hasExtra(topic))]))),
+    ]),
+  );
+}
+
+/** Moves extra partitions from the largest shares to those that have at least two fewer. */
+function evenOut<Member>(shares: Share<Member>[]): void {
+  let steps = 0;
+  const moveBetween = (donor: Share<Member>, receiver: Share<Member>): boolean => {
+    // The first two kinds take no partition from its owner.
+    for (const topics of [receiver.ownedExtras, donor.newExtras, donor.keptExtras]) {
+      for (const topic of topics) {
+        steps++;
+        if (!donor.hasExtra(topic) || receiver.hasExtra(topic) || !receiver.owned.has(topic)) continue;
+        donor.removeExtra(topic);
+        receiver.addExtra(topic);
+        return true;
+      }
+    }
+    return false;
+  };
+  const moveOne = (): boolean => {
+    steps += shares.length;
+    for (const donor of shares.sort(bySize).toReversed()) {
+      for (const receiver of shares) {
+        if (donor.size - receiver.size < 2 || ++steps > evenOutSteps) break;
+        if (moveBetween(donor, receiver)) return true;
+      }
+    }
+    return false;
+  };
+  while (moveOne());
+}
+
+/** Owners keep partitions up to their quota, and the rest go to those below theirs. */
+function fill<Member>(owners: readonly (Member | undefined)[], quotas: Map<Member, number>): (Member | undefined)[] {
+  const kept = owners.map((owner) => {
+    if (owner === undefined || !quotas.get(owner)) return undefined;
+    quotas.set(owner, quotas.get(owner)! - 1);
+    return owner;
+  });
+  const takers = [...quotas].flatMap(([member, left]) => new Array<Member>(left).fill(member)).reverse();
+  return kept.map((owner) => owner ?? takers.pop());
+}
