@@ -135,3 +135,22 @@ test('H2: at a handover, a record does not overtake an unfinished one of its key
   });
   expect(handled.filter((value) => value.startsWith('a'))).toEqual(['a1', 'a2']);
 });
+
+test('H5: with concurrency, handlers that never wait for I/O leave the event loop time for heartbeats', async () => {
+  const group = new SimulatedGroup(2);
+  let calls = 0;
+  await group.play(async () => {
+    await Promise.all([0, 1].map((partition) => group.send(numbers(1_000), partition)));
+    await group.consume({
+      concurrency: 500,
+      sessionTimeoutMs: 6_000,
+      heartbeatIntervalMs: 1_000,
+      handle: () => {
+        calls++;
+        group.runtime.stall(10);
+      },
+    });
+    await group.until(() => group.committed(0) === 1_000 && group.committed(1) === 1_000);
+  });
+  expect([calls, group.warnings]).toEqual([2_000, []]);
+});

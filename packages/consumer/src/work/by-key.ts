@@ -1,6 +1,7 @@
 import type { MessageContext, MessageHandler } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
 import { contextOf } from './context.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import { type Handling, messagesPerPiece } from './handling.ts';
@@ -18,7 +19,10 @@ interface Begun {
   isDone: boolean;
 }
 
-/** How far the newest message may be ahead of the oldest unfinished one, per concurrent handler. */
+/**
+ * How far the newest message may be ahead of the oldest unfinished one, per concurrent handler. This bounds what is redelivered if that one
+ * is still unfinished when the partition is revoked.
+ */
 const aheadPerHandler = 32;
 
 /**
@@ -30,6 +34,7 @@ export class ByKey implements Handling {
   readonly #partition: Partition;
   readonly #handle: MessageHandler;
   readonly #failureHandler: FailureHandler;
+  readonly #slicer: TimeSlicer;
   readonly #concurrency: number;
   readonly #maxMemoryBytes: number;
   readonly #onHandled: () => void;
@@ -49,6 +54,7 @@ export class ByKey implements Handling {
     partition: Partition,
     handle: MessageHandler,
     failureHandler: FailureHandler,
+    slicer: TimeSlicer,
     onHandled: () => void,
     concurrency: number,
     maxMemoryBytes: number,
@@ -57,6 +63,7 @@ export class ByKey implements Handling {
     partition.isInOrder = false;
     this.#handle = handle;
     this.#failureHandler = failureHandler;
+    this.#slicer = slicer;
     this.#concurrency = concurrency;
     this.#maxMemoryBytes = maxMemoryBytes;
     this.#onHandled = onHandled;
@@ -125,7 +132,12 @@ export class ByKey implements Handling {
     const { message, key, interruptions } = begun;
     const handle = this.#handle;
     const partition = this.#partition;
-    while (partition.isPaused && partition.interruptions === interruptions) await partition.alarm.wait();
+    // Checked again after each wait: all slots of all partitions wake at once.
+    for (;;) {
+      if (partition.isPaused && partition.interruptions === interruptions) await partition.alarm.wait();
+      else if (this.#slicer.isOver()) await this.#slicer.next();
+      else break;
+    }
     if (this.#isWanted(begun)) {
       this.#begunTo = Math.max(this.#begunTo, begun.nextOffset);
       try {

@@ -44,7 +44,15 @@ export function createWork(
       );
     const limited = limit.around(partition, handle);
     if (concurrency > 1)
-      return new ByKey(partition, limited, failureHandler, onHandled, concurrency, options.maxDecompressedBytes);
+      return new ByKey(
+        partition,
+        limited,
+        failureHandler,
+        slicer,
+        onHandled,
+        concurrency,
+        options.maxDecompressedBytes,
+      );
     return new InOrder(partition, limited, failureHandler, slicer, onHandled);
   };
   return (partition) => {

@@ -60,6 +60,7 @@ export class InBatches implements Handling {
     } catch (error) {
       const isWanted = partition.interruptions === interruptions;
       if (isWanted && messages.length > 1 && !this.#failureHandler.isOutcomeUnknown(error)) {
+        if (this.#slicer.isOver()) await this.#slicer.next();
         const half = messages.length >> 1;
         return (
           (await this.#work(messages.slice(0, half), interruptions)) &&
