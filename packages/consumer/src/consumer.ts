@@ -17,8 +17,10 @@ import { withDedup } from './middleware/with-dedup.ts';
 import { withDelays } from './middleware/with-delays.ts';
 import { withMarks } from './middleware/with-marks.ts';
 import { withTransactions } from './middleware/with-transactions.ts';
+import { withoutOwnDeadLetters } from './middleware/without-own-dead-letters.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
+import { textOf } from './observe/error-text.ts';
 import { Observer } from './observe/observer.ts';
 import { OngoingErrors } from './observe/ongoing-errors.ts';
 import { UnhandledMessages } from './observe/unhandled-messages.ts';
@@ -27,12 +29,14 @@ import { AssignedPartitions } from './partition/assigned-partitions.ts';
 import { Committer } from './partition/committer.ts';
 import type { Partition } from './partition/partition.ts';
 import type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
+import { Seeker } from './partition/seeker.ts';
 import { StartFinder } from './partition/start-finder.ts';
 import { committedOffsets, offsetsAt, type StartPosition } from './partition/start-offsets.ts';
 import { StoreWatch } from './partition/store-watch.ts';
 import { AssignmentWait } from './progress/assignment-wait.ts';
 import { EndOffsets } from './progress/end-offsets.ts';
 import { ProgressWatch } from './progress/progress-watch.ts';
+import { Subscription } from './subscription.ts';
 import { Alarm } from './time/alarm.ts';
 import { coalesced } from './time/coalesced.ts';
 import { within } from './time/within.ts';
@@ -40,7 +44,8 @@ import { createWork } from './work/create-work.ts';
 
 export interface CloseOptions {
   /**
-   * How long to wait for running handlers to finish.
+   * The most that `close` takes. Running handlers get all but a fifth of it, or all but 2 s if that is less; the rest is for the last commit
+   * and for leaving the group. With 0, handlers are not waited for, and those two steps take at most 2 s.
    * @defaultValue the consumer's `drainTimeoutMs`
    */
   readonly timeoutMs?: number | undefined;
@@ -52,7 +57,7 @@ export interface SeekTarget extends TopicPartition {
   readonly to: bigint | StartPosition;
 }
 
-const leaveMaxMs = 2_000;
+const leaveMaxMs = 4_000;
 const startCommitMaxMs = 2_000;
 /**
  * Added to `drainTimeoutMs` for the rebalance timeout: time to notice the rebalance and to commit.
@@ -68,10 +73,13 @@ export class Consumer implements AsyncDisposable {
   readonly #options: ResolvedOptions;
   readonly #runtime: Runtime;
   readonly #transport: ProtocolTransport;
+  readonly #observer: Observer;
   readonly #errors: OngoingErrors;
   readonly #unhandled: UnhandledMessages;
   readonly #partitions = new Map<string, Partition>();
   readonly #member: GroupMember;
+  readonly #subscription: Subscription;
+  readonly #seeker: Seeker;
   readonly #assigned: AssignedPartitions;
   readonly #fetcher: Fetcher;
   readonly #starts: StartFinder;
@@ -98,15 +106,19 @@ export class Consumer implements AsyncDisposable {
     const observer = new Observer(options);
     this.#errors = new OngoingErrors(runtime, observer, partitions);
     this.#unhandled = new UnhandledMessages(runtime, observer);
+    this.#observer = observer;
     this.#changes = new Alarm(runtime);
     const cluster = new ClusterView(transport, topics, () => this.#fetcher.wake());
     const coordinator = new Coordinator(transport, groupId, runtime);
     this.#cluster = cluster;
     this.#coordinator = coordinator;
+    const subscription = new Subscription(options, cluster, coordinator, observer);
+    this.#subscription = subscription;
     const member = {
       groupId,
       groupInstanceId: options.groupInstanceId ?? null,
-      topics,
+      subscription,
+      serverAssignor: options.serverAssignor,
       sessionTimeoutMs: options.sessionTimeoutMs,
       rebalanceTimeoutMs: drainTimeoutMs + rebalanceGraceMs,
     };
@@ -115,7 +127,8 @@ export class Consumer implements AsyncDisposable {
       classic: new ClassicMember(coordinator, member, (counted) => cluster.countPartitions(counted)),
     };
     const { groupProtocol } = options;
-    this.#member = groupProtocol === 'auto' ? new ChoosingMember(coordinator, members) : members[groupProtocol];
+    this.#member =
+      groupProtocol === 'auto' ? new ChoosingMember(coordinator, subscription, members) : members[groupProtocol];
     // Every partition state change wakes all of them: one that missed a change could stall for
     // ever.
     const wakeAll = (): void => {
@@ -152,7 +165,7 @@ export class Consumer implements AsyncDisposable {
       this.#errors,
       partitions,
     );
-    const work = createWork(layered, observer, this.#errors, this.#unhandled, this.#committer, () =>
+    const work = createWork(withoutOwnDeadLetters(layered, subscription), observer, this.#errors, this.#unhandled, this.#committer, () =>
       this.#fetcher.wake(),
     );
     this.#assigned = new AssignedPartitions(
@@ -165,8 +178,12 @@ export class Consumer implements AsyncDisposable {
       work,
       onChange,
     );
+    this.#seeker = new Seeker(this.#assigned, this.#starts, async (where, to) =>
+      (await offsetsAt(transport, cluster, [where], to, options.isolation)).get(nameOf(where)),
+    );
     this.#group = new GroupLoop(
       this.#member,
+      subscription,
       this.#assigned,
       cluster,
       runtime,
@@ -194,10 +211,9 @@ export class Consumer implements AsyncDisposable {
   }
 
   health(): ConsumerHealth {
-    const { topics, delays } = this.#options;
     return healthOf({
       state: this.#state,
-      topics: topics.filter((topic) => !delays.some((delay) => delay.topic === topic)),
+      topics: this.#subscription.mainTopics,
       ...this.#progress.sample(),
       errors: this.#errors.all,
       incidents: this.#errors.incidents,
@@ -227,42 +243,27 @@ export class Consumer implements AsyncDisposable {
   }
 
   /**
-   * Pauses these partitions (by default all assigned ones) until `resume`. Running handlers finish;
-   * no new ones start.
+   * Running handlers finish; no new ones start. Without arguments it lasts until `resume()`, and includes partitions that are assigned later.
+   * The pause of listed partitions also ends when they are revoked.
+   * @throws {SendonceError} `NOT_ASSIGNED` if a listed partition is not assigned to this consumer.
    */
-  pause(partitions: readonly TopicPartition[] = this.assignment): void {
-    for (const partition of this.#held(partitions)) partition.pause();
+  pause(partitions?: readonly TopicPartition[]): void {
+    this.#assigned.setPaused(true, partitions);
   }
 
-  resume(partitions: readonly TopicPartition[] = this.assignment): void {
-    for (const partition of this.#held(partitions)) partition.resume();
+  /** Resumes these partitions, or without arguments the whole consumer. */
+  resume(partitions?: readonly TopicPartition[]): void {
+    this.#assigned.setPaused(false, partitions);
   }
 
   /**
    * Moves a partition forward or back and commits the new position. A running handler may finish,
-   * but its offset is not committed.
+   * but its offset is not committed. Of two seeks in a partition, the later call wins.
+   * @throws {ConfigError} if `to` is invalid.
    * @throws {SendonceError} `NOT_ASSIGNED` if the partition is not assigned to this consumer.
    */
   async seek({ to, ...where }: SeekTarget): Promise<void> {
-    this.#held([where]);
-    let offset = typeof to === 'bigint' ? Number(to) : undefined;
-    if (typeof to !== 'bigint') {
-      const found = await offsetsAt(this.#transport, this.#cluster, [where], to, this.#options.isolation);
-      offset = found.get(nameOf(where));
-    }
-    if (offset === undefined) {
-      throw new SendonceError(
-        `Cannot resolve the seek position in ${nameOf(where)}: its leader returned no offset. Try again.`,
-        {
-          code: 'OFFSETS_UNKNOWN',
-          retriable: true,
-        },
-      );
-    }
-    // It may have been revoked meanwhile.
-    const [partition] = this.#held([where]);
-    partition!.restart();
-    this.#starts.start(partition!, offset);
+    await this.#seeker.seek(where, to);
   }
 
   /**
@@ -270,9 +271,10 @@ export class Consumer implements AsyncDisposable {
    * those of other members. Offsets in transactions that are still open do not count yet.
    */
   async committed(): Promise<CommittedOffset[]> {
+    await this.#subscription.update();
     await this.#cluster.refresh();
     const counts = this.#cluster.partitionCounts;
-    const all = this.#options.topics.flatMap((topic) =>
+    const all = this.#subscription.topics.flatMap((topic) =>
       Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
     );
     const request = () => committedOffsets(this.#coordinator, this.groupId, all, { isStable: false });
@@ -304,27 +306,19 @@ export class Consumer implements AsyncDisposable {
 
   /**
    * Shuts down gracefully: starts no new handlers, waits for running ones, commits their offsets,
-   * leaves the group and closes the transport. Idempotent; never rejects.
+   * leaves the group and closes the transport. Never rejects. A further call can shorten the timeout.
    */
-  close({ timeoutMs = this.#options.drainTimeoutMs }: CloseOptions = {}): Promise<void> {
-    this.#closing ??= outsideCallers(() => this.#close(timeoutMs));
+  close({ timeoutMs }: CloseOptions = {}): Promise<void> {
+    const deadlines = this.#assigned.closeDeadlines;
+    const limitMs = Math.max(0, timeoutMs ?? Number.NaN);
+    if (!Number.isNaN(limitMs)) deadlines.limitTo(limitMs);
+    else if (this.#closing === null) deadlines.limitDrainTo(this.#options.drainTimeoutMs);
+    this.#closing ??= outsideCallers(() => this.#close());
     return this.#closing;
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
-  }
-
-  /** @throws {SendonceError} if one of them is not assigned, or is being revoked. */
-  #held(partitions: readonly TopicPartition[]): Partition[] {
-    return partitions.map((each) => {
-      const partition = this.#partitions.get(nameOf(each));
-      if (partition?.isWorkedOn) return partition;
-      throw new SendonceError(
-        `Partition ${nameOf(each)} is not assigned to this consumer. Check consumer.assignment first.`,
-        { code: 'NOT_ASSIGNED' },
-      );
-    });
   }
 
   get #state(): ConsumerState {
@@ -334,25 +328,24 @@ export class Consumer implements AsyncDisposable {
     return this.#member.state === 'stable' || this.#partitions.size > 0 ? 'ready' : 'joining';
   }
 
-  async #close(timeoutMs: number): Promise<void> {
+  async #close(): Promise<void> {
+    const { end } = this.#assigned.closeDeadlines;
     this.#group.close();
     this.#progress.close();
     this.#storeWatch.close();
     this.#changes.ring();
-    await this.#assigned.release(this.#assigned.list, timeoutMs);
+    await this.#assigned.release(this.#assigned.list, Number.POSITIVE_INFINITY);
     this.#group.end();
     this.#fetcher.close();
     this.#starts.close();
     this.#committer.close();
     this.#unhandled.close();
-    // If the request fails, the coordinator removes the member when its session times out.
-    await within(
-      leaveMaxMs,
-      this.#member.leave().catch(() => {}),
-      this.#runtime,
-    );
-    await this.#transport.close();
-    await this.#running;
+    const leaving = this.#member.leave(Math.min(leaveMaxMs, end.leftMs)).catch((error: unknown) => {
+      const what = `Cannot leave the group, so this member's partitions wait until its session expires: ${textOf(error)}`;
+      this.#observer.warn(what, 'SENDONCE_LEAVE_FAILED');
+    });
+    await end.wait(leaving);
+    await end.wait(Promise.allSettled([this.#transport.close(), this.#running]));
     this.#isClosed = true;
     this.#options.hooks.closed();
   }

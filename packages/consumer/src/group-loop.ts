@@ -7,8 +7,10 @@ import { clusterPlace, eventLoopPlace, groupPlace, topicPlaceOf } from './observ
 import type { Observer } from './observe/observer.ts';
 import type { OngoingErrors } from './observe/ongoing-errors.ts';
 import type { AssignedPartitions } from './partition/assigned-partitions.ts';
+import type { Subscription } from './subscription.ts';
 import { Alarm } from './time/alarm.ts';
 import { backoffMs } from './time/backoff.ts';
+import { within } from './time/within.ts';
 
 export interface GroupLoopOptions {
   readonly heartbeatIntervalMs: number;
@@ -25,6 +27,8 @@ const longestPauseMs = 30_000;
 const longestRetryMs = 2_000;
 /** The metadata refresh interval while a topic is missing or the cluster is unreachable. */
 const missingTopicMs = 5_000;
+/** How long a rebalance waits for the list of topics. */
+const matchMaxMs = 1_000;
 
 /**
  * Maintains group membership: joins, heartbeats, applies assignments and rejoins. Only `close`
@@ -32,6 +36,7 @@ const missingTopicMs = 5_000;
  */
 export class GroupLoop {
   readonly #member: GroupMember;
+  readonly #subscription: Subscription;
   readonly #assigned: AssignedPartitions;
   readonly #cluster: ClusterView;
   readonly #runtime: Runtime;
@@ -47,6 +52,8 @@ export class GroupLoop {
   readonly #topicsDue: Alarm;
   #isClosing = false;
   #isOver = false;
+  /** The topics that are reported as unreadable. */
+  #unreadable: readonly string[] = [];
   /**
    * Once fenced, the member stays out: rejoining would fence the other instance, and so on for
    * ever.
@@ -59,6 +66,7 @@ export class GroupLoop {
 
   constructor(
     member: GroupMember,
+    subscription: Subscription,
     assigned: AssignedPartitions,
     cluster: ClusterView,
     runtime: Runtime,
@@ -68,6 +76,7 @@ export class GroupLoop {
     joined: Alarm,
   ) {
     this.#member = member;
+    this.#subscription = subscription;
     this.#assigned = assigned;
     this.#cluster = cluster;
     this.#runtime = runtime;
@@ -125,6 +134,8 @@ export class GroupLoop {
     const { drainTimeoutMs } = this.#options;
     this.#isRejoinDue = false;
     if (!this.#member.keepsPartitions) await this.#assigned.release(this.#assigned.list, drainTimeoutMs);
+    if (this.#subscription.hasPatterns) await this.#matchBeforeJoin();
+    if (this.#isClosing) return;
     const assignment = await this.#member.join(this.#assigned.list, (reason) => this.#assigned.lose(reason));
     this.#confirmedAtMs = this.#runtime.monotonicMs();
     if (this.#isClosing) return;
@@ -150,6 +161,17 @@ export class GroupLoop {
     await this.#assigned.release(revoked, drainTimeoutMs);
     // Revoked partitions are reassigned only once the coordinator knows that they were released.
     if (revoked.length > 0 || (added.length > 0 && this.#member.confirms)) this.#isRejoinDue = true;
+    if (this.#member.mustRejoin) this.#isRejoinDue = true;
+  }
+
+  /** Another member may have started the rebalance for a new topic. Subscribing to it now saves a second one. */
+  async #matchBeforeJoin(): Promise<void> {
+    const subscription = this.#subscription;
+    const updating = subscription.update();
+    if (!subscription.isKnown) await updating;
+    else await within(matchMaxMs, Promise.allSettled([updating]), this.#runtime);
+    const known = this.#cluster.partitionCounts;
+    if (subscription.topics.some((topic) => !known.has(topic))) this.#topicsDue.ring();
   }
 
   /** Sends heartbeats, independently of handlers. */
@@ -235,6 +257,7 @@ export class GroupLoop {
       if (waitMs > 0) await this.#topicsDue.wait(waitMs);
       if (this.#isOver) return;
       try {
+        if (this.#subscription.hasPatterns) await this.#subscription.update();
         await this.#cluster.refresh();
         this.#errors.ended(clusterPlace);
       } catch (error) {
@@ -243,7 +266,11 @@ export class GroupLoop {
       const now = this.#cluster.partitionCounts;
       if ([...this.#member.assignedCounts].some(([topic, count]) => (now.get(topic) ?? count) !== count))
         this.#rejoin();
-      const isAnyMissing = this.#reportTopicErrors() || [...this.#member.assignedCounts.values()].includes(0);
+      if (this.#member.state === 'stable' && this.#member.mustRejoin) this.#rejoin();
+      const isAnyMissing =
+        this.#reportTopicErrors() ||
+        this.#subscription.mainTopics.length === 0 ||
+        [...this.#member.assignedCounts.values()].includes(0);
       const isReachable = this.#errors.find(clusterPlace) === undefined;
       waitMs = isAnyMissing || !isReachable ? missingTopicMs : this.#options.metadataMaxAgeMs;
     }
@@ -252,6 +279,10 @@ export class GroupLoop {
   /** Reports unreadable topics, and returns whether there are any. */
   #reportTopicErrors(): boolean {
     const { faults } = this.#cluster;
+    // A deleted topic no longer matches a pattern.
+    const subscribed = new Set(this.#subscription.topics);
+    for (const topic of this.#unreadable) if (!subscribed.has(topic)) this.#errors.ended(topicPlaceOf(topic));
+    this.#unreadable = faults.filter(({ fault }) => fault !== null).map(({ topic }) => topic);
     for (const { topic, fault } of faults) {
       if (fault === null) this.#errors.ended(topicPlaceOf(topic));
       else
@@ -260,7 +291,7 @@ export class GroupLoop {
           new SendonceError(fault, { code: 'TOPIC_UNREADABLE', retriable: true }),
         );
     }
-    return faults.some(({ fault }) => fault !== null);
+    return this.#unreadable.length > 0;
   }
 
   #handleGroupError(error: unknown): void {

@@ -1,3 +1,4 @@
+import { isRegExp } from 'node:util/types';
 import {
   arrayOf,
   callback,
@@ -51,8 +52,11 @@ export interface ConsumerOptions<
    * from its committed offsets.
    */
   readonly groupId: string;
-  /** Topic names, as a list or a comma-separated string. */
-  readonly topics: string | readonly string[];
+  /**
+   * Topic names, as a list or a comma-separated string, and patterns. A pattern also matches topics that are created later, within
+   * `metadataMaxAgeMs`. It never matches internal topics, or the dead-letter topic of `onFailure`.
+   */
+  readonly topics: string | RegExp | readonly (string | RegExp)[];
   /**
    * Decodes and validates each value, and sets its type for the handler: a Standard Schema, which gets the value parsed as JSON, or a
    * function of the bytes. An invalid value is dead-lettered without retries; during an outage of a schema registry the message waits.
@@ -71,7 +75,8 @@ export interface ConsumerOptions<
   /**
    * How many messages per partition `handle` may process concurrently. Messages with the same key
    * stay in order; those without a key are unordered. With 1, the whole partition stays in order
-   * (rule H2).
+   * (rule H2). If a message is unfinished when its partition is revoked, fewer than 32 × `concurrency`
+   * later ones that had finished are redelivered with it.
    * @defaultValue `1`
    */
   readonly concurrency?: number | undefined;
@@ -130,12 +135,18 @@ export interface ConsumerOptions<
    *   which `health()` reports.
    * - `'classic'`: supported by every broker and client.
    * - `'auto'`: `'consumer'` if the broker supports it and the group has no classic members;
-   *   otherwise `'classic'`.
+   *   otherwise `'classic'`. With several topics or a pattern, an empty group starts as
+   *   `'classic'`, which balances them better.
    *
    * @defaultValue `'auto'`, or `'classic'` if `sessionTimeoutMs` or `groupInstanceId` is set, since
    * KIP-848 changes their meaning
    */
   readonly groupProtocol?: 'auto' | 'classic' | 'consumer' | undefined;
+  /**
+   * The broker's assignor under KIP-848 (`group.remote.assignor`). `'range'` balances each topic; `'uniform'` balances only the totals.
+   * @defaultValue `'range'` with a retry topic or several topics, unless more than one has a single partition; otherwise the broker's default
+   */
+  readonly serverAssignor?: string | undefined;
   /**
    * Enables static membership (`group.instance.id`). Use a stable name that is unique in the group,
    * such as a StatefulSet pod's. A consumer that restarts within `sessionTimeoutMs` gets its
@@ -205,7 +216,7 @@ export interface ConsumerOptions<
   readonly rack?: string | undefined;
   /**
    * The metadata refresh interval (`metadata.max.age.ms`), and so how soon the group leader notices
-   * new partitions.
+   * new partitions, and a pattern matches new topics.
    * @defaultValue `60_000`
    */
   readonly metadataMaxAgeMs?: number | undefined;
@@ -238,10 +249,14 @@ export interface ConsumerOptions<
 export type InTransaction<Transaction> = [Transaction] extends [never] ? unknown : { readonly tx: Transaction };
 
 /** Options with every default filled in. */
-export interface ResolvedOptions extends Omit<GivenOptions, 'hooks'> {
+export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> {
   readonly hooks: HookCaller;
   /** Set by a middleware whose handler calls are not all attempts of all their messages. */
   readonly previewAttempt?: AttemptPreview;
+  /** The topics that are subscribed to by name. */
+  readonly topics: readonly string[];
+  readonly patterns: readonly RegExp[];
+  readonly deadLetterTopic: string | undefined;
   /** The failure policy's retry topics, which `topics` includes. */
   readonly delays: readonly DelayTopic[];
 }
@@ -257,10 +272,12 @@ interface GivenOptions
     | 'logger'
     | 'rack'
     | 'requestTimeoutMs'
+    | 'serverAssignor'
     | 'topics'
     | 'transactions'
   > {
-  readonly topics: readonly string[];
+  readonly topics: readonly (string | RegExp)[];
+  readonly serverAssignor: string | undefined;
   readonly decode: DecodeFunction<unknown> | undefined;
   readonly dedup: MessageDeduplicator<object, object> | undefined;
   /** Exactly one of the two is set. */
@@ -286,6 +303,9 @@ const startPosition: FieldReader<StartPosition> = (given = 'earliest', field) =>
   if (time instanceof Date && !Number.isNaN(time.getTime())) return time;
   return fail(field, '"earliest", "latest" or a Date (as a string, ISO 8601 with a time zone)', given);
 };
+
+const topicOrPattern: FieldReader<string | RegExp> = (given, field) =>
+  isRegExp(given) ? new RegExp(given) : text(given, field);
 
 function handler<T extends (...args: never[]) => unknown>(signature: string): FieldReader<T> {
   return (given, field) => {
@@ -313,7 +333,9 @@ const readers: FieldReaders<GivenOptions> = {
     ]);
   },
   groupId: text,
-  topics: (given, field) => [...new Set(listOf('topic names', text, { min: 1 })(given, field))],
+  topics: (given, field) => [
+    ...new Set(listOf('topic names or patterns', topicOrPattern, { min: 1 })(isRegExp(given) ? [given] : given, field)),
+  ],
   decode: optional(decodeFunction),
   handle: optional(handler('(message, context) => …')),
   handleBatch: optional(handler('(messages, context) => …')),
@@ -332,6 +354,7 @@ const readers: FieldReaders<GivenOptions> = {
   isolation: oneOf(['read_committed', 'read_uncommitted'], 'read_committed'),
   groupInstanceId: optional(text),
   groupProtocol: oneOf(['auto', 'classic', 'consumer'], 'auto'),
+  serverAssignor: optional(text),
   sessionTimeoutMs: timer(45_000, 1),
   heartbeatIntervalMs: timer(3_000, 1),
   drainTimeoutMs: timer(30_000, 0),
@@ -421,7 +444,9 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
     hooks,
     groupProtocol,
     delays,
-    topics: [...resolved.topics, ...delays.map(({ topic }) => topic)],
+    topics: [...resolved.topics.filter((each) => typeof each === 'string'), ...delays.map(({ topic }) => topic)],
+    patterns: resolved.topics.filter(isRegExp),
+    deadLetterTopic: resolved.onFailure.deadLetterTopic,
   };
 }
 

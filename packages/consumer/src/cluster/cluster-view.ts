@@ -26,7 +26,7 @@ interface KnownTopic {
 /** Cached metadata of the consumer's topics. Its requests never auto-create a topic. */
 export class ClusterView {
   readonly #transport: ProtocolTransport;
-  readonly #topics: ReadonlySet<string>;
+  #topics: ReadonlySet<string>;
   readonly #onUpdate: () => void;
   /** The first topic ID seen for each subscribed topic. */
   readonly #firstIds = new Map<string, string>();
@@ -57,6 +57,12 @@ export class ClusterView {
         this.#refreshing = null;
       });
     return this.#refreshing;
+  }
+
+  /** Replaces the subscribed topics. Those in `created` count as created after the consumer started. */
+  subscribe(topics: readonly string[], created: readonly string[]): void {
+    this.#topics = new Set(topics);
+    for (const topic of created) this.#firstCounts.set(topic, 0);
   }
 
   /** Includes these topics in every refresh: a group's leader also watches those that only other members read. */

@@ -1,23 +1,42 @@
-import { describeGroups } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { consumerGroupDescribe, describeGroups } from '@sendonce/kafka-protocol';
+import { ProtocolError, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';
-import { GroupError, type GroupMember, type GroupProtocol, type MemberState } from './group-member.ts';
+import {
+  GroupError,
+  type GroupMember,
+  type GroupProtocol,
+  type MemberState,
+  type SubscribedTopics,
+} from './group-member.ts';
+
+interface DescribedGroup {
+  readonly errorCode: number;
+  readonly members: readonly unknown[];
+}
 
 /**
  * Uses KIP-848 where the broker supports it, and otherwise the classic protocol (rule H5). A group
  * with classic members is joined as classic, since the first KIP-848 member would convert the whole
  * group. It never switches back from classic.
+ *
+ * With several topics it starts an empty group as classic: none of the broker's assignors balances both each topic and the totals.
  */
 export class ChoosingMember implements GroupMember {
   readonly #coordinator: Coordinator;
+  readonly #subscription: SubscribedTopics;
   readonly #classic: GroupMember;
   #chosen: GroupMember;
   #hasLeft = false;
 
-  constructor(coordinator: Coordinator, members: Readonly<Record<GroupProtocol, GroupMember>>) {
+  constructor(
+    coordinator: Coordinator,
+    subscription: SubscribedTopics,
+    members: Readonly<Record<GroupProtocol, GroupMember>>,
+  ) {
     this.#coordinator = coordinator;
+    this.#subscription = subscription;
     this.#classic = members.classic;
     this.#chosen = members.consumer;
   }
@@ -54,13 +73,17 @@ export class ChoosingMember implements GroupMember {
     return this.#chosen.confirms;
   }
 
+  get mustRejoin(): boolean {
+    return this.#chosen.mustRejoin;
+  }
+
   get assignedCounts(): ReadonlyMap<string, number> {
     return this.#chosen.assignedCounts;
   }
 
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
     const isOpen = this.groupProtocol === 'consumer' && this.generation < 0;
-    if (isOpen && (await this.#hasClassicMembers())) this.#chosen = this.#classic;
+    if (isOpen && (await this.#prefersClassic())) this.#chosen = this.#classic;
     if (this.#hasLeft) return [];
     try {
       return await this.#chosen.join(owned, loseAll);
@@ -82,9 +105,9 @@ export class ChoosingMember implements GroupMember {
     }
   }
 
-  leave(): Promise<void> {
+  leave(timeoutMs: number): Promise<void> {
     this.#hasLeft = true;
-    return this.#chosen.leave();
+    return this.#chosen.leave(timeoutMs);
   }
 
   #needsClassic(error: unknown): boolean {
@@ -92,18 +115,29 @@ export class ChoosingMember implements GroupMember {
     return isUnsupported && this.groupProtocol === 'consumer';
   }
 
+  async #prefersClassic(): Promise<boolean> {
+    const { body } = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });
+    if (this.#hasMembers(body.groups[0], 'DescribeGroups')) return true;
+    const { mainTopics, hasPatterns } = this.#subscription;
+    if (mainTopics.length < 2 && !hasPatterns) return false;
+    try {
+      const { body } = await this.#coordinator.request(consumerGroupDescribe, { groupIds: [this.groupId] });
+      return !this.#hasMembers(body.groups[0], 'ConsumerGroupDescribe');
+    } catch (error) {
+      if (error instanceof ProtocolError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION) return true;
+      throw error;
+    }
+  }
+
   /**
-   * DescribeGroups reports only classic groups. If it is denied, the join is denied too and reports
-   * why.
+   * Each request describes only groups of its own protocol. If it is denied, the join is denied too and reports why.
    * @throws {GroupError} while the coordinator is unavailable.
    */
-  async #hasClassicMembers(): Promise<boolean> {
-    const { body } = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });
-    const [group] = body.groups;
+  #hasMembers(group: DescribedGroup | undefined, request: string): boolean {
     if (group === undefined) return false;
     const action = groupActionFor(group.errorCode);
     if (action === 'move') this.#coordinator.forget();
-    if (action === 'move' || action === 'again') throw new GroupError(group.errorCode, 'DescribeGroups');
+    if (action === 'move' || action === 'again') throw new GroupError(group.errorCode, request);
     return group.members.length > 0;
   }
 }

@@ -1,9 +1,16 @@
 import { heartbeat, joinGroup, leaveGroup, protocolErrorCodes, syncGroup } from '@sendonce/kafka-protocol';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import { assignPartitions, checkGroupSize, isCooperative, protocolNames } from './assignment.ts';
+import { assignPartitions, checkGroupSize, isCooperative, keepOwners, protocolNames } from './assignment.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';
-import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
+import {
+  areSameTopics,
+  GroupError,
+  type GroupMember,
+  type MemberOptions,
+  type MemberState,
+  nextState,
+} from './group-member.ts';
 import {
   type Assignment,
   decodeAssignment,
@@ -26,8 +33,12 @@ interface JoinedMember {
 
 /** Whether an inherited assignment is known to be final, and computed for this subscription. */
 function isComputedFor(topics: readonly string[], { basis }: Assignment): boolean {
-  const before = new Set(basis?.topics);
-  return before.size === topics.length && topics.every((topic) => before.has(topic));
+  return basis !== null && areSameTopics(basis.topics, topics);
+}
+
+function includesAll(partitions: readonly TopicPartition[], wanted: readonly TopicPartition[]): boolean {
+  const names = new Set(partitions.map(nameOf));
+  return wanted.every((partition) => names.has(nameOf(partition)));
 }
 
 /**
@@ -55,6 +66,10 @@ export class ClassicMember implements GroupMember {
   #strayJoins = 0;
   /** Until SyncGroup succeeds, a coordinator that restarts may forget the new member ID and fence it. That is excused once, too. */
   #mayReclaim = true;
+  /** As the leader, it has left all partitions with their owners, and owes the group another rebalance. */
+  #hasDeferred = false;
+  /** The topics of its last JoinGroup. */
+  #subscribed: readonly string[] = [];
 
   constructor(
     coordinator: Coordinator,
@@ -97,16 +112,20 @@ export class ClassicMember implements GroupMember {
     return this.#assignedCounts;
   }
 
+  get mustRejoin(): boolean {
+    return this.#hasDeferred || !areSameTopics(this.#subscribed, this.#options.subscription.topics);
+  }
+
   /** See {@link GroupMember.join}. */
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
     this.#become('joining');
     const joined = await this.#join(owned);
-    if (owned.length > 0 && !isCooperative(joined.protocolName))
-      loseAll('another client joined, and the group switched to an eager rebalance protocol.');
     this.#become('syncing');
+    const turnsEager = !isCooperative(joined.protocolName) && (this.#protocol === null || this.keepsPartitions);
+    this.#hasDeferred = false;
     this.#protocol = joined.protocolName;
     const isLeader = joined.leader === joined.memberId;
-    const assignments = isLeader ? await this.#assign(joined.protocolName ?? '', joined.members) : [];
+    const assignments = isLeader ? await this.#assign(joined.protocolName ?? '', joined.members, turnsEager) : [];
     if (!isLeader) this.#assignedCounts = new Map();
     const { groupId } = this.#options;
     const { body } = await this.#coordinator.request(
@@ -124,8 +143,10 @@ export class ClassicMember implements GroupMember {
     );
     this.#check(body.errorCode, 'SyncGroup');
     this.#become('stable');
-    const { topics } = this.#options;
+    const topics = this.#subscribed;
     const assignment = decodeAssignment(body.assignment);
+    if (turnsEager && !includesAll(assignment.partitions, owned))
+      loseAll('another client joined, and the group switched to an eager rebalance protocol.');
     const isOutdated = this.#mayInherit && !isComputedFor(topics, assignment);
     this.#mayInherit = false;
     // The next JoinGroup has a new generation in its metadata, and changed metadata starts a rebalance.
@@ -150,17 +171,17 @@ export class ClassicMember implements GroupMember {
     this.#check(body.errorCode, 'Heartbeat');
     this.#strayJoins = 0;
     this.#mayReclaim = true;
-    return false;
+    return this.mustRejoin;
   }
 
-  async leave(): Promise<void> {
+  async leave(timeoutMs: number): Promise<void> {
     const { memberId } = this;
     this.lose();
     if (memberId === '' || this.groupInstanceId !== null) return;
     const { groupId } = this.#options;
     this.#memberId = '';
-    await this.#coordinator.follow(() =>
-      this.#coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }),
+    await this.#coordinator.deliver(timeoutMs, (options) =>
+      this.#coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }, options),
     );
   }
 
@@ -173,8 +194,9 @@ export class ClassicMember implements GroupMember {
   }
 
   async #join(owned: readonly TopicPartition[]) {
-    const { groupId, topics, sessionTimeoutMs, rebalanceTimeoutMs } = this.#options;
-    const metadata = encodeSubscription({ topics, owned, generation: this.#generation });
+    const { groupId, subscription, sessionTimeoutMs, rebalanceTimeoutMs } = this.#options;
+    this.#subscribed = subscription.topics;
+    const metadata = encodeSubscription({ topics: this.#subscribed, owned, generation: this.#generation });
     const request = {
       groupId,
       groupInstanceId: this.groupInstanceId,
@@ -211,16 +233,21 @@ export class ClassicMember implements GroupMember {
   async #assign(
     protocol: string,
     members: readonly JoinedMember[],
+    turnsEager: boolean,
   ): Promise<{ memberId: string; assignment: Buffer }[]> {
     checkGroupSize(members.length, 0);
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
     this.#assignedCounts = await this.#countPartitions([...new Set(subscribers.flatMap(({ topics }) => topics))]);
-    const assigned = assignPartitions(protocol, subscribers, this.#assignedCounts);
+    // Cooperative members joined without revoking, and the coordinator accepts no commit before this assignment is out. They keep their
+    // partitions for one more generation, in which they finish and commit.
+    this.#hasDeferred = turnsEager && subscribers.some(({ owned }) => owned.length > 0);
+    const assigned = this.#hasDeferred
+      ? keepOwners(subscribers, this.#assignedCounts)
+      : assignPartitions(protocol, subscribers, this.#assignedCounts);
     return subscribers.map(({ memberId, topics, owned }, index) => {
       const partitions = assigned.get(memberId)!;
-      const kept = new Set(partitions.map(nameOf));
       // What it revokes is assigned only when it rejoins. If it stops before that, its successor has to.
-      const isFinal = owned.every((partition) => kept.has(nameOf(partition)));
+      const isFinal = !this.#hasDeferred && includesAll(partitions, owned);
       const partitionCounts = memberId === this.#memberId ? this.#assignedCounts : new Map<string, number>();
       const basis = members[index]!.groupInstanceId !== null && isFinal ? { topics, partitionCounts } : null;
       return { memberId, assignment: encodeAssignment(partitions, basis) };

@@ -4,7 +4,14 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';
-import { GroupError, type GroupMember, type MemberOptions, type MemberState, nextState } from './group-member.ts';
+import {
+  areSameTopics,
+  GroupError,
+  type GroupMember,
+  type MemberOptions,
+  type MemberState,
+  nextState,
+} from './group-member.ts';
 
 const idBytes = 16;
 /** The special member epochs for joining and leaving. */
@@ -40,6 +47,8 @@ export class ConsumerMember implements GroupMember {
    * it leaves or its session expires.
    */
   #isEpochRefused = false;
+  /** Whether it has asked for the `range` assignor of its own accord, or the broker has none. */
+  #range: 'unasked' | 'asked' | 'unsupported' = 'unasked';
 
   constructor(coordinator: Coordinator, options: MemberOptions, cluster: ClusterView, runtime: Runtime) {
     this.#coordinator = coordinator;
@@ -66,23 +75,35 @@ export class ConsumerMember implements GroupMember {
     return this.#epoch;
   }
 
+  get mustRejoin(): boolean {
+    return !areSameTopics(this.#subscribed, this.#allowedTopics);
+  }
+
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
     this.#state = nextState(this.#state, 'joining');
     if (this.#isEpochRefused) {
-      await this.#sendLeave();
+      await this.#sendLeave(this.#options.sessionTimeoutMs);
       this.#isEpochRefused = false;
-      // It was closed meanwhile.
-      if (this.#state === 'outside') return [];
     }
-    const { rebalanceTimeoutMs } = this.#options;
+    const serverAssignor = this.#options.serverAssignor ?? (await this.#chooseAssignor());
+    // It was closed meanwhile.
+    if (this.#state === 'outside') return [];
     this.#subscribed = this.#allowedTopics;
     this.#mayHaveMissed = false;
-    await this.#send({
-      memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
-      rebalanceTimeoutMs,
-      subscribedTopicNames: this.#subscribed,
-      topicPartitions: this.#byIds(owned),
-    });
+    try {
+      await this.#send({
+        memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
+        rebalanceTimeoutMs: this.#options.rebalanceTimeoutMs,
+        subscribedTopicNames: this.#subscribed,
+        serverAssignor,
+        topicPartitions: this.#byIds(owned),
+      });
+    } catch (error) {
+      const isUnsupported = error instanceof GroupError && error.errorCode === protocolErrorCodes.UNSUPPORTED_ASSIGNOR;
+      if (!isUnsupported || this.#range !== 'asked') throw error;
+      this.#range = 'unsupported';
+      return this.join(owned);
+    }
     const named = await this.#named(this.#target);
     this.#state = nextState(this.#state, 'stable');
     return named;
@@ -92,14 +113,14 @@ export class ConsumerMember implements GroupMember {
     // The coordinator accepts the previous epoch only if the request lists the owned partitions.
     const topicPartitions = this.#mayHaveMissed ? this.#byIds(owned) : null;
     const isChanged = await this.#send({ memberEpoch: this.#epoch, topicPartitions });
-    return isChanged || this.#mayHaveMissed || this.#allowedTopics.some((topic) => !this.#subscribed.includes(topic));
+    return isChanged || this.#mayHaveMissed || this.mustRejoin;
   }
 
-  async leave(): Promise<void> {
+  async leave(timeoutMs: number): Promise<void> {
     // The coordinator may have admitted it, with partitions, although no response has arrived.
     const mayBeMember = this.#state !== 'outside' || this.#isEpochRefused;
     this.#lose();
-    if (mayBeMember) await this.#sendLeave();
+    if (mayBeMember) await this.#sendLeave(timeoutMs);
   }
 
   /**
@@ -107,16 +128,32 @@ export class ConsumerMember implements GroupMember {
    * reported.
    */
   get #allowedTopics(): readonly string[] {
-    const { topics } = this.#options;
+    const { topics } = this.#options.subscription;
     const allowed = topics.filter((topic) => !this.#cluster.isForbidden(topic));
     return allowed.length > 0 ? allowed : topics;
   }
 
-  async #sendLeave(): Promise<void> {
+  /**
+   * The broker's default, `uniform`, balances totals only: one member may get a topic and another its idle retry topic. `range` balances each
+   * topic, but gives all topics with a single partition to the same member. `null` leaves the choice as it is.
+   */
+  async #chooseAssignor(): Promise<string | null> {
+    if (this.#range === 'unsupported') return null;
+    const { topics, mainTopics } = this.#options.subscription;
+    const isUnknown = (counts: ReadonlyMap<string, number>) => mainTopics.some((topic) => !counts.has(topic));
+    if (mainTopics.length > 1 && isUnknown(this.#cluster.partitionCounts)) await this.#cluster.refresh();
+    const counts = this.#cluster.partitionCounts;
+    if (topics.length < 2 || mainTopics.filter((topic) => counts.get(topic) === 1).length > 1)
+      return this.#range === 'asked' ? 'uniform' : null;
+    this.#range = 'asked';
+    return 'range';
+  }
+
+  async #sendLeave(timeoutMs: number): Promise<void> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
     const memberEpoch = instanceId === null ? leaving : leavingTemporarily;
-    await this.#coordinator.follow(() =>
-      this.#coordinator.request(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch }),
+    await this.#coordinator.deliver(timeoutMs, (options) =>
+      this.#coordinator.request(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch }, options),
     );
   }
 
@@ -176,7 +213,8 @@ export class ConsumerMember implements GroupMember {
         });
       return { topic, partitions };
     });
-    return sanitizedPartitions(named.filter(({ topic }) => this.#options.topics.includes(topic)));
+    const subscribed = new Set(this.#options.subscription.topics);
+    return sanitizedPartitions(named.filter(({ topic }) => subscribed.has(topic)));
   }
 }
 

@@ -9,7 +9,9 @@ import {
   SendonceError,
   TransportError,
 } from '@sendonce/producer-core/transport';
+import { Alarm } from '../time/alarm.ts';
 import { groupActionFor, groupErrorText } from './group-errors.ts';
+import { GroupError } from './group-member.ts';
 
 /** Longer than a broker waits for the replicas of a commit. */
 const requestTimeoutMs = 7_000;
@@ -17,6 +19,11 @@ const requestTimeoutMs = 7_000;
 const findTimeoutMs = 3_000;
 /** If a response is this late, the consumer checks whether the coordinator has moved. */
 const lateAfterMs = 2_000;
+const finalAttempts = 5;
+/** How long an attempt of a final request may go without a response before the next starts. */
+const finalPatienceMs = 500;
+/** Added to the backoff with each of its failures. */
+const finalBackoffMs = 100;
 
 /** The group coordinator: looked up on demand, and again when it does not respond or has moved. */
 export class Coordinator {
@@ -52,14 +59,42 @@ export class Coordinator {
   }
 
   /**
-   * For a final request, which nothing later would repeat: retries once if the coordinator is
-   * unavailable or has moved.
+   * For a final request, which nothing later would repeat. An attempt without a response may only be slow, so the next one runs beside it, on a
+   * connection of its own.
+   * @throws if none is confirmed within `timeoutMs`.
    */
-  async follow(send: () => Promise<{ readonly body: { readonly errorCode: number } }>): Promise<void> {
-    const response = await send().catch(() => null);
-    if (response !== null && groupActionFor(response.body.errorCode) !== 'move') return;
-    this.forget();
-    await send();
+  async deliver(
+    timeoutMs: number,
+    send: (options: Partial<ProtocolRequestOptions>) => Promise<{ readonly body: { readonly errorCode: number } }>,
+  ): Promise<void> {
+    const alarm = new Alarm(this.#runtime);
+    const endMs = this.#runtime.monotonicMs() + timeoutMs;
+    const leftMs = (): number => endMs - this.#runtime.monotonicMs();
+    let isDelivered = false;
+    let pending = 0;
+    let failure: unknown = null;
+    const attempt = async (nth: number): Promise<void> => {
+      pending++;
+      try {
+        const { errorCode } = (await send(nth === 0 ? {} : { connection: `final-${nth}` })).body;
+        const action = groupActionFor(errorCode);
+        if (action === 'move' || action === 'again') failure = new GroupError(errorCode, 'Leaving the group');
+        else isDelivered = true;
+      } catch (error) {
+        failure = error;
+      }
+      pending--;
+      alarm.ring();
+    };
+    for (let nth = 0; nth < finalAttempts && !isDelivered && leftMs() > 0; nth++) {
+      if (nth > 0) this.forget();
+      void attempt(nth);
+      await alarm.wait(Math.min(finalPatienceMs, leftMs() / 3));
+      if (!isDelivered && pending === 0) await alarm.wait(Math.min(nth * finalBackoffMs, leftMs() / 3));
+    }
+    while (!isDelivered && pending > 0 && leftMs() > 0) await alarm.wait(leftMs());
+    if (isDelivered) return;
+    throw failure ?? new SendonceError('The group coordinator did not respond.', { code: 'GROUP', retriable: true });
   }
 
   forget(): void {

@@ -74,6 +74,7 @@ const advice: ReadonlyMap<number, string> = new Map([
     UNSUPPORTED_VERSION,
     "The consumer group protocol (KIP-848) needs Kafka 4.0 or later: remove groupProtocol: 'consumer'.",
   ],
+  [protocolErrorCodes.UNSUPPORTED_ASSIGNOR, 'Set serverAssignor to one of the broker’s group.consumer.assignors.'],
   [protocolErrorCodes.INVALID_GROUP_ID, 'Use another groupId.'],
   [
     protocolErrorCodes.INVALID_SESSION_TIMEOUT,

@@ -26,10 +26,24 @@ export function nextState(state: MemberState, next: MemberState): MemberState {
 /** Who assigns partitions: the group leader (`'classic'`) or the broker (`'consumer'`, KIP-848). */
 export type GroupProtocol = 'classic' | 'consumer';
 
+/** With patterns, the topics change over time. */
+export interface SubscribedTopics {
+  readonly topics: readonly string[];
+  /** Without the retry topics. */
+  readonly mainTopics: readonly string[];
+  readonly hasPatterns: boolean;
+}
+
+export function areSameTopics(one: readonly string[], other: readonly string[]): boolean {
+  const names = new Set(one);
+  return names.size === other.length && other.every((topic) => names.has(topic));
+}
+
 export interface MemberOptions {
   readonly groupId: string;
   readonly groupInstanceId: string | null;
-  readonly topics: readonly string[];
+  readonly subscription: SubscribedTopics;
+  readonly serverAssignor: string | undefined;
   readonly sessionTimeoutMs: number;
   readonly rebalanceTimeoutMs: number;
 }
@@ -47,18 +61,23 @@ export interface GroupMember {
   readonly keepsPartitions: boolean;
   /** Whether each assignment change must be acknowledged by another `join`. */
   readonly confirms: boolean;
+  /** Whether it has a reason of its own for another `join`, such as a changed subscription. */
+  readonly mustRejoin: boolean;
   /** The partition counts behind the current assignment; empty unless this member is the leader. */
   readonly assignedCounts: ReadonlyMap<string, number>;
   /**
-   * Joins or rejoins, and resolves with the member's full assignment. Calls `loseAll` if the group
-   * has switched to an eager protocol, as when another client joins.
+   * Joins or rejoins, and resolves with the member's full assignment. Calls `loseAll` if its partitions
+   * were reassigned before it could revoke them, as when another client leads a group that turns eager.
    * @throws {GroupError} if the join fails.
    */
   join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]>;
   /** Resolves with whether the member must rejoin. */
   heartbeat(owned: readonly TopicPartition[]): Promise<boolean>;
-  /** A static member's partitions stay reserved for its successor until the session times out. */
-  leave(): Promise<void>;
+  /**
+   * A static member's partitions stay reserved for its successor until the session times out.
+   * @throws if the coordinator has not confirmed it within `timeoutMs`.
+   */
+  leave(timeoutMs: number): Promise<void>;
 }
 
 /** An error code from the group coordinator, with the action that it calls for. */

@@ -1,11 +1,11 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { GroupMetadata } from '../model/handler.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { groupPlace, placeOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
-import { within } from '../time/within.ts';
+import { CloseDeadlines } from '../time/close-deadlines.ts';
 import type { Committer } from './committer.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Partition } from './partition.ts';
@@ -18,6 +18,8 @@ const commitAgainMs = 100;
 export class AssignedPartitions {
   /** By name. */
   readonly partitions: Map<string, Partition>;
+  /** They also cut short a revocation that is in progress. */
+  readonly closeDeadlines: CloseDeadlines;
   readonly #runtime: Runtime;
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
@@ -28,6 +30,10 @@ export class AssignedPartitions {
   readonly #onChange: () => void;
   /** Running workers by partition name, including those of lost partitions. */
   readonly #working = new Map<string, Promise<void>>();
+  /** Already reported: a rebalance and `close` may wait for the same partition. */
+  readonly #undrained = new WeakSet<Partition>();
+  /** Whether partitions start paused. */
+  #isPaused = false;
 
   constructor(
     partitions: Map<string, Partition>,
@@ -40,6 +46,7 @@ export class AssignedPartitions {
     onChange: () => void,
   ) {
     this.partitions = partitions;
+    this.closeDeadlines = new CloseDeadlines(runtime);
     this.#runtime = runtime;
     this.#observer = observer;
     this.#errors = errors;
@@ -53,10 +60,30 @@ export class AssignedPartitions {
     return [...this.partitions.values()];
   }
 
+  /** @throws {SendonceError} if it is not assigned, or is being revoked. */
+  require(which: TopicPartition): Partition {
+    const partition = this.partitions.get(nameOf(which));
+    if (partition?.isWorkedOn) return partition;
+    throw new SendonceError(
+      `Partition ${nameOf(which)} is not assigned to this consumer. Check consumer.assignment first.`,
+      { code: 'NOT_ASSIGNED' },
+    );
+  }
+
+  /** Without a list it also applies to partitions that are assigned later. */
+  setPaused(isPaused: boolean, which?: readonly TopicPartition[]): void {
+    if (which === undefined) this.#isPaused = isPaused;
+    for (const partition of which?.map((each) => this.require(each)) ?? this.list) {
+      if (isPaused) partition.pause();
+      else partition.resume();
+    }
+  }
+
   /** `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
     for (const each of taken) {
       const partition = new Partition(each, group, this.#runtime, this.#budget, this.#onChange);
+      if (this.#isPaused) partition.pause();
       this.partitions.set(partition.name, partition);
       // A handler from before the partition was lost may still be running, and a second must not
       // overlap it.
@@ -77,12 +104,16 @@ export class AssignedPartitions {
   async release(names: readonly TopicPartition[], timeoutMs: number): Promise<void> {
     const released = names.map((each) => this.partitions.get(nameOf(each))).filter((each) => each !== undefined);
     if (released.length === 0) return;
-    const endMs = this.#runtime.monotonicMs() + timeoutMs;
+    const { drain, commit } = this.closeDeadlines;
+    const startMs = this.#runtime.monotonicMs();
+    const isAwaited = Math.min(timeoutMs, drain.leftMs) > 0;
     for (const partition of released) partition.end();
-    await within(timeoutMs, Promise.all(released.map(({ name }) => this.#working.get(name))), this.#runtime);
+    const isDrained = await drain.wait(Promise.all(released.map(({ name }) => this.#working.get(name))), timeoutMs);
+    const waitedMs = this.#runtime.monotonicMs() - startMs;
+    if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
-    const leftMs = Math.max(lastCommitMs, endMs - this.#runtime.monotonicMs());
-    await within(leftMs, this.#commitAll(released, this.#runtime.monotonicMs() + leftMs), this.#runtime);
+    const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
+    await commit.wait(this.#commitAll(released, this.#runtime.monotonicMs() + leftMs), leftMs);
     // Some may have been lost meanwhile, or revoked by a concurrent call.
     const left = released.filter((partition) => this.partitions.get(partition.name) === partition);
     if (left.length === 0) return;
@@ -90,12 +121,23 @@ export class AssignedPartitions {
     this.#observer.event({ type: 'partitions-revoked', partitions: left.map(plain) });
   }
 
+  #reportUndrained(released: readonly Partition[], waitedMs: number): void {
+    const busy = released.filter((each) => this.#working.has(each.name) && !this.#undrained.has(each));
+    if (busy.length === 0) return;
+    for (const partition of busy) this.#undrained.add(partition);
+    this.#errors.happened(
+      groupPlace,
+      `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. Make handlers observe context.signal, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
+      'SENDONCE_DRAIN_TIMEOUT',
+    );
+  }
+
   async #commitAll(partitions: readonly Partition[], endMs: number): Promise<void> {
     const alarm = new Alarm(this.#runtime);
     for (;;) {
       const action = await this.#committer.commit(partitions);
       if (action === 'fine' || action === 'lost' || action === 'refused') return;
-      if (this.#runtime.monotonicMs() >= endMs) return;
+      if (Math.min(endMs - this.#runtime.monotonicMs(), this.closeDeadlines.commit.leftMs) <= 0) return;
       await alarm.wait(commitAgainMs);
     }
   }

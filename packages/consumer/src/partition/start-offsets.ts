@@ -23,7 +23,7 @@ const requestTimeoutMs = 30_000;
 /** ListOffsets uses -1 for the log end and -2 for its start. */
 function timestampOf(position: StartPosition): bigint {
   if (position === 'latest') return -1n;
-  return position === 'earliest' ? -2n : BigInt(position.getTime());
+  return position === 'earliest' ? -2n : BigInt(Math.max(0, position.getTime()));
 }
 
 /**

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { ConsumerMessage } from '../index.ts';
-import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const payments = (partition: number) => ({ topic: 'payments', partition });
 
@@ -213,5 +213,65 @@ test('a seek fails if its partition is revoked during the offset lookup', async 
     await group.until(() => consumer.assignment.length === 1);
     const refused = (await settled).filter(({ status }) => status === 'rejected');
     expect(refused).toMatchObject([{ reason: { code: 'NOT_ASSIGNED' } }]);
+  });
+});
+
+test.each(groupProtocols)(
+  'pause() lasts until resume(), also for partitions assigned later (%s)',
+  async (groupProtocol) => {
+    const group = new SimulatedGroup(4);
+    const handled: number[] = [];
+    await group.play(async () => {
+      const other = await group.consume({ groupProtocol, handle: () => {} });
+      const consumer = await group.consume({ groupProtocol, handle: ({ partition }) => handled.push(partition) });
+      consumer.pause();
+      await group.until(() => consumer.assignment.length === 2);
+      await other.close();
+      await Promise.all([0, 1, 2, 3].map((partition) => group.send(['x'], partition)));
+      await group.pause(10_000);
+      // It loses its partitions, and gets them back.
+      group.runtime.stall(60_000);
+      await group.pause(10_000);
+      expect([consumer.assignment.length, handled]).toEqual([4, []]);
+      consumer.resume([payments(2)]);
+      await group.pause(2_000);
+      expect(handled).toEqual([2]);
+      consumer.resume();
+      group.runtime.stall(60_000);
+      await group.pause(10_000);
+      await group.send(['x'], 3);
+      await group.until(() => handled.length >= 5 && group.committed(3) === 2);
+    });
+  },
+);
+
+test.each([5n, new Date(6_000)])('a seek to %s wins over an earlier one whose lookup is slower', async (to) => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    for (const each of numbers(9)) await group.send([each], 0, { timestamp: 1_000 * (1 + Number(each)) });
+    const consumer = await group.consume({ handle: () => {} });
+    consumer.pause();
+    await consumer.ready();
+    group.cluster.faults.delay({ api: 'listOffsets' }, { replyMs: 1_000 });
+    // No record is that recent, so it takes a second lookup.
+    await Promise.all([new Date(99_000), to].map((each) => consumer.seek({ ...payments(0), to: each })));
+    await group.pause(5_000);
+    expect(group.committed()).toBe(5);
+  });
+});
+
+test('a seek to anything but an offset, a place or a time is refused, and moves nothing', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(numbers(3));
+    const consumer = await group.consume({ handle: () => {} });
+    await group.until(() => group.committed() === 3);
+    for (const to of [-1n, 2n ** 53n, 1, '1', 'end', null, undefined, new Date(Number.NaN)])
+      await expect(consumer.seek({ ...payments(0), to: to as never })).rejects.toMatchObject({ name: 'ConfigError' });
+    expect(consumer.health().partitions).toMatchObject([{ offset: '3' }]);
+    consumer.pause();
+    // On the wire, -1 means the log end.
+    await consumer.seek({ ...payments(0), to: new Date(-1) });
+    expect(consumer.health().partitions).toMatchObject([{ offset: '0' }]);
   });
 });

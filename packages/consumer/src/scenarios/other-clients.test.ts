@@ -1,8 +1,10 @@
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { Kafka, logLevel } from 'kafkajs';
-import { expect, test } from 'vitest';
+import kafkajs, { Kafka, logLevel } from 'kafkajs';
+import { expect, test, vi } from 'vitest';
 import { type Consumer, createConsumer } from '../index.ts';
+
+const patience = { timeout: 30_000, interval: 20 };
 
 /** Over real sockets and on real time: everything else is tested faster. */
 async function start() {
@@ -100,3 +102,50 @@ test('H5: members of kafkajs and ours share a group while one replaces the other
   expect(handled.filter((each) => each.startsWith('ours') && each.endsWith('second'))).toHaveLength(2);
   expect(committed()).toEqual([3, 3, 3, 3]);
 }, 60_000);
+
+test.each(['RoundRobinAssigner', 'roundrobin'])(
+  'H5: when a member that offers only %s joins a cooperative group, nothing is handled twice',
+  async (name) => {
+    await using running = await start();
+    const { kafka, handled, note, send, until, transport } = running;
+    const startOurs = () =>
+      createConsumer({
+        transport: transport(),
+        groupId: 'ledger',
+        groupProtocol: 'classic',
+        topics: ['payments'],
+        heartbeatIntervalMs: 50,
+        // Only a revocation commits.
+        commitIntervalMs: 600_000,
+        handle: ({ partition, value }) => note('ours', partition, value),
+      });
+    const ours = [await startOurs(), await startOurs()];
+    await vi.waitFor(() => expect(ours.map(({ assignment }) => assignment.length)).toEqual([2, 2]), patience);
+    await send('first');
+    await until(() => handled.length === 4);
+    const theirs = kafka.consumer({
+      groupId: 'ledger',
+      maxWaitTimeInMs: 20,
+      heartbeatInterval: 50,
+      partitionAssigners: [
+        (context) => {
+          const assigner = kafkajs.PartitionAssigners.roundRobin(context);
+          return { ...assigner, name, protocol: (given) => ({ ...assigner.protocol(given), name }) };
+        },
+      ],
+    });
+    const share = Promise.withResolvers<void>();
+    theirs.on(theirs.events.GROUP_JOIN, ({ payload }) => {
+      if (payload.memberAssignment.payments?.length) share.resolve();
+    });
+    await theirs.subscribe({ topic: 'payments', fromBeginning: true });
+    await theirs.run({ eachMessage: async ({ partition, message }) => note('theirs', partition, message.value) });
+    await share.promise;
+    await Promise.all(ours.map((each) => each.close()));
+    await send('second');
+    await until(() => handled.filter((each) => each.endsWith('second')).length === 4);
+    await theirs.disconnect();
+    expect([handled.length, ours.flatMap((each) => each.health().incidents)]).toEqual([8, []]);
+  },
+  60_000,
+);

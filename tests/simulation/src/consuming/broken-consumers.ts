@@ -90,8 +90,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: assignedPartitions,
-        find: 'await within(timeoutMs, Promise.all(',
-        replace: 'void within(timeoutMs, Promise.all(',
+        find: 'await drain.wait(Promise.all(',
+        replace: 'void drain.wait(Promise.all(',
       },
     ],
   },
@@ -116,8 +116,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: assignment,
-        find: 'return !isCooperative(protocol) || owner === undefined || owner === subscriber;',
-        replace: 'return true;',
+        find: 'isCooperative(protocol) ? cooperative :',
+        replace: 'isCooperative(protocol) ? balance :',
       },
     ],
   },

@@ -1,0 +1,30 @@
+import { metadata } from '@sendonce/kafka-protocol';
+import {
+  type ProtocolTransport,
+  protocolErrorCodes,
+  protocolErrorName,
+  SendonceError,
+} from '@sendonce/producer-core/transport';
+
+const timeoutMs = 10_000;
+
+/**
+ * The names of the topics that match any pattern, sorted. Internal topics never match, nor do those that the user may not describe.
+ * Patterns are matched here with either group protocol: a broker's regular expressions have another syntax, and allow no exceptions.
+ */
+export async function matchingTopics(transport: ProtocolTransport, patterns: readonly RegExp[]): Promise<string[]> {
+  if (patterns.length === 0) return [];
+  const { body } = await transport.request(
+    null,
+    metadata,
+    { topics: null },
+    { timeoutMs, connection: 'topics', versions: { min: 1, max: metadata.versions.max } },
+  );
+  if (body.errorCode !== protocolErrorCodes.NONE) {
+    const what = `Cannot list the cluster's topics: the broker returned ${protocolErrorName(body.errorCode)}.`;
+    throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });
+  }
+  // Unlike test(), search() ignores the position that the flags g and y keep.
+  const isMatch = (name: string): boolean => !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
+  return body.topics.flatMap(({ name, isInternal }) => (name && !isInternal && isMatch(name) ? [name] : [])).sort();
+}

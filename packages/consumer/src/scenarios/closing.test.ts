@@ -1,0 +1,134 @@
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { describe, expect, test } from 'vitest';
+import type { CloseOptions, Consumer } from '../index.ts';
+import { changedTransport } from '../testkit/changed-transport.testkit.ts';
+import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const handle = (): void => {};
+const never = (): Promise<never> => new Promise(() => {});
+
+/** In virtual time. */
+async function durationOfClose(group: SimulatedGroup, consumer: Consumer, options?: CloseOptions): Promise<number> {
+  const startMs = group.runtime.monotonicMs();
+  await consumer.close(options);
+  expect(consumer.health().state).toBe('closed');
+  return Math.round(group.runtime.monotonicMs() - startMs);
+}
+
+describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
+  const api = groupProtocol === 'classic' ? 'leaveGroup' : 'consumerGroupHeartbeat';
+
+  test('H5: close cuts short a revocation that is in progress, and reports the handlers once', async () => {
+    const group = new SimulatedGroup(2);
+    await group.play(async () => {
+      await Promise.all([group.send(['x']), group.send(['x'], 1)]);
+      const first = await group.consume({ groupProtocol, handle: never });
+      await group.pause(5_000);
+      await group.consume({ groupProtocol, handle });
+      await group.until(() => first.assignment.length === 1);
+      expect(await durationOfClose(group, first, { timeoutMs: 1_000 })).toBeLessThanOrEqual(1_000);
+      await group.pause(60_000);
+    });
+    expect(
+      group.warnings
+        .join()
+        .match(/payments-\d/g)
+        ?.toSorted(),
+    ).toEqual(['payments-0', 'payments-1']);
+    expect(group.warnings[0]).toContain('Stopped waiting for running handlers');
+  });
+
+  test.each([
+    [{ timeoutMs: 300 }, 300],
+    [{ timeoutMs: 5_000 }, 5_000],
+    [{ timeoutMs: 0 }, 2_000],
+    [{ timeoutMs: Number.NaN }, 30_000],
+    [{}, 30_000],
+  ])('H5: close(%o) ends within %i ms, although handlers, brokers and the transport hang', async (options, limitMs) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await group.send(numbers(2));
+      const transport = group.cluster.transport();
+      const consumer = await group.consume({
+        groupProtocol,
+        transport: changedTransport(transport, { close: () => transport.close().then(never) }),
+        commitIntervalMs: 60_000,
+        handle: ({ offset }) => (offset === 0n ? group.pause(100) : never()),
+      });
+      await group.pause(5_000);
+      for (const brokerId of [1, 2, 3]) group.cluster.broker(brokerId).pause();
+      expect(await durationOfClose(group, consumer, options)).toBeLessThanOrEqual(limitMs);
+    });
+    expect(group.warnings).toContainEqual(expect.stringContaining('Cannot leave the group'));
+  });
+
+  test('H5: a handler that uses up the timeout leaves time to commit and to leave', async () => {
+    const group = new SimulatedGroup(1, { latencyMs: 10 });
+    await group.play(async () => {
+      await group.send(numbers(2));
+      const first = await group.consume({
+        groupProtocol,
+        commitIntervalMs: 60_000,
+        handle: ({ offset }) => (offset === 0n ? group.pause(100) : never()),
+      });
+      await group.pause(5_000);
+      await first.close({ timeoutMs: 1_000 });
+      expect(group.committed()).toBe(1);
+      const second = await group.consume({ groupProtocol, handle });
+      await group.pause(5_000);
+      expect(second.assignment).toHaveLength(1);
+    });
+  });
+
+  test.each(['lost', 'lost twice', 'reset', 'refused while the coordinator loads'])(
+    'H5: a request to leave that is %s is repeated, so the successor does not wait for the session to expire',
+    async (fate) => {
+      const group = new SimulatedGroup(1);
+      await group.play(async () => {
+        const first = await group.consume({ groupProtocol, handle });
+        await group.pause(5_000);
+        const { faults } = group.cluster;
+        if (fate.startsWith('lost')) faults.loseRequest({ api, times: fate === 'lost' ? 1 : 2 });
+        else if (fate === 'reset') faults.resetConnection({ api, times: 3 }, 'before');
+        else faults.answerWith(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, { api, times: 2 });
+        await first.close();
+        const second = await group.consume({ groupProtocol, handle });
+        await group.pause(5_000);
+        expect([second.assignment.length, group.warnings]).toEqual([1, []]);
+      });
+    },
+  );
+});
+
+test('H5: a second close with a shorter timeout shortens the first', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    await group.send(['x']);
+    const consumer = await group.consume({ handle: never });
+    await group.pause(5_000);
+    void consumer.close({ timeoutMs: Number.POSITIVE_INFINITY });
+    await group.pause(100_000);
+    expect(consumer.health().state).toBe('closing');
+    expect(await durationOfClose(group, consumer, { timeoutMs: 1_000 })).toBeLessThanOrEqual(1_000);
+  });
+});
+
+test('H2: with concurrency, fewer than 32 messages per slot are repeated when one is unfinished at close', async () => {
+  const group = new SimulatedGroup(1);
+  const handled: bigint[] = [];
+  await group.play(async () => {
+    await group.send(numbers(500));
+    for (const failing of [7n, -1n]) {
+      const consumer = await group.consume({
+        concurrency: 3,
+        handle: ({ offset }) => {
+          if (offset === failing) throw new Error('busy');
+          handled.push(offset);
+        },
+      });
+      await group.pause(5_000);
+      await consumer.close();
+    }
+  });
+  expect([new Set(handled).size, handled.length - 500]).toEqual([500, 3 * 32 - 1]);
+});

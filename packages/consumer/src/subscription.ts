@@ -1,0 +1,102 @@
+import type { ClusterView } from './cluster/cluster-view.ts';
+import { matchingTopics } from './cluster/matching-topics.ts';
+import type { Coordinator } from './group/coordinator.ts';
+import type { SubscribedTopics } from './group/group-member.ts';
+import type { Observer } from './observe/observer.ts';
+import type { ResolvedOptions } from './options.ts';
+import { committedOffsets } from './partition/start-offsets.ts';
+
+/** The topics that the consumer reads: those that it names, its retry topics, and those that currently match its patterns. */
+export class Subscription implements SubscribedTopics {
+  readonly #options: ResolvedOptions;
+  readonly #cluster: ClusterView;
+  readonly #coordinator: Coordinator;
+  readonly #observer: Observer;
+  /** Dead-letter topics, which no pattern matches. */
+  readonly #excluded = new Set<string>();
+  #matched: ReadonlySet<string> = new Set();
+  /** The matches to which the option `from` applies. Others are new to the group. `null` until the first update. */
+  #initial: ReadonlySet<string> | null = null;
+  #updating: Promise<void> | null = null;
+
+  constructor(options: ResolvedOptions, cluster: ClusterView, coordinator: Coordinator, observer: Observer) {
+    this.#options = options;
+    this.#cluster = cluster;
+    this.#coordinator = coordinator;
+    this.#observer = observer;
+    const { deadLetterTopic } = options;
+    if (deadLetterTopic !== undefined) this.#excluded.add(deadLetterTopic);
+  }
+
+  get topics(): readonly string[] {
+    return [...this.#options.topics, ...this.#matched];
+  }
+
+  get mainTopics(): readonly string[] {
+    return this.topics.filter((topic) => !this.#options.delays.some((delay) => delay.topic === topic));
+  }
+
+  get hasPatterns(): boolean {
+    return this.#options.patterns.length > 0;
+  }
+
+  /** Whether the patterns have been matched at least once. */
+  get isKnown(): boolean {
+    return !this.hasPatterns || this.#initial !== null;
+  }
+
+  /** Whether only a pattern subscribes to the topic. */
+  isMatched(topic: string): boolean {
+    return !this.#options.topics.includes(topic);
+  }
+
+  /** Matches the patterns against the cluster's topics. Concurrent callers share one request. */
+  async update(): Promise<void> {
+    if (!this.hasPatterns) return;
+    this.#updating ??= this.#update().finally(() => {
+      this.#updating = null;
+    });
+    await this.#updating;
+  }
+
+  /** Unsubscribes from a matched topic that turned out to hold this group's dead letters. */
+  exclude(topic: string): void {
+    if (this.#excluded.has(topic)) return;
+    this.#excluded.add(topic);
+    this.#match([...this.#matched]);
+    this.#observer.warn(
+      `Topic "${topic}" matches a pattern, but holds dead letters of this group, so it is not read. Set the deadLetterTopic property of onFailure, or narrow the pattern. To read it all the same, name it in topics.`,
+      'SENDONCE_DEAD_LETTERS_MATCHED',
+    );
+  }
+
+  async #update(): Promise<void> {
+    const { transport, patterns } = this.#options;
+    const found = await matchingTopics(transport, patterns);
+    const wasEmpty = this.isKnown && this.#matched.size === 0;
+    this.#initial ??= new Set(await this.#initialOf(found));
+    this.#match(found);
+    if (wasEmpty || this.mainTopics.length > 0) return;
+    const what = `No topic matches ${patterns.join(' or ')} yet. Check the pattern, and this user's Describe ACLs.`;
+    this.#observer.warn(what, 'SENDONCE_NO_MATCHING_TOPIC');
+  }
+
+  /**
+   * If the group has committed before this consumer joins, a match without commits was created since it started, perhaps while no member was
+   * running. Later that could not be told, since the members of a new group commit one topic after another.
+   */
+  async #initialOf(found: readonly string[]): Promise<readonly string[]> {
+    const { from, groupId } = this.#options;
+    if (from === 'earliest') return found;
+    const commits = await committedOffsets(this.#coordinator, groupId, 'all');
+    const committed = new Set(Array.from(commits.values(), ({ topic }) => topic));
+    return committed.size === 0 ? found : found.filter((topic) => committed.has(topic));
+  }
+
+  #match(found: readonly string[]): void {
+    const matched = found.filter((topic) => this.isMatched(topic) && !this.#excluded.has(topic));
+    this.#matched = new Set(matched);
+    const created = matched.filter((topic) => !this.#initial?.has(topic));
+    this.#cluster.subscribe(this.topics, created);
+  }
+}
