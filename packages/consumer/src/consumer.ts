@@ -165,8 +165,13 @@ export class Consumer implements AsyncDisposable {
       this.#errors,
       partitions,
     );
-    const work = createWork(withoutOwnDeadLetters(layered, subscription), observer, this.#errors, this.#unhandled, this.#committer, () =>
-      this.#fetcher.wake(),
+    const work = createWork(
+      withoutOwnDeadLetters(layered, subscription),
+      observer,
+      this.#errors,
+      this.#unhandled,
+      this.#committer,
+      () => this.#fetcher.wake(),
     );
     this.#assigned = new AssignedPartitions(
       partitions,
@@ -342,7 +347,7 @@ export class Consumer implements AsyncDisposable {
     this.#unhandled.close();
     const leaving = this.#member.leave(Math.min(leaveMaxMs, end.leftMs)).catch((error: unknown) => {
       const what = `Cannot leave the group, so this member's partitions wait until its session expires: ${textOf(error)}`;
-      this.#observer.warn(what, 'SENDONCE_LEAVE_FAILED');
+      this.#observer.warn(what, 'SENDONCE_LEAVE_FAILED', { err: error });
     });
     await end.wait(leaving);
     await end.wait(Promise.allSettled([this.#transport.close(), this.#running]));

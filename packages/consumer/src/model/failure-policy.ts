@@ -70,7 +70,7 @@ export interface FailurePolicy {
    * handles each message when it is due.
    */
   readonly delays?: readonly DelayTopic[] | undefined;
-  /** The dead-letter topic that it writes to. The consumer warns at its start if that does not exist. */
+  /** The dead-letter topic that it writes to. The consumer warns at its start if that does not exist, and no pattern matches it. */
   readonly deadLetterTopic?: string | undefined;
 }
 

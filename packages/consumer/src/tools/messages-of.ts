@@ -1,13 +1,14 @@
 import { platformRuntime } from '@sendonce/producer-core/transport';
 import { createConsumer } from '../consumer.ts';
 import type { FailurePolicy } from '../model/failure-policy.ts';
+import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
-import type { ConsumerOptions } from '../options.ts';
+import { type ConsumerOptions, resolveOptions } from '../options.ts';
 import { Alarm } from '../time/alarm.ts';
-import { hasReached } from './reading-to-end.ts';
+import { ReadingToEnd } from './reading-to-end.ts';
 
 export interface MessagesOfOptions<Value = Buffer | null>
   extends Omit<
@@ -15,7 +16,8 @@ export interface MessagesOfOptions<Value = Buffer | null>
     'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'dedup' | 'transactions' | 'onFailure'
   > {
   /**
-   * Ends after the last message that existed when the loop began, instead of waiting for more.
+   * Ends after the last message that existed when the loop began, instead of waiting for more. Later messages are
+   * left for the next run.
    * @defaultValue `false`
    */
   readonly untilEnd?: boolean | undefined;
@@ -27,6 +29,11 @@ interface Offered<Value> {
   readonly handled: () => void;
 }
 
+interface Invalid {
+  readonly message: ConsumerMessage;
+  readonly error: UnprocessableError;
+}
+
 const checkEveryMs = 100;
 
 /**
@@ -34,6 +41,7 @@ const checkEveryMs = 100;
  * counts as handled when the loop requests the next one. Leaving the loop closes the consumer, and
  * the current message is redelivered.
  * @throws {UnprocessableError} with `decode`, at an invalid value, which is not committed.
+ * @throws {SendonceError} with `untilEnd`, if for 30 s none of the topics exists or their end offsets cannot be found.
  */
 export function messagesOf<Value = Buffer | null>(
   options: MessagesOfOptions<Value>,
@@ -45,36 +53,51 @@ export async function* messagesOf<Value>({
   ...options
 }: MessagesOfOptions<Value>): AsyncGenerator<ConsumerMessage<Value>, void, undefined> {
   const alarm = new Alarm(options.runtime ?? platformRuntime);
-  const offered: (Offered<Value> | UnprocessableError)[] = [];
+  const offered: (Offered<Value> | Invalid)[] = [];
   const onInvalidValue: FailurePolicy = ({ message, error }) => {
     const what = `Cannot decode offset ${message.offset} of ${nameOf(message)}: ${messageOf(error)}`;
-    offered.push(new UnprocessableError(what, { code: String(fieldOf(error, 'code')), cause: error }));
+    offered.push({
+      message,
+      error: new UnprocessableError(what, { code: String(fieldOf(error, 'code')), cause: error }),
+    });
     alarm.ring();
     return { outcome: 'retry' };
   };
-  const consumer = await createConsumer({
-    ...options,
-    onFailure: options.decode === undefined ? undefined : onInvalidValue,
-    handle: (message) =>
-      new Promise<void>((resolve) => {
-        offered.push({ message, handled: resolve });
-        alarm.ring();
-      }),
-  });
+  const handle = (message: ConsumerMessage<Value>, { signal }: MessageContext) =>
+    new Promise<void>((resolve, reject) => {
+      // A message that the loop has not reached must not delay a rebalance, or be delivered after it.
+      const withdraw = (): void => {
+        if (!offered.includes(offer)) return;
+        offered.splice(offered.indexOf(offer), 1);
+        reject(signal.reason);
+      };
+      const handled = (): void => {
+        signal.removeEventListener('abort', withdraw);
+        resolve();
+      };
+      const offer = { message, handled };
+      signal.addEventListener('abort', withdraw, { once: true });
+      offered.push(offer);
+      alarm.ring();
+    });
+  const given = { ...options, onFailure: options.decode === undefined ? undefined : onInvalidValue, handle };
+  const consumer = await createConsumer(given);
   try {
-    const ends = new Map<string, number>();
-    if (untilEnd) {
-      await consumer.ready();
-      for (const partition of await consumer.lag()) ends.set(nameOf(partition), Number(partition.end));
-    }
+    const reading = untilEnd ? await ReadingToEnd.start(consumer, resolveOptions(given)) : null;
     for (;;) {
       const next = offered.shift();
-      if (next instanceof UnprocessableError) throw next;
-      if (next !== undefined) {
-        yield next.message;
-        next.handled();
-      } else if (untilEnd && hasReached(ends, consumer.health())) return;
-      else await alarm.wait(untilEnd ? checkEveryMs : undefined);
+      if (next === undefined) {
+        if (await reading?.isOver()) return;
+        if (offered.length === 0) await alarm.wait(untilEnd ? checkEveryMs : undefined);
+        continue;
+      }
+      const isWanted = !(await reading?.stopsAt(next.message));
+      if ('error' in next) {
+        if (isWanted) throw next.error;
+        continue;
+      }
+      if (isWanted) yield next.message;
+      next.handled();
     }
   } finally {
     await consumer.close({ timeoutMs: 0 });

@@ -1,5 +1,107 @@
+import { SendonceError } from '@sendonce/producer-core/transport';
+import { ClusterView } from '../cluster/cluster-view.ts';
+import { matchingTopics } from '../cluster/matching-topics.ts';
+import type { Consumer } from '../consumer.ts';
 import type { ConsumerHealth } from '../health.ts';
-import { nameOf } from '../model/topic-partition.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { offsetsAt } from '../partition/start-offsets.ts';
+import { Alarm } from '../time/alarm.ts';
+import { backoffMs } from '../time/backoff.ts';
+
+type Source = Pick<ResolvedOptions, 'transport' | 'topics' | 'patterns' | 'isolation' | 'runtime'>;
+
+/** Outlasts a leader election, and the creation of a topic. */
+const lookUpForMs = 30_000;
+const longestBackoffMs = 2_000;
+/** How long a consumer may deliver nothing before the reason is looked for. */
+const idleMs = 5_000;
+
+/**
+ * The end offset of every partition, by name.
+ * @throws {SendonceError} `TOPIC_UNKNOWN` if none of the named topics can be read, or `OFFSETS_UNKNOWN`.
+ */
+async function endOffsets({ transport, topics, patterns, isolation }: Source): Promise<Map<string, number>> {
+  const all = [...new Set([...topics, ...(await matchingTopics(transport, patterns))])];
+  const cluster = new ClusterView(transport, all);
+  const partitions = [...(await cluster.countPartitions(all))].flatMap(([topic, count]) =>
+    Array.from({ length: count }, (_, partition) => ({ topic, partition })),
+  );
+  const fault = partitions.length === 0 && topics.length > 0 ? cluster.faultOf(topics[0]!) : null;
+  if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN' });
+  const ends = await offsetsAt(transport, cluster, partitions, 'latest', isolation);
+  const unresolved = partitions.find((partition) => !ends.has(nameOf(partition)));
+  if (unresolved === undefined) return ends;
+  throw new SendonceError(`Cannot find the end offset of ${nameOf(unresolved)}: its leader returned none. Try again.`, {
+    code: 'OFFSETS_UNKNOWN',
+    retriable: true,
+  });
+}
+
+/** Stops a consumer at the offsets where its topics ended when it started. */
+export class ReadingToEnd {
+  readonly #consumer: Consumer;
+  readonly #source: Source;
+  readonly #ends: Map<string, number>;
+  #activeAtMs: number;
+
+  /** @throws the last error, if the end offsets stay unknown. */
+  static async start(consumer: Consumer, source: Source): Promise<ReadingToEnd> {
+    const { runtime } = source;
+    const endMs = runtime.monotonicMs() + lookUpForMs;
+    for (let failures = 1; ; failures++) {
+      try {
+        return new ReadingToEnd(consumer, source, await endOffsets(source));
+      } catch (error) {
+        if (runtime.monotonicMs() >= endMs) throw error;
+        await new Alarm(runtime).wait(backoffMs(failures, longestBackoffMs, runtime));
+      }
+    }
+  }
+
+  private constructor(consumer: Consumer, source: Source, ends: Map<string, number>) {
+    this.#consumer = consumer;
+    this.#source = source;
+    this.#ends = ends;
+    this.#activeAtMs = source.runtime.monotonicMs();
+  }
+
+  /** Whether the message is beyond the end. If so, its partition stops before it, whatever its handler goes on to do. */
+  async stopsAt({ topic, partition, offset }: TopicPartition & { readonly offset: bigint }): Promise<boolean> {
+    this.#activeAtMs = this.#source.runtime.monotonicMs();
+    if (offset < this.#endOf({ topic, partition })) return false;
+    if (this.#consumer.assignment.some((each) => each.topic === topic && each.partition === partition)) {
+      this.#consumer.pause([{ topic, partition }]);
+      await this.#consumer.seek({ topic, partition, to: offset });
+    }
+    return true;
+  }
+
+  async isOver(): Promise<boolean> {
+    const health = this.#consumer.health();
+    if (hasReached(this.#ends, health)) return true;
+    if (health.state !== 'ready') return false;
+    if (this.#ends.size === 0) return true;
+    const nowMs = this.#source.runtime.monotonicMs();
+    if (nowMs - this.#activeAtMs < idleMs) return false;
+    this.#activeAtMs = nowMs;
+    try {
+      // Other members have its partitions, or the topics were deleted.
+      if (health.partitions.length === 0)
+        return (await this.#consumer.committed()).every((each) => (each.committed ?? 0) >= this.#endOf(each));
+      // A log that was truncated or recreated may never reach its former end.
+      for (const [name, end] of await endOffsets(this.#source))
+        this.#ends.set(name, Math.min(end, this.#ends.get(name) ?? 0));
+    } catch {
+      // The consumer reports what is wrong with the cluster, and the check is repeated.
+    }
+    return false;
+  }
+
+  #endOf(partition: TopicPartition): number {
+    return this.#ends.get(nameOf(partition)) ?? 0;
+  }
+}
 
 /**
  * Whether a consumer has reached these end offsets. False while it has no partitions: a rebalance
