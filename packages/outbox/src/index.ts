@@ -1,1 +1,10 @@
-export {};
+/** A transactional outbox for Postgres and Kafka. */
+
+export type { BlockedTopic, RelayHealth, RelayState } from './model/health.ts';
+export type { OutboxHooks, RelayInfo } from './model/hooks.ts';
+export type { FailedRow, OutboxStats, RowSelector } from './model/rows.ts';
+export type { OutboxOptions, RelayOptions } from './options.ts';
+export { createOutbox, type Outbox, outboxSchemaSql } from './outbox.ts';
+export type { OutboxClient } from './postgres/clients.ts';
+export type { OutboxPGlite, OutboxPool } from './postgres/database.ts';
+export type { OutboxRelay, RelayCloseOptions } from './relay/relay.ts';

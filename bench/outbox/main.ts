@@ -1,0 +1,130 @@
+/**
+ * The outbox relay beside pg-transactional-outbox with kafkajs and a bare loop, in turns on one Postgres and one Kafka:
+ *
+ *   npm run bench:outbox [-- --backlog 40000 --keys 10000 --rounds 3 --commits 100 --only rate|latency --no-peer]
+ */
+import { setTimeout as sleep } from 'node:timers/promises';
+import { parseArgs } from 'node:util';
+import { startKafka } from '@sendonce/test-services';
+import { startPostgres } from '@sendonce/test-services/databases';
+import pg from 'pg';
+import { bareLoop, type Subject, sendonce, transactionalOutbox } from './subjects.ts';
+
+const { values } = parseArgs({
+  allowNegative: true,
+  options: {
+    backlog: { type: 'string', default: '40000' },
+    keys: { type: 'string', default: '10000' },
+    rounds: { type: 'string', default: '3' },
+    commits: { type: 'string', default: '100' },
+    only: { type: 'string' },
+    peer: { type: 'boolean', default: true },
+  },
+});
+const [backlog, keys, rounds, commits] = (['backlog', 'keys', 'rounds', 'commits'] as const).map((name) => {
+  const count = Number(values[name]);
+  if (Number.isSafeInteger(count) && count > 0) return count;
+  throw new RangeError(`--${name} must be a positive integer, not ${values[name]}.`);
+}) as [number, number, number, number];
+/** The peer's polling scans its whole backlog for every batch, so it gets a small one, which favours it. */
+const peerBacklog = Math.min(backlog, 2_000);
+
+await using postgres = await startPostgres({
+  settings: {
+    fsync: 'on',
+    wal_level: 'logical',
+    shared_buffers: '512MB',
+    max_wal_size: '8GB',
+    checkpoint_timeout: '30min',
+  },
+});
+await using kafka = await startKafka({ jvmArgs: ['-Xms1g', '-Xmx1g'] });
+const topic = `outbox-${Date.now()}`;
+await kafka.createTopic({ topic, partitions: 6 });
+const pool = new pg.Pool({ connectionString: postgres.url });
+const services = { url: postgres.url, pool, brokers: kafka.bootstrap, topic, keys };
+const ours = sendonce(services);
+const bare = bareLoop(services);
+const peers = values.peer
+  ? [transactionalOutbox(services, 'polling'), transactionalOutbox(services, 'replication')]
+  : [];
+
+const quantile = (samples: readonly number[], share: number): number =>
+  samples.toSorted((a, b) => a - b)[Math.floor(samples.length * share)]!;
+
+/** Records per second, from the relay's start to the last acknowledgement. */
+async function drain(subject: Subject, rows: number): Promise<number> {
+  await subject.prepare(rows);
+  const done = Promise.withResolvers<number>();
+  let left = rows;
+  const stop = await subject.start((records) => {
+    left -= records;
+    if (left <= 0) done.resolve(performance.now());
+  });
+  const startMs = performance.now();
+  const endMs = await done.promise;
+  await stop();
+  return (rows / (endMs - startMs)) * 1_000;
+}
+
+/** Milliseconds from sending COMMIT to Kafka's acknowledgement, for one record at a time after a pause of varying length. */
+async function latencies(subject: Subject): Promise<number[]> {
+  await subject.prepare(0);
+  let acknowledged = Promise.withResolvers<number>();
+  const stop = await subject.start(() => acknowledged.resolve(performance.now()));
+  const client = await pool.connect();
+  const samples: number[] = [];
+  for (let commit = -10; commit < commits; commit++) {
+    await sleep(20 + Math.random() * 30);
+    acknowledged = Promise.withResolvers();
+    await client.query('BEGIN');
+    await subject.add(client, String(commit));
+    const startMs = performance.now();
+    await client.query('COMMIT');
+    const endMs = await acknowledged.promise;
+    if (commit >= 0) samples.push(endMs - startMs);
+  }
+  client.release();
+  await stop();
+  return samples;
+}
+
+const goals: Record<string, { measured: number; goal: string }> = {};
+const goal = (name: string, measured: number, target: string): void => {
+  goals[name] = { measured: Number(measured.toFixed(2)), goal: target };
+};
+
+if (values.only !== 'latency') {
+  const cases = [
+    [ours, backlog],
+    [bare, backlog],
+    [ours, backlog * 10],
+    ...peers.map((each) => [each, peerBacklog] as const),
+  ] as const;
+  for (const [subject, rows] of cases) if (rows <= backlog) await drain(subject, rows);
+  const samples = cases.map((): number[] => []);
+  for (let round = 0; round < rounds; round++) {
+    for (const [index, [subject, rows]] of cases.entries()) samples[index]!.push(await drain(subject, rows));
+  }
+  const rates = samples.map((each) => Math.round(quantile(each, 0.5)));
+  console.log(`Draining a backlog with ${keys} keys, median of ${rounds}`);
+  console.table(cases.map(([{ name }, rows], index) => ({ relay: name, backlog: rows, 'records/s': rates[index] })));
+  const [rate, bareRate, longRate, ...peerRates] = rates as [number, number, number, ...number[]];
+  if (peers.length > 0) goal("rate / the peer's best", rate / Math.max(...peerRates), 'at least 5');
+  goal('rate / the bare loop', rate / bareRate, 'at least 0.7');
+  goal('rate at ten times the backlog / rate', longRate / rate, 'about 1');
+}
+
+if (values.only !== 'rate') {
+  const rows = [];
+  for (const subject of [ours, bare, ...peers]) {
+    const samples = await latencies(subject);
+    const [p50, p99] = [0.5, 0.99].map((share) => Number(quantile(samples, share).toFixed(1)));
+    rows.push({ relay: subject.name, 'p50 ms': p50, 'p99 ms': p99 });
+    if (subject === ours) goal('median commit-to-Kafka / 20 ms', p50! / 20, 'under 1');
+  }
+  console.log('From COMMIT to the acknowledgement, when idle');
+  console.table(rows);
+}
+console.table(goals);
+await pool.end();

@@ -1,0 +1,199 @@
+import { randomUUID } from 'node:crypto';
+import { setTimeout as sleep } from 'node:timers/promises';
+import { createOutbox } from '@sendonce/outbox';
+import { createProducer, type Producer } from '@sendonce/producer-core';
+import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { Kafka, logLevel, Partitioners } from 'kafkajs';
+import type pg from 'pg';
+import * as peer from 'pg-transactional-outbox';
+
+export interface Services {
+  readonly url: string;
+  readonly pool: pg.Pool;
+  readonly brokers: readonly string[];
+  readonly topic: string;
+  readonly keys: number;
+}
+
+/** One way to move rows to Kafka. Every one waits for all in-sync replicas, and sends the same key, value and idempotency key. */
+export interface Subject {
+  readonly name: string;
+  /** Replaces its table by one with a backlog of `rows`. */
+  prepare(rows: number): Promise<void>;
+  add(client: pg.PoolClient, key: string): Promise<unknown>;
+  /** Resolves to the function that stops it. */
+  start(onAcknowledged: (records: number) => void): Promise<() => Promise<void>>;
+}
+
+const value = JSON.stringify({ amountMinor: 2_000, currency: 'EUR', note: 'x'.repeat(150) });
+const quiet = { info(): void {}, warn: console.error };
+
+function sendonceProducer({ brokers }: Services, onAcknowledged: (records: number) => void): Promise<Producer> {
+  return createProducer({
+    transport: createKafkaTransport({ brokers }),
+    logger: quiet,
+    hooks: { onBatchSettled: ({ recordCount }, { fate }) => void (fate === 'stored' && onAcknowledged(recordCount)) },
+  });
+}
+
+export function sendonce(services: Services): Subject {
+  const { pool, topic, keys } = services;
+  const outbox = createOutbox({ pool, table: 'sendonce.outbox' });
+  return {
+    name: '@sendonce/outbox',
+    async prepare(rows) {
+      await pool.query('DROP SCHEMA IF EXISTS sendonce CASCADE; CREATE SCHEMA sendonce');
+      await outbox.ensureSchema();
+      await pool.query(
+        `INSERT INTO sendonce.outbox (topic, key, value) SELECT $1, (n % ${keys})::text::bytea, $2 FROM generate_series(1, ${rows}) n`,
+        [topic, Buffer.from(value)],
+      );
+      await pool.query('VACUUM ANALYZE sendonce.outbox');
+    },
+    add: (client, key) => outbox.add(client, { topic, key, value }),
+    async start(onAcknowledged) {
+      const producer = await sendonceProducer(services, onAcknowledged);
+      const relay = outbox.startRelay({ producer, logger: quiet });
+      return () => relay.close().then(() => producer.close());
+    },
+  };
+}
+
+/** The upper bound: our producer without a lease, per-key order or handling of failures. */
+export function bareLoop(services: Services): Subject {
+  const { pool, topic, keys } = services;
+  return {
+    name: 'bare select-and-delete loop',
+    async prepare(rows) {
+      await pool.query(`DROP TABLE IF EXISTS bare;
+        CREATE TABLE bare (id bigserial PRIMARY KEY, event uuid DEFAULT gen_random_uuid(), key text, value text)`);
+      await pool.query(`INSERT INTO bare (key, value) SELECT n % ${keys}, $1 FROM generate_series(1, ${rows}) n`, [
+        value,
+      ]);
+      await pool.query('VACUUM ANALYZE bare');
+    },
+    add: (client, key) => client.query('INSERT INTO bare (key, value) VALUES ($1, $2)', [key, value]),
+    async start(onAcknowledged) {
+      const producer = await sendonceProducer(services, onAcknowledged);
+      let isStopped = false;
+      const run = async (): Promise<void> => {
+        while (!isStopped) {
+          const { rows } = await pool.query('SELECT id, event, key, value FROM bare ORDER BY id LIMIT 2000');
+          if (rows.length === 0) {
+            await sleep(15);
+            continue;
+          }
+          await producer.sendBatch(
+            rows.map((row) => ({ topic, key: row.key, value: row.value, headers: { 'idempotency-key': row.event } })),
+          );
+          await pool.query('DELETE FROM bare WHERE id = ANY ($1)', [rows.map(({ id }) => id)]);
+        }
+      };
+      const running = run();
+      return async () => {
+        isStopped = true;
+        await running;
+        await producer.close();
+      };
+    },
+  };
+}
+
+/** The peer holds a connection for each message in flight. By default it takes 5 messages every 500 ms, or one at a time from the log. */
+const peerConcurrency = 50;
+
+/** Both of its listeners, each keeping order per key (a "segment"). Its protections against poisonous messages are off, as it advises. */
+export function transactionalOutbox(
+  { url, pool, brokers, topic, keys }: Services,
+  mode: 'polling' | 'replication',
+): Subject {
+  const setup = {
+    outboxOrInbox: 'outbox',
+    database: 'postgres',
+    schema: 'peer',
+    table: 'outbox',
+    listenerRole: 'postgres',
+  } as const;
+  const polling = { ...setup, nextMessagesName: 'next_messages' };
+  const logger = peer.getDisabledLogger();
+  const config = {
+    outboxOrInbox: 'outbox',
+    dbListenerConfig: { connectionString: url },
+    dbHandlerConfig: { connectionString: url, max: peerConcurrency },
+    settings: {
+      dbSchema: 'peer',
+      dbTable: 'outbox',
+      enableMaxAttemptsProtection: false,
+      enablePoisonousMessageProtection: false,
+      nextMessagesFunctionName: 'next_messages',
+      nextMessagesBatchSize: peerConcurrency,
+      nextMessagesPollingIntervalInMs: 15,
+      dbPublication: 'peer',
+      dbReplicationSlot: '',
+    },
+  } as const;
+  const store = peer.initializeMessageStorage(config, logger);
+  let slot = '';
+  return {
+    name: `pg-transactional-outbox, ${mode}`,
+    async prepare(rows) {
+      await pool.query(peer.DatabaseSetup.dropAndCreateTable(setup));
+      if (mode === 'polling') {
+        await pool.query(
+          peer.DatabaseSetup.createPollingFunction(polling) + peer.DatabaseSetup.setupPollingIndexes(polling),
+        );
+      } else {
+        slot = `peer_${randomUUID().slice(0, 8)}`;
+        await pool.query(
+          peer.DatabaseSetup.setupReplicationCore({ ...setup, publication: 'peer', replicationSlot: slot }),
+        );
+        await pool.query('SELECT pg_drop_replication_slot(slot_name) FROM pg_replication_slots WHERE NOT active');
+        await pool.query("SELECT pg_create_logical_replication_slot($1, 'pgoutput')", [slot]);
+      }
+      await pool.query(
+        `INSERT INTO peer.outbox (id, aggregate_type, aggregate_id, message_type, segment, payload)
+        SELECT gen_random_uuid(), 'payment', n % ${keys}, 'made', n % ${keys}, $1 FROM generate_series(1, ${rows}) n`,
+        [value],
+      );
+      await pool.query('VACUUM ANALYZE peer.outbox');
+    },
+    add: (client, key) =>
+      store(
+        {
+          id: randomUUID(),
+          aggregateType: 'payment',
+          aggregateId: key,
+          messageType: 'made',
+          segment: key,
+          payload: JSON.parse(value),
+        },
+        client,
+      ),
+    async start(onAcknowledged) {
+      const kafka = new Kafka({ brokers: [...brokers], logLevel: logLevel.NOTHING });
+      const producer = kafka.producer({ createPartitioner: Partitioners.DefaultPartitioner });
+      await producer.connect();
+      const handle = async ({ id, aggregateId, payload }: peer.StoredTransactionalMessage): Promise<void> => {
+        await producer.send({
+          topic,
+          messages: [{ key: aggregateId, value: JSON.stringify(payload), headers: { 'idempotency-key': id } }],
+        });
+        onAcknowledged(1);
+      };
+      const [shutDown] =
+        mode === 'polling'
+          ? peer.initializePollingMessageListener(config, { handle }, logger, {
+              batchSizeStrategy: async () => peerConcurrency,
+            })
+          : peer.initializeReplicationMessageListener(
+              { ...config, settings: { ...config.settings, dbReplicationSlot: slot } },
+              { handle },
+              logger,
+              {
+                concurrencyStrategy: peer.createReplicationSegmentMutexConcurrencyController(),
+              },
+            );
+      return () => shutDown().then(() => producer.disconnect());
+    },
+  };
+}

@@ -1,0 +1,37 @@
+import { SendonceError } from '@sendonce/producer-core';
+import { inOneLine } from '@sendonce/producer-core/transport';
+
+export function noTransactionError(): SendonceError {
+  return new SendonceError(
+    'outbox.add needs an open transaction, or the record would not commit with your other writes. Pass the client that ran BEGIN, or the object that your ORM gives its transaction callback, and await add before the transaction ends. Nothing was written.',
+    { code: 'OUTBOX_NO_TRANSACTION' },
+  );
+}
+
+/** SQLSTATE undefined_table and invalid_schema_name. */
+const missing: readonly unknown[] = ['42P01', '3F000'];
+
+/** For the outbox's own statements. Those of `add` fail with the driver's error, which callers' retry logic depends on. */
+export function databaseError(cause: unknown): SendonceError {
+  if (missing.includes((cause as { readonly code?: unknown } | null)?.code)) {
+    return new SendonceError(
+      `The outbox tables are missing: ${reasonOf(cause)}. Create their schema if necessary, and run outbox.ensureSchema().`,
+      { code: 'OUTBOX_NOT_MIGRATED', cause },
+    );
+  }
+  return new SendonceError(`An outbox statement failed: ${reasonOf(cause)}. Check the database and its grants.`, {
+    code: 'OUTBOX_DATABASE',
+    retriable: true,
+    cause,
+  });
+}
+
+export function codeOf(error: Error): string {
+  return error instanceof SendonceError ? error.code : 'INTERNAL';
+}
+
+export function reasonOf(error: unknown): string {
+  if (!(error instanceof Error)) return 'unknown error';
+  // A failed connection to a host with several addresses has a code and no message.
+  return inOneLine(error.message || String((error as { readonly code?: unknown }).code ?? error.name), 500);
+}

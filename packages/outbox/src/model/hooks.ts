@@ -1,0 +1,42 @@
+import type { ProducerRecord, RecordHeaders, RecordMetadata } from '@sendonce/producer-core';
+import type { RelayHealth } from './health.ts';
+
+export interface RelayInfo {
+  /** Such as `public.sendonce_outbox`. */
+  readonly table: string;
+  health(): RelayHealth;
+}
+
+/** For tracing and metrics; `@sendonce/otel` implements them. A hook that throws is ignored. */
+export interface OutboxHooks {
+  /** Called by `add`, in the caller's context. Returns the headers to store instead of the record's, such as with the trace context. */
+  onAdd?: ((record: ProducerRecord) => RecordHeaders | undefined) | undefined;
+  /** Must call `send` before it returns, in the context that the record's headers carry. */
+  aroundSend?: ((record: ProducerRecord, send: () => Promise<RecordMetadata>) => void) | undefined;
+  /** Must call `start` before it returns. The relay's own queries run in the context of that call. */
+  aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
+  onRelayClosed?: ((relay: RelayInfo) => void) | undefined;
+}
+
+/** Calls an observer, which must affect nothing: neither by throwing nor by returning a promise that rejects. */
+export function observed<T>(call: () => T): T | undefined {
+  try {
+    const result = call();
+    if (!(result instanceof Promise)) return result;
+    result.catch(() => {});
+  } catch {
+    // Ignored, like the errors of a producer's hooks.
+  }
+  return undefined;
+}
+
+/** Runs `work` exactly once, inside `hook` if that calls it. `work` must not throw. */
+export function around<T>(hook: (work: () => T) => unknown, work: () => T): T {
+  let done: { readonly result: T } | undefined;
+  const once = (): T => {
+    done ??= { result: work() };
+    return done.result;
+  };
+  observed(() => hook(once));
+  return once();
+}

@@ -1,0 +1,113 @@
+import { randomUUID } from 'node:crypto';
+import {
+  ConfigError,
+  type IdempotencyKeyReader,
+  type ProducerRecord,
+  type RecordBytes,
+  type RecordHeaders,
+  RecordTooLargeError,
+} from '@sendonce/producer-core';
+import { describe } from '@sendonce/producer-core/option-reader';
+import {
+  batchHeaderBytes,
+  encodedRecordSize,
+  type HeaderPairs,
+  headerPairs,
+} from '@sendonce/producer-core/record-batch';
+import { checkRecord, withIdempotencyKey } from '@sendonce/producer-core/transport';
+import { type OutboxHooks, observed } from './hooks.ts';
+
+export interface RecordRules {
+  readonly maxRecordBytes: number;
+  readonly idempotencyKey: IdempotencyKeyReader | undefined;
+  readonly hooks: OutboxHooks;
+}
+
+/** A record as the columns of a new row; bytes are in base64. */
+export interface NewRow {
+  readonly topic: string;
+  readonly key: string | null;
+  readonly value: string | null;
+  readonly headers: string;
+  readonly partition: number | undefined;
+  readonly timestamp: number | undefined;
+}
+
+const topicName = /^(?!\.\.?$)[\w.-]{1,249}$/;
+const maxPartition = 2 ** 31 - 1;
+
+export function isTopicName(given: unknown): given is string {
+  return typeof given === 'string' && topicName.test(given);
+}
+
+/** @throws {ConfigError | RecordTooLargeError} for whatever is known to be unsendable without asking a broker. */
+export function newRow(given: ProducerRecord, { maxRecordBytes, idempotencyKey, hooks }: RecordRules): NewRow {
+  checkRecord(given);
+  const { topic, key = null, value, partition, timestamp } = given;
+  if (!isTopicName(topic)) {
+    throw new ConfigError(
+      `The record's topic must be at most 249 letters, digits, ".", "_" and "-", not ${describe(topic)}.`,
+      ['topic'],
+    );
+  }
+  if (partition !== undefined && partition > maxPartition) {
+    throw new ConfigError(`The record's partition must be at most ${maxPartition}, not ${partition}.`, ['partition']);
+  }
+  const keyed = withUsableKey({ topic, key, value, partition, timestamp, headers: given.headers }, idempotencyKey);
+  const headers = observed(() => hooks.onAdd?.(keyed)) ?? keyed.headers;
+  const bytes = batchHeaderBytes + encodedRecordSize(key, value, headers);
+  if (bytes > maxRecordBytes) {
+    throw new RecordTooLargeError(
+      `The record takes ${bytes} bytes with its batch header, more than maxRecordBytes (${maxRecordBytes}). Add a smaller record, or raise maxRecordBytes together with the producer's maxRequestSize and the topic's max.message.bytes.`,
+      { fate: 'not-stored', attempts: 0, topic, partition: partition ?? -1 },
+    );
+  }
+  return { topic, key: base64(key), value: base64(value), headers: encodeHeaders(headers), partition, timestamp };
+}
+
+/** A relay may send a row twice, so every row needs one key that the deduplicator accepts. */
+function withUsableKey(record: ProducerRecord, read: IdempotencyKeyReader | undefined): ProducerRecord {
+  const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key';
+  const headers = headerPairs(record.headers).filter(([name, value]) => value !== null || !isKey(name));
+  const own = new Set(headers.filter(([name]) => isKey(name)).map(([, value]) => base64(value)));
+  if (own.size > 1) {
+    throw new ConfigError('The record has idempotency-key headers with different values. Keep one.', ['headers']);
+  }
+  // A blank header is a mistake that a random key would hide.
+  return withIdempotencyKey({ ...record, headers }, (each) => {
+    const key = read?.(each);
+    return key === undefined && own.size === 0 ? randomUUID() : key;
+  });
+}
+
+function base64(bytes: RecordBytes): string | null {
+  if (bytes === null) return null;
+  if (typeof bytes === 'string') return Buffer.from(bytes).toString('base64');
+  return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length).toString('base64');
+}
+
+type StoredHeader = readonly [name: string, value: string | null | { readonly base64: string }];
+
+/** JSON in ASCII, so that NUL characters and any text survive in a database of any encoding. */
+function encodeHeaders(headers: RecordHeaders | undefined): string {
+  const pairs = headerPairs(headers).map(
+    ([name, value]): StoredHeader => [name, value instanceof Uint8Array ? { base64: base64(value)! } : value],
+  );
+  return JSON.stringify(pairs).replace(/[^ -~]/g, (unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`);
+}
+
+/** @throws {ConfigError} */
+export function decodeHeaders(text: string): RecordHeaders {
+  try {
+    return (JSON.parse(text) as StoredHeader[]).map(([name, value]): HeaderPairs[number] => [
+      name,
+      typeof value === 'object' && value !== null ? Buffer.from(value.base64, 'base64') : value,
+    ]);
+  } catch (cause) {
+    throw new ConfigError(
+      'The column headers is not a JSON array of [name, value] pairs. Correct or discard the row.',
+      ['headers'],
+      { cause },
+    );
+  }
+}

@@ -1,0 +1,75 @@
+import type { ProducerRecord } from '@sendonce/producer-core';
+
+/** Below every id. A row that was committed with triggers disabled keeps its negative id, and is sent all the same. */
+export const beforeAllIds: number = Number.MIN_SAFE_INTEGER;
+
+/** A committed row, as a relay reads it. */
+export interface StoredRow {
+  /** Ascends in commit order. */
+  readonly id: number;
+  /** Tells it from a later row with the same id, which a failover that loses commits can produce. */
+  readonly stamp: string;
+  readonly topic: string;
+  /** In base64; `null` for a record without a key. */
+  readonly key: string | null;
+  readonly bytes: number;
+  /** @throws {ConfigError} if the row was written by other means and is invalid. */
+  record(): ProducerRecord;
+}
+
+/** A row that Kafka or the producer refused permanently. Later rows of its key wait until it is retried or discarded. */
+export interface FailedRow {
+  /** For `outbox.retry` and `outbox.discard`. */
+  readonly id: string;
+  readonly topic: string;
+  /** The code of the producer's error, such as `RECORD_TOO_LARGE`. */
+  readonly code: string;
+  readonly reason: string;
+  /** An ISO 8601 time. */
+  readonly since: string;
+}
+
+/** What the table holds. */
+export interface OutboxStats {
+  /** Committed rows that have not been removed, failed ones included. */
+  readonly backlog: number;
+  /** How long the oldest of them has waited since its commit; 0 if there is none. */
+  readonly oldestAgeMs: number;
+  /** Rows that were refused permanently. */
+  readonly failedRows: number;
+  /** The first 100 of those. */
+  readonly failed: readonly FailedRow[];
+}
+
+/** Selects rows to retry or discard: one row, or those of a topic. */
+export type RowSelector = { readonly id: string } | { readonly topic: string };
+
+/** The rows that a relay wants next, in id order. */
+export interface ReadRequest {
+  readonly afterId: number;
+  readonly maxRows: number;
+  /** The last row may exceed it. */
+  readonly maxBytes: number;
+  readonly exceptIds: readonly number[];
+  readonly exceptTopics: readonly string[];
+  readonly exceptKeys: readonly TopicKey[];
+  readonly onlyKey: TopicKey | null;
+}
+
+export interface TopicKey {
+  readonly topic: string;
+  /** In base64. */
+  readonly key: string;
+}
+
+/** What a relay has yet to write to the table. */
+export interface Outcomes {
+  readonly acknowledged: readonly StoredRow[];
+  readonly refused: readonly { readonly row: StoredRow; readonly error: Error }[];
+}
+
+/** The last id that was assigned, and the transactions that had taken ids and not ended just after that. */
+export interface Committers {
+  readonly lastId: number;
+  readonly transactions: readonly string[];
+}

@@ -1,0 +1,80 @@
+import type { ProducerRecord } from '@sendonce/producer-core';
+import { newRow } from './model/record.ts';
+import type { OutboxStats, RowSelector } from './model/rows.ts';
+import {
+  type OutboxOptions,
+  type RelayOptions,
+  readSelector,
+  resolveOutboxOptions,
+  resolveRelayOptions,
+} from './options.ts';
+import type { OutboxClient } from './postgres/clients.ts';
+import { insertRows } from './postgres/insert.ts';
+import { schemaSql } from './postgres/migrations.ts';
+import { tableNames } from './postgres/names.ts';
+import { OutboxTable } from './postgres/table.ts';
+import { type OutboxRelay, Relay } from './relay/relay.ts';
+
+/** Records that commit with a Postgres transaction, and are published to Kafka afterwards. */
+export interface Outbox {
+  /** Applies the missing migrations. Any number of instances may call it at once. */
+  ensureSchema(): Promise<void>;
+  /**
+   * Writes records in the transaction of `client`, each with an `idempotency-key` header. They are published if it commits.
+   *
+   * An invalid record rejects with a `ConfigError` or `RecordTooLargeError`; nothing is written, and the transaction remains usable.
+   * A client outside a transaction rejects with `OUTBOX_NO_TRANSACTION`. Errors of the database are passed on unchanged.
+   */
+  add(client: OutboxClient, records: ProducerRecord | readonly ProducerRecord[]): Promise<void>;
+  /**
+   * Starts publishing in the background. Call it in every instance of the service: one relay is active, and the others stand by.
+   * @throws {ConfigError} naming the invalid option.
+   */
+  startRelay(options: RelayOptions): OutboxRelay;
+  /** Counts the table's rows now. */
+  stats(): Promise<OutboxStats>;
+  /** Sends failed rows again, followed by the rows that they held back: all of them without a selector. Resolves to their number. */
+  retry(selector?: RowSelector): Promise<number>;
+  /**
+   * Removes rows, failed or not, and releases those that they held back. Resolves to the number removed. A record that is already in
+   * flight may still be written.
+   */
+  discard(selector: RowSelector): Promise<number>;
+}
+
+/**
+ * Creates an outbox. It connects to nothing until it is used.
+ * @throws {ConfigError} naming the invalid option.
+ */
+export function createOutbox(options: OutboxOptions): Outbox {
+  const settings = resolveOutboxOptions(options);
+  const table = new OutboxTable(settings.database, settings.table);
+  let lastRelay: Relay | undefined;
+  const changed = (count: number): number => {
+    lastRelay?.refresh();
+    return count;
+  };
+  return {
+    ensureSchema: () => table.migrate(),
+    async add(client, records) {
+      const rows = [records].flat().map((record) => newRow(record, settings));
+      await insertRows(client, table.names, rows);
+    },
+    startRelay(relayOptions) {
+      lastRelay = new Relay(table, { ...resolveRelayOptions(relayOptions), hooks: settings.hooks });
+      return lastRelay;
+    },
+    stats: () => table.stats(),
+    retry: async (selector) =>
+      changed(await table.retry(selector === undefined ? undefined : readSelector('retry', selector))),
+    discard: async (selector) => changed(await table.discard(readSelector('discard', selector))),
+  };
+}
+
+/**
+ * The SQL of `ensureSchema()`, for your own migration tool. It is one statement, which applies only the missing migrations.
+ * @throws {ConfigError} for an invalid table name.
+ */
+export function outboxSchemaSql(table?: string): string {
+  return schemaSql(tableNames(table));
+}

@@ -1,0 +1,61 @@
+import { databaseError } from '../model/errors.ts';
+
+/** The part of `pg`'s `Pool` that is used. */
+export interface OutboxPool {
+  query(config: { text: string }): Promise<unknown>;
+}
+
+/** The part of `PGlite` that is used. */
+export interface OutboxPGlite {
+  exec(sql: string): Promise<unknown>;
+}
+
+/** Every column is selected as text, so that the application's type parsers do not matter. */
+export type Row = Readonly<Record<string, string | null>>;
+
+/**
+ * Runs statements in one transaction, and resolves to the rows of each. They travel in one message of the simple protocol: the server
+ * never waits for a frozen client while it holds row locks, and PgBouncer needs no session.
+ */
+export type Database = (...statements: readonly string[]) => Promise<readonly (readonly Row[])[]>;
+
+const statementTimeoutMs = 60_000;
+/** For a connection that died silently. */
+const responseTimeoutMs = statementTimeoutMs + 5_000;
+
+/** The statistics of a queue table are always out of date, so the planner is left no choice but the indexes. */
+const settings = [
+  'SET TRANSACTION ISOLATION LEVEL READ COMMITTED',
+  'SET LOCAL search_path = pg_catalog, pg_temp',
+  `SET LOCAL statement_timeout = ${statementTimeoutMs}`,
+  'SET LOCAL enable_seqscan = off',
+  'SET LOCAL enable_bitmapscan = off',
+  'SET LOCAL jit = off',
+];
+
+function database(run: (sql: string) => Promise<unknown>): Database {
+  return async (...statements) => {
+    try {
+      const results = (await run([...settings, ...statements].join(';\n'))) as readonly { readonly rows: Row[] }[];
+      return results.slice(-statements.length).map(({ rows }) => rows);
+    } catch (error) {
+      throw databaseError(error);
+    }
+  };
+}
+
+export function poolDatabase(pool: OutboxPool): Database {
+  return database((text) => {
+    const config = { text, query_timeout: responseTimeoutMs };
+    return pool.query(config);
+  });
+}
+
+export function pgliteDatabase(db: OutboxPGlite): Database {
+  return database((sql) => db.exec(sql));
+}
+
+/** The simple protocol has no parameters. In hexadecimal, no text can end its literal, whatever the server's settings. */
+export function textLiteral(text: string): string {
+  return `convert_from(decode('${Buffer.from(text).toString('hex')}', 'hex'), 'UTF8')`;
+}

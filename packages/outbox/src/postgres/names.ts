@@ -1,0 +1,41 @@
+import { fail } from '@sendonce/producer-core/option-reader';
+
+/** Quoted and schema-qualified, so that no search_path can redirect them. */
+export interface TableNames {
+  /** Unquoted, for messages and metrics. */
+  readonly label: string;
+  readonly rows: string;
+  /** The sequence that numbers rows at their commit. */
+  readonly ids: string;
+  /** One row: the active relay. */
+  readonly lease: string;
+  /** One row for each migration that was applied. */
+  readonly versions: string;
+  /** Functions of the triggers. */
+  readonly assignId: string;
+  readonly release: string;
+  /** Unqualified, as CREATE INDEX requires. */
+  readonly failedIndex: string;
+}
+
+/** PostgreSQL silently truncates names to 63 bytes, so the table leaves room for suffixes. */
+const pattern = /^(?:([A-Za-z_]\w{0,62})\.)?([A-Za-z_]\w{0,47})$/;
+
+/** @throws {ConfigError} */
+export function tableNames(given: unknown = 'sendonce_outbox'): TableNames {
+  const [, schema = 'public', table] = (typeof given === 'string' && pattern.exec(given)) || [];
+  if (table === undefined) {
+    fail('table', '"name" or "schema.name" in letters, digits and underscores, with at most 48 for the name', given);
+  }
+  const name = (suffix: string): string => `"${schema}"."${table}${suffix}"`;
+  return {
+    label: `${schema}.${table}`,
+    rows: name(''),
+    ids: name('_commit_seq'),
+    lease: name('_lease'),
+    versions: name('_versions'),
+    assignId: name('_assign_id'),
+    release: name('_release'),
+    failedIndex: `"${table}_failed"`,
+  };
+}

@@ -1,0 +1,47 @@
+import { randomUUID } from 'node:crypto';
+import type { Runtime } from '@sendonce/producer-core';
+import type { OutboxTable } from '../postgres/table.ts';
+
+const renewalsPerLease = 3;
+const standbyPollMs = 500;
+
+/** Elects one relay. That only avoids duplicates: order holds even if two relays believe that they have the lease. */
+export class Lease {
+  readonly holder: string = randomUUID();
+  readonly #table: OutboxTable;
+  readonly #leaseMs: number;
+  readonly #runtime: Runtime;
+  #renewedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(table: OutboxTable, leaseMs: number, runtime: Runtime) {
+    this.#table = table;
+    this.#leaseMs = leaseMs;
+    this.#runtime = runtime;
+  }
+
+  get pollMs(): number {
+    return Math.min(standbyPollMs, this.#leaseMs / renewalsPerLease);
+  }
+
+  /** Counted from before the request, so it ends here before it does in the database. */
+  isHeld(nowMs = this.#runtime.monotonicMs()): boolean {
+    return nowMs - this.#renewedAtMs < this.#leaseMs;
+  }
+
+  /** Takes the lease if it is free, or renews it if that is due. */
+  async keep(): Promise<void> {
+    const nowMs = this.#runtime.monotonicMs();
+    if (nowMs - this.#renewedAtMs < this.#leaseMs / renewalsPerLease) return;
+    if (await this.#table.lease(this.holder, this.#leaseMs)) this.#renewedAtMs = nowMs;
+    else this.lost();
+  }
+
+  lost(): void {
+    this.#renewedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
+  async release(): Promise<void> {
+    this.lost();
+    await this.#table.release(this.holder);
+  }
+}

@@ -1,0 +1,79 @@
+import type { Runtime, TimerHandle } from '@sendonce/producer-core';
+import { backoffMs } from '@sendonce/producer-core/transport';
+import { retryPolicy } from './row-buffer.ts';
+
+/** Repeats a step that uses the database, with backoff after errors. The step resolves to the pause before the next one. */
+export class Loop {
+  /** Of the last step; `null` if it succeeded. */
+  error: Error | null = null;
+  readonly #runtime: Runtime;
+  readonly #step: () => Promise<number>;
+  readonly #onError: (error: Error) => void;
+  #stepStartedAtMs: number | null = null;
+  #running: Promise<void> = Promise.resolve();
+  #isStopped = false;
+  #isWoken = false;
+  #timer: TimerHandle;
+  #resume: (() => void) | null = null;
+
+  constructor(runtime: Runtime, step: () => Promise<number>, onError: (error: Error) => void) {
+    this.#runtime = runtime;
+    this.#step = step;
+    this.#onError = onError;
+  }
+
+  /** How long the current step has taken so far. */
+  get busyMs(): number {
+    return this.#stepStartedAtMs === null ? 0 : this.#runtime.monotonicMs() - this.#stepStartedAtMs;
+  }
+
+  start(): void {
+    this.#running = this.#run();
+  }
+
+  /** Skips the current or next pause, unless it is a backoff. */
+  wake(): void {
+    this.#isWoken = true;
+    if (this.error === null) this.#endPause();
+  }
+
+  /** Resolves when the current step has ended. */
+  stop(): Promise<void> {
+    this.#isStopped = true;
+    this.#endPause();
+    return this.#running;
+  }
+
+  async #run(): Promise<void> {
+    const runtime = this.#runtime;
+    for (let failures = 0; !this.#isStopped; ) {
+      let pauseMs: number;
+      this.#isWoken = false;
+      this.#stepStartedAtMs = runtime.monotonicMs();
+      try {
+        pauseMs = await this.#step();
+        if (this.#isWoken) pauseMs = 0;
+        this.error = null;
+        failures = 0;
+      } catch (error) {
+        this.#onError(error as Error);
+        this.error = error as Error;
+        pauseMs = backoffMs(retryPolicy, ++failures, runtime.random());
+      }
+      this.#stepStartedAtMs = null;
+      await new Promise<void>((resolve) => {
+        // PGlite responds without a turn of the event loop, which the producer needs.
+        if (pauseMs <= 0 || this.#isStopped) return runtime.endOfTurn(resolve);
+        this.#resume = resolve;
+        this.#timer = runtime.schedule(pauseMs, () => this.#endPause());
+      });
+    }
+  }
+
+  #endPause(): void {
+    if (this.#resume === null) return;
+    this.#runtime.cancel(this.#timer);
+    this.#runtime.endOfTurn(this.#resume);
+    this.#resume = null;
+  }
+}

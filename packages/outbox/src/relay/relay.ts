@@ -1,0 +1,258 @@
+import type { TimerHandle } from '@sendonce/producer-core';
+import { duration, readOptions } from '@sendonce/producer-core/option-reader';
+import {
+  type AnyLogger,
+  inOneLine,
+  type LogDetails,
+  outsideCallers,
+  writeLog,
+} from '@sendonce/producer-core/transport';
+import { reasonOf } from '../model/errors.ts';
+import type { BlockedTopic, RelayHealth, RelayState } from '../model/health.ts';
+import { around, observed, type RelayInfo } from '../model/hooks.ts';
+import { beforeAllIds, type OutboxStats, type StoredRow } from '../model/rows.ts';
+import type { OutboxTable } from '../postgres/table.ts';
+import { Lease } from './lease.ts';
+import { Loop } from './loop.ts';
+import { Publisher, type PublisherOptions } from './publisher.ts';
+
+export interface RelayCloseOptions {
+  /**
+   * How long to wait for acknowledgements and for the database. Rows that are left are sent by the next relay.
+   * @defaultValue `10000`
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** Publishes an outbox's rows until it is closed. It retries every outage, and keeps the process alive. */
+export interface OutboxRelay extends AsyncDisposable {
+  health(): RelayHealth;
+  /**
+   * Stops sending, removes the rows that Kafka acknowledges in time, and hands the lease to another relay. It closes neither the producer
+   * nor the pool. Repeated calls return the same promise. Rejects only for invalid options.
+   */
+  close(options?: RelayCloseOptions): Promise<void>;
+}
+
+export interface RelaySettings extends PublisherOptions {
+  readonly leaseMs: number;
+  readonly logger: AnyLogger | undefined;
+}
+
+const measureEveryMs = 2_000;
+const pausePerMeasuredMs = 50;
+/** A topic or the database counts as unresponsive after this long. */
+const unresponsiveAfterMs = 5_000;
+
+export class Relay implements OutboxRelay {
+  readonly #table: OutboxTable;
+  readonly #settings: RelaySettings;
+  readonly #info: RelayInfo;
+  readonly #lease: Lease;
+  readonly #publisher: Publisher;
+  readonly #electing: Loop;
+  readonly #publishing: Loop;
+  readonly #measuring: Loop;
+  #state: RelayState = 'starting';
+  #measured: { readonly stats: OutboxStats; readonly at: string } | null = null;
+  /** What has been logged and is still so. */
+  #reported = new Set<string>();
+  #isDatabaseFailing = false;
+  #closing: Promise<void> | null = null;
+
+  constructor(table: OutboxTable, settings: RelaySettings) {
+    const { runtime, hooks } = settings;
+    this.#table = table;
+    this.#settings = settings;
+    this.#info = { table: table.names.label, health: () => this.health() };
+    this.#lease = new Lease(table, settings.leaseMs, runtime);
+    this.#publisher = new Publisher(table, this.#lease, settings, {
+      wake: () => this.#publishing.wake(),
+      refused: (row, error) => this.#refused(row, error),
+    });
+    const loop = (step: () => Promise<number>): Loop => new Loop(runtime, step, (error) => this.#databaseFailed(error));
+    this.#electing = loop(() => this.#elect());
+    this.#publishing = loop(() => this.#publisher.step());
+    this.#measuring = loop(() => this.#measure());
+    const start = (): void => {
+      for (const each of [this.#electing, this.#publishing, this.#measuring]) each.start();
+    };
+    // A relay that is started during a request must not run in that request's trace.
+    outsideCallers(() => around((once) => hooks.aroundRelay?.(once, this.#info), start));
+  }
+
+  health(): RelayHealth {
+    const { buffer, published } = this.#publisher;
+    const state = this.#state === 'active' && !this.#lease.isHeld() ? 'standby' : this.#state;
+    const databaseProblem = this.#databaseProblem();
+    const isRunning = state === 'active' || state === 'standby';
+    const problem = this.#closing === null ? (databaseProblem ?? this.#producerProblem()) : null;
+    const measured = databaseProblem === null && this.#closing === null ? this.#measured : null;
+    const failed = measured?.stats.failed ?? [];
+    const blockedTopics = state === 'active' ? this.#blockedTopics() : [];
+    const [holdUp = null] = [
+      ...blockedTopics.map(({ topic, reason }) => `Topic ${topic} is blocked: ${reason}`),
+      ...failed.map(({ id, topic, reason }) => `Row ${id} for topic ${topic} has failed: ${reason}`),
+    ];
+    return {
+      state,
+      canPublish: isRunning && problem === null,
+      reason: problem ?? (isRunning ? holdUp : `The relay is ${state}.`),
+      backlog: measured?.stats.backlog ?? null,
+      oldestAgeMs: measured?.stats.oldestAgeMs ?? null,
+      failedRows: measured?.stats.failedRows ?? null,
+      failed,
+      measuredAt: measured?.at ?? null,
+      blockedTopics,
+      bufferedRows: buffer.rows,
+      bufferedBytes: buffer.bytes,
+      published,
+    };
+  }
+
+  close(options: RelayCloseOptions = {}): Promise<void> {
+    try {
+      const { timeoutMs } = readOptions('close', options, {
+        timeoutMs: duration(10_000, { maxMs: Number.POSITIVE_INFINITY }),
+      });
+      this.#closing ??= this.#close(timeoutMs as number);
+      return this.#closing;
+    } catch (error) {
+      return Promise.reject(error);
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Measures without the usual pause, after rows were retried or discarded. */
+  refresh(): void {
+    this.#measuring.wake();
+  }
+
+  async #close(timeoutMs: number): Promise<void> {
+    const { runtime, hooks } = this.#settings;
+    this.#state = 'closing';
+    const timers: TimerHandle[] = [];
+    const after = (delayMs: number): Promise<void> =>
+      new Promise((resolve) => {
+        if (Number.isFinite(delayMs)) timers.push(runtime.schedule(delayMs, resolve));
+      });
+    // The rest of the time is for removing what was acknowledged and releasing the lease.
+    const drained = Promise.race([this.#publisher.drain(), after(timeoutMs * 0.8)]);
+    const handOver = async (): Promise<void> => {
+      await Promise.all([this.#publishing.stop(), drained]);
+      await this.#publisher.writeOutcomes();
+      await this.#electing.stop();
+      await this.#lease.release();
+    };
+    const handedOver = handOver().catch((error: Error) => this.#databaseFailed(error));
+    await Promise.race([Promise.all([handedOver, this.#measuring.stop()]), after(timeoutMs)]);
+    void this.#electing.stop();
+    for (const timer of timers) runtime.cancel(timer);
+    this.#state = 'closed';
+    observed(() => hooks.onRelayClosed?.(this.#info));
+  }
+
+  /** A relay that cannot send leaves the lease to one that may be able to. */
+  async #elect(): Promise<number> {
+    const problem = this.#producerProblem();
+    const wasHeld = this.#lease.isHeld();
+    if (problem !== null && wasHeld) await this.#lease.release();
+    else if (problem === null && (wasHeld || this.#closing === null)) await this.#lease.keep();
+    if (this.#closing !== null) return this.#lease.pollMs;
+    const state = this.#lease.isHeld() ? 'active' : 'standby';
+    if (state !== this.#state) this.#log('info', `is ${state === 'active' ? state : 'on standby'}.`, {});
+    if (state === 'active' && !wasHeld) this.#publishing.wake();
+    this.#state = state;
+    this.#reportChanges(problem);
+    return this.#lease.pollMs;
+  }
+
+  async #measure(): Promise<number> {
+    const { runtime } = this.#settings;
+    const startedAtMs = runtime.monotonicMs();
+    this.#measured = { stats: await this.#table.stats(), at: new Date(runtime.wallClockMs()).toISOString() };
+    // Finds rows that came back behind the cursor, as after a failover that no statement noticed.
+    const { doneUpTo } = this.#publisher.buffer;
+    if (doneUpTo > beforeAllIds && this.#closing === null && (await this.#table.hasDueRowUpTo(doneUpTo)))
+      this.#publisher.requestRewind();
+    return Math.max(measureEveryMs, (runtime.monotonicMs() - startedAtMs) * pausePerMeasuredMs);
+  }
+
+  #databaseProblem(): string | null {
+    const error = this.#electing.error ?? this.#publishing.error ?? this.#measuring.error;
+    if (error !== null) return error.message;
+    const busyMs = Math.max(this.#electing.busyMs, this.#publishing.busyMs);
+    if (busyMs < unresponsiveAfterMs) return null;
+    return `The database has not responded for ${Math.floor(busyMs / 1_000)} s, or the pool has no free connection.`;
+  }
+
+  #producerProblem(): string | null {
+    const { producer } = this.#settings;
+    const { canSend, reason } = producer.health();
+    if (!canSend) return `The producer cannot send: ${reason}`;
+    // A pool's settings are unknown until it has started.
+    return producer.guarantees.acks === 'all' ? null : "The producer could lose records: create it with acks: 'all'.";
+  }
+
+  #blockedTopics(): BlockedTopic[] {
+    const { runtime } = this.#settings;
+    return [...this.#publisher.buffer.topics.values()].flatMap(({ name, rows, lanes, error, progressAtMs }) => {
+      const waitedMs = runtime.monotonicMs() - progressAtMs;
+      if (rows === 0 || (error === null && waitedMs < unresponsiveAfterMs)) return [];
+      const id = [...lanes.values()].reduce(
+        (least, lane) => Math.min(least, lane.rows[0]?.id ?? least),
+        Number.MAX_SAFE_INTEGER,
+      );
+      const reason =
+        error === null
+          ? 'No record has been acknowledged. Check that the topic exists and has leaders.'
+          : reasonOf(error);
+      const since = new Date(runtime.wallClockMs() - waitedMs).toISOString();
+      return [{ topic: name, id: String(id), reason, since }];
+    });
+  }
+
+  /** Logs each problem once, when it begins. */
+  #reportChanges(producerProblem: string | null): void {
+    const before = this.#reported;
+    this.#reported = new Set();
+    const report = (name: string, message: string, details: LogDetails): void => {
+      this.#reported.add(name);
+      if (!before.has(name)) this.#log('warn', message, { code: 'SENDONCE_OUTBOX_BLOCKED', ...details });
+    };
+    const { state } = this.#settings.producer;
+    if (producerProblem !== null && state !== 'initializing')
+      report('producer', `does not publish. ${producerProblem}`, {});
+    for (const { topic, reason } of this.#blockedTopics()) {
+      const err = this.#publisher.buffer.topics.get(topic)!.error ?? undefined;
+      report(`topic ${topic}`, `keeps retrying topic ${topic}: ${reason}`, { topic, err });
+    }
+    if (this.#isDatabaseFailing && this.#databaseProblem() === null) {
+      this.#isDatabaseFailing = false;
+      this.#log('info', 'can use the database again.', {});
+    }
+  }
+
+  #refused({ id, topic }: StoredRow, err: Error): void {
+    const message = `holds back the key of row ${id} for topic ${topic} until the row is retried or discarded: ${reasonOf(err)}`;
+    this.#log('warn', message, { code: 'SENDONCE_OUTBOX_ROW_FAILED', topic, err });
+    if (this.#measured?.stats.failedRows === 0) this.refresh();
+  }
+
+  #databaseFailed(err: Error): void {
+    if (!this.#isDatabaseFailing) {
+      this.#log('warn', `cannot use the database. ${err.message}`, { code: 'SENDONCE_OUTBOX_DATABASE', err });
+    }
+    this.#isDatabaseFailing = true;
+  }
+
+  #log(level: 'info' | 'warn', text: string, details: LogDetails): void {
+    const { logger } = this.#settings;
+    const message = inOneLine(`The outbox relay of ${this.#info.table} ${text}`, 1_000);
+    if (logger !== undefined) observed(() => writeLog(logger, level, message, details));
+    else if (level === 'warn') process.emitWarning(message, { type: 'SendonceWarning', code: details.code! });
+  }
+}

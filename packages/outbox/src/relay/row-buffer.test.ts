@@ -1,0 +1,146 @@
+import { SendonceError } from '@sendonce/producer-core';
+import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { expect, it } from 'vitest';
+import type { ReadRequest, StoredRow, TopicKey } from '../model/rows.ts';
+import { RowBuffer } from './row-buffer.ts';
+import type { Lane } from './topic-queue.ts';
+
+const limits = { maxBufferedRows: 24, maxBufferedBytes: 400 };
+const maxRowBytes = 40;
+const sameKey = (row: StoredRow, { topic, key }: StoredRow | TopicKey): boolean =>
+  key !== null && row.key === key && row.topic === topic;
+const failure = (code: string): Error => new SendonceError(code, { code });
+
+/** A table, a broker and an operator around one buffer, all driven by a seed. */
+class Model {
+  readonly buffer = new RowBuffer(limits);
+  readonly table = new Set<StoredRow>();
+  readonly failed = new Set<StoredRow>();
+  readonly #random: () => number;
+  /** The broker refuses these together with all that is in flight for their topic. */
+  readonly #invalid = new Set<StoredRow>();
+  readonly #delivered = new Set<StoredRow>();
+  readonly #inFlight = new Map<Lane, { isRefused: boolean }>();
+  #lastId = 0;
+  #nowMs = 0;
+
+  constructor(seed: number) {
+    const runtime = createSimulatedRuntime({ seed });
+    this.#random = () => runtime.random();
+  }
+
+  get undelivered(): StoredRow[] {
+    return [...this.table].filter((row) => !this.#delivered.has(row));
+  }
+
+  below(count: number): number {
+    return Math.floor(this.#random() * count);
+  }
+
+  commit(): void {
+    const key = this.below(8) === 0 ? null : `k${this.below(2) * this.below(12)}`;
+    const topic = `t${this.below(3)}`;
+    const row = {
+      id: ++this.#lastId,
+      stamp: '',
+      topic,
+      key,
+      bytes: 1 + this.below(maxRowBytes),
+      record: () => ({ topic, value: null }),
+    };
+    this.table.add(row);
+    if (this.below(40) === 0) this.#invalid.add(row);
+  }
+
+  retry(): void {
+    for (const row of this.failed) this.#invalid.delete(row);
+    this.failed.clear();
+    this.buffer.rewind();
+  }
+
+  /** As the publisher's step, with responses arriving during each statement. */
+  step(isFaulty: boolean): void {
+    const { buffer } = this;
+    this.#nowMs += this.below(300);
+    const outcomes = buffer.outcomes();
+    for (const row of outcomes?.acknowledged ?? []) this.table.delete(row);
+    for (const { row } of outcomes?.refused ?? []) {
+      if (!this.#invalid.has(row)) throw new Error(`Row ${row.id} was blamed for another.`);
+      this.failed.add(row);
+    }
+    this.#respond(isFaulty);
+    outcomes?.written();
+    buffer.reviewTopics(this.#nowMs);
+    for (const lane of [...buffer.keysToRefill(), null]) {
+      const request = buffer.request(lane);
+      if (request === null) continue;
+      const rows = this.#read(request);
+      this.#respond(isFaulty);
+      buffer.received(lane, request, rows, this.#lastId, this.#nowMs);
+    }
+    this.#send();
+    if (buffer.rows > limits.maxBufferedRows || buffer.bytes > limits.maxBufferedBytes + maxRowBytes)
+      throw new Error('Over the limits.');
+    if (this.#due().some(({ id }) => id <= buffer.doneUpTo)) throw new Error('A row was skipped.');
+  }
+
+  #due(): StoredRow[] {
+    const failed = [...this.failed];
+    return [...this.table].filter((row) => !failed.some((each) => each === row || sameKey(row, each)));
+  }
+
+  #read({ afterId, maxRows, maxBytes, exceptIds, exceptTopics, exceptKeys, onlyKey }: ReadRequest): StoredRow[] {
+    let bytes = 0;
+    return this.#due()
+      .filter((row) => row.id > afterId && !exceptIds.includes(row.id) && !exceptTopics.includes(row.topic))
+      .filter((row) => !exceptKeys.some((key) => sameKey(row, key)) && (onlyKey === null || sameKey(row, onlyKey)))
+      .slice(0, maxRows)
+      .filter((row) => {
+        bytes += row.bytes;
+        return bytes - row.bytes < maxBytes;
+      });
+  }
+
+  #send(): void {
+    for (const topic of this.buffer.topics.values()) {
+      for (let lane = this.buffer.next(topic, this.#nowMs); lane; lane = this.buffer.next(topic, this.#nowMs)) {
+        const row = lane.rows[0]!;
+        if (this.undelivered.find((each) => each === row || sameKey(each, row)) !== row)
+          throw new Error(`Row ${row.id} is out of turn.`);
+        this.#inFlight.set(lane, { isRefused: false });
+      }
+      const batch = [...this.#inFlight].filter(([lane]) => lane.topic === topic);
+      if (batch.some(([lane]) => this.#invalid.has(lane.rows[0]!))) for (const [, send] of batch) send.isRefused = true;
+    }
+  }
+
+  #respond(isFaulty: boolean): void {
+    for (const [lane, { isRefused }] of [...this.#inFlight]) {
+      if (isFaulty && this.below(lane.topic.name === 't0' ? 20 : 2) > 0) continue;
+      this.#inFlight.delete(lane);
+      if (isRefused) this.buffer.failed(lane, failure('REFUSED'), this.#nowMs, 0.5);
+      else if (isFaulty && this.below(8) === 0) this.buffer.failed(lane, failure('DELIVERY_TIMEOUT'), this.#nowMs, 0.5);
+      else {
+        this.#delivered.add(lane.rows[0]!);
+        this.buffer.acknowledged(lane, this.#nowMs);
+      }
+      this.#send();
+    }
+  }
+}
+
+it('sends every row once and in key order, within its limits, through stalls, refusals and rewinds', () => {
+  for (let seed = 1; seed <= 60; seed++) {
+    const model = new Model(seed);
+    for (let step = 0; step < 60; step++) {
+      for (let rows = model.below(10) === 0 ? 30 : 1; rows > 0; rows--) model.commit();
+      if (model.below(25) === 0) model.retry();
+      model.step(true);
+    }
+    for (let step = 0; step < 1_000 && model.table.size > 0; step++) {
+      if (step % 50 === 49 && model.failed.size > 0) model.retry();
+      model.step(false);
+    }
+    expect([seed, model.table.size, model.buffer.rows, model.buffer.bytes]).toEqual([seed, 0, 0, 0]);
+  }
+});

@@ -1,0 +1,95 @@
+import { SendonceError } from '@sendonce/producer-core';
+import type { StoredRow } from '../model/rows.ts';
+
+/** The buffered rows of one key, or one row without a key. Only its first row is ever sent, so none can overtake another. */
+export class Lane {
+  readonly topic: TopicQueue;
+  readonly name: string | number;
+  readonly rows: StoredRow[] = [];
+  bytes = 0;
+  /** `stopped`: waits to be dropped and read again. */
+  state: 'ready' | 'sending' | 'stopped' = 'ready';
+  /** The row that is being sent may have been discarded, so it is not retried from memory. */
+  isStale = false;
+
+  constructor(topic: TopicQueue, name: string | number) {
+    this.topic = topic;
+    this.name = name;
+  }
+}
+
+/** What an error says about the row. `batch`: the broker refused a batch, which may be due to any of its records. */
+export type Blame = 'row' | 'batch' | 'none';
+
+const rowErrors = new Set(['RECORD_TOO_LARGE', 'UNKNOWN_PARTITION', 'INVALID_TOPIC', 'CONFIG']);
+const batchErrors = new Set(['REFUSED', 'COMPRESSION_FAILED']);
+
+export function blameOf(error: Error): Blame {
+  if (!(error instanceof SendonceError) || error.retriable) return 'none';
+  if (rowErrors.has(error.code)) return 'row';
+  return batchErrors.has(error.code) ? 'batch' : 'none';
+}
+
+/** Decides which lane of a topic is sent next. */
+export class TopicQueue {
+  readonly name: string;
+  readonly lanes = new Map<string | number, Lane>();
+  rows = 0;
+  sendingRows = 0;
+  sendingBytes = 0;
+  /** Until then one record at a time is sent, so that a missing topic takes up no room in the producer. */
+  hasResponded = false;
+  /** When a row last left it, or it last ceased to be empty. */
+  progressAtMs = 0;
+  /** Of the failures since the last progress. */
+  error: Error | null = null;
+  failures = 0;
+  retryAtMs = 0;
+  #ready: Lane[] = [];
+  /** Lanes of refused batches. They are sent again in halves, with nothing else in flight, until the cause is alone. */
+  #suspects: Lane[] = [];
+  #trials: Lane[][] = [];
+  #trial: { readonly size: number; readonly unsent: Lane[] } | null = null;
+
+  constructor(name: string) {
+    this.name = name;
+  }
+
+  /** Whether the record in flight is known to be alone in its batch. */
+  get isSendingAlone(): boolean {
+    return this.#trial?.size === 1;
+  }
+
+  enqueue(lane: Lane): void {
+    this.#ready.push(lane);
+  }
+
+  suspect(lane: Lane): void {
+    this.#suspects.push(lane);
+  }
+
+  /** `hasRoom`: whether the topic has less in flight than its share. */
+  next(hasRoom: boolean): Lane | undefined {
+    if (this.#trial?.unsent.length) return this.#trial.unsent.shift();
+    if (this.sendingRows === 0) return this.#nextTrial() ?? this.#ready.shift();
+    const isIsolating = this.#trial !== null || this.#suspects.length > 0;
+    return hasRoom && this.hasResponded && !isIsolating ? this.#ready.shift() : undefined;
+  }
+
+  /** Starts the order of sending again from the lanes that are left. */
+  requeue(): void {
+    this.#ready = [...this.lanes.values()].filter(({ state }) => state === 'ready');
+    this.#suspects = [];
+    this.#trials = [];
+    this.#trial = null;
+  }
+
+  #nextTrial(): Lane | undefined {
+    const suspects = this.#suspects.splice(0);
+    const half = suspects.length >> 1;
+    this.#trials.push(...[suspects.slice(half), suspects.slice(0, half)].filter(({ length }) => length > 0));
+    const unsent = this.#trials.pop();
+    this.#trial = unsent === undefined ? null : { size: unsent.length, unsent };
+    return unsent?.shift();
+  }
+}

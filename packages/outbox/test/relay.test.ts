@@ -1,0 +1,341 @@
+import { createProducerPool, type ProducerRecord } from '@sendonce/producer-core';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import type pg from 'pg';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { createOutbox } from '../src/index.ts';
+import { begin, eventually, inTransaction, numbers, openPool, quiet, setUp } from './setup.testkit.ts';
+
+let service: PostgresService;
+let pool: pg.Pool;
+
+beforeAll(async () => {
+  service = await startPostgres({ settings: { max_prepared_transactions: '2' } });
+  pool = openPool(service.url);
+});
+
+afterAll(async () => {
+  await pool.end();
+  await service.close();
+});
+
+const record = (key: string | null, value: string, topic = 'a'): ProducerRecord => ({ topic, key, value });
+const tooLarge = (key: string | null): ProducerRecord => record(key, 'x'.repeat(5_000));
+const smallTopics = { topics: { a: { maxMessageBytes: 4_000 }, b: {} } };
+
+describe('order', () => {
+  it('is that of the lock on the business row, not that of the calls to add', async () => {
+    const { outbox, table, relay, sent, backlog } = await setUp(pool);
+    await pool.query(`CREATE TABLE ${table}_account AS SELECT 0 AS balance`);
+    const [second, first] = [await begin(pool), await begin(pool)];
+    await outbox.add(second, record('k', 'second'));
+    await first.query(`UPDATE ${table}_account SET balance = 1`);
+    const waiting = second.query(`UPDATE ${table}_account SET balance = 2`);
+    await outbox.add(first, record('k', 'first'));
+    await first.query('COMMIT');
+    await waiting;
+    await second.query('COMMIT');
+    await relay();
+    await backlog(0);
+    expect(sent).toEqual(['first', 'second']);
+  });
+
+  it.each([
+    ['is slow to commit', 'SET CONSTRAINTS ALL IMMEDIATE', 'COMMIT'],
+    ['is prepared', "PREPARE TRANSACTION 'slow'", "COMMIT PREPARED 'slow'"],
+  ])('holds for a transaction that has its ids and %s, which stalls nothing', async (_, takeIds, end) => {
+    let checks = 0;
+    const query = (config: { text: string }): Promise<unknown> => {
+      if (config.text.includes('pg_locks')) checks++;
+      return pool.query(config);
+    };
+    const { outbox, commit, relay, sent, backlog } = await setUp(
+      pool,
+      {},
+      { pool: Object.assign(Object.create(pool), { query }) },
+    );
+    const slow = await begin(pool);
+    await outbox.add(slow, record('k', 'slow'));
+    await slow.query(takeIds);
+    await commit(record('other', 'fast'));
+    await relay();
+    await eventually(() => expect([sent, checks > 3]).toEqual([['fast'], true]));
+    await slow.query(end);
+    await commit(record('k', 'after'));
+    await backlog(0);
+    expect(sent).toEqual(['fast', 'slow', 'after']);
+  });
+
+  it('holds with concurrent writers and three relays behind PgBouncer', async () => {
+    const bouncer = openPool(await service.startPgBouncer(), { max: 12 });
+    onTestFinished(() => bouncer.end());
+    const { outbox, table, relay, sent, backlog } = await setUp(bouncer, { topics: { a: { partitions: 4 } } });
+    await pool.query(`CREATE TABLE ${table}_counters AS SELECT generate_series(0, 2) AS id, 0 AS n`);
+    const relays = [await relay(), await relay(), await relay()];
+    const write = async (id: number): Promise<void> => {
+      for (let round = 0; round < 25; round++) {
+        await inTransaction(bouncer, async (client) => {
+          const { rows } = await client.query(`UPDATE ${table}_counters SET n = n + 1 WHERE id = ${id} RETURNING n`);
+          await outbox.add(client, record(`k${id}`, `${id}:${rows[0].n}`));
+        });
+      }
+    };
+    await Promise.all([0, 0, 1, 1, 2, 2].map(write));
+    await backlog(0);
+    for (const id of '012')
+      expect(sent.filter((value) => value[0] === id)).toEqual(numbers(50).map((n) => `${id}:${n}`));
+    await eventually(() =>
+      expect(relays.map((each) => each.health().state).sort()).toEqual(['active', 'standby', 'standby']),
+    );
+  });
+});
+
+describe('a long transaction', () => {
+  it('does not make reads pass over the rows that it keeps from vacuum', async () => {
+    let lastRead = '';
+    const query = (config: { text: string }): Promise<unknown> => {
+      if (config.text.includes('AS stamp')) lastRead = config.text;
+      return pool.query(config);
+    };
+    const { outbox, fill, relay, backlog } = await setUp(
+      pool,
+      {},
+      { pool: Object.assign(Object.create(pool), { query }) },
+    );
+    await outbox.add(await begin(pool, 'BEGIN ISOLATION LEVEL REPEATABLE READ'), record('1', 'uncommitted'));
+    await fill('a', 5_000, 'n');
+    await relay();
+    await backlog(0);
+    await eventually(async () => {
+      const results = await pool.query(
+        lastRead.replace('SELECT revision::text', 'EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) $&'),
+      );
+      const [{ Plan }] = [results].flat().at(-1)!.rows[0]['QUERY PLAN'];
+      expect(Plan['Shared Hit Blocks'] + Plan['Shared Read Blocks']).toBeLessThan(15);
+    });
+  });
+});
+
+describe('a refused row', () => {
+  it('holds back only its key, however many rows follow, until it is discarded', async () => {
+    const { outbox, commit, fill, relay, sent, backlog } = await setUp(pool, smallTopics);
+    await commit(tooLarge('k'), tooLarge(null));
+    await fill('a', 60, "'k'");
+    await commit(record('other', 'other key'), record('k', 'other topic', 'b'), record(null, 'no key'));
+    const logs: unknown[] = [];
+    const running = await relay({ maxBufferedRows: 40, logger: (entry) => logs.push(entry) });
+    await backlog(62);
+    expect(sent.splice(0).sort()).toEqual(['no key', 'other key', 'other topic']);
+    await eventually(() =>
+      expect(running.health()).toMatchObject({ canPublish: true, backlog: 62, failedRows: 2, bufferedRows: 0 }),
+    );
+    expect(running.health().failed[0]).toMatchObject({ id: '1', topic: 'a', code: 'RECORD_TOO_LARGE' });
+    expect(running.health().reason).toContain('Row 1 for topic a has failed');
+    expect(logs).toContainEqual(
+      expect.objectContaining({ code: 'SENDONCE_OUTBOX_ROW_FAILED', topic: 'a', err: expect.anything() }),
+    );
+    expect(await outbox.discard({ id: '1' })).toBe(1);
+    await commit(record('k', 'last'));
+    await backlog(1);
+    expect(sent).toEqual([...numbers(60), 'last']);
+  });
+
+  it('is sent before the rest of its key when it is retried, by any relay', async () => {
+    const { outbox, commit, relay, sent, backlog, cluster } = await setUp(pool);
+    await commit({ ...record('k', '1'), partition: 1 }, record('k', '2'));
+    const first = await relay();
+    await eventually(() => expect(first.health().failed).toMatchObject([{ code: 'UNKNOWN_PARTITION' }]));
+    await first.close();
+    cluster.addPartitions('a', 2);
+    await commit(record('k', '3'), record('other', 'other'));
+    await relay();
+    await backlog(3);
+    expect(await outbox.retry()).toBe(1);
+    await backlog(0);
+    expect(sent).toEqual(['other', '1', '2', '3']);
+  });
+
+  it('releases its key in order when it is deleted with SQL', async () => {
+    const { table, commit, relay, sent, backlog } = await setUp(pool);
+    await pool.query(`INSERT INTO ${table} (topic, key, headers) VALUES ('a', 'k', 'not JSON')`);
+    await commit(record('k', '1'));
+    const running = await relay();
+    await eventually(() => expect(running.health().failed).toMatchObject([{ code: 'CONFIG' }]));
+    await pool.query(`DELETE FROM ${table} WHERE failed_at IS NOT NULL`);
+    await commit(record('k', '2'));
+    await backlog(0);
+    expect(sent).toEqual(['1', '2']);
+  });
+
+  it('is not one that only shared a refused batch', async () => {
+    const { commit, fill, relay, sent, backlog, cluster } = await setUp(pool);
+    await commit(record('k', 'first'));
+    await relay();
+    await backlog(0);
+    cluster.faults.answerWith(protocolErrorCodes.INVALID_RECORD, { topic: 'a' }, { when: 'before' });
+    await fill('a', 40, 'n % 20');
+    await backlog(0);
+    for (let n = 1; n <= 20; n++) expect(sent.indexOf(String(n))).toBeLessThan(sent.indexOf(String(n + 20)));
+  });
+});
+
+describe('other rows do not wait for', () => {
+  it('a missing topic, whose rows are sent in order once it exists', async () => {
+    const { commit, fill, relay, sent, backlog, cluster, producer } = await setUp(pool);
+    await fill('missing', 200, 'n % 10');
+    await commit(record('k', 'other'));
+    const running = await relay({ maxBufferedRows: 40, producer: await producer({ maxBlockMs: 200 }) });
+    await backlog(200);
+    await eventually(() => expect(running.health().blockedTopics).toMatchObject([{ topic: 'missing', id: '1' }]));
+    expect(running.health().reason).toContain('did not exist');
+    cluster.createTopic('missing');
+    await backlog(0);
+    expect(sent.shift()).toBe('other');
+    expect(sent.toSorted((x, y) => (+x % 10) - (+y % 10))).toEqual(numbers(200).sort((x, y) => (+x % 10) - (+y % 10)));
+  });
+
+  it('the backlog of one key', async () => {
+    const { commit, fill, relay, sent, backlog } = await setUp(pool);
+    await fill('a', 100, "'k'");
+    await commit(record('other', 'other'));
+    await relay({ maxBufferedRows: 40 });
+    await backlog(0);
+    expect(sent.indexOf('other')).toBeLessThan(40);
+    expect(sent.filter((value) => value !== 'other')).toEqual(numbers(100));
+  });
+});
+
+describe('a relay', () => {
+  it('forgets discarded rows that wait in its producer', async () => {
+    const { outbox, commit, relay, sent, backlog, cluster } = await setUp(pool);
+    await commit(record('k', 'discarded', 'missing'));
+    const running = await relay({ maxBufferedRows: 1 });
+    await eventually(() => expect(running.health().bufferedRows).toBe(1));
+    expect(await outbox.discard({ topic: 'missing' })).toBe(1);
+    await eventually(() => expect(running.health().bufferedRows).toBe(0));
+    cluster.createTopic('missing');
+    await commit(record('k', 'kept', 'missing'));
+    await backlog(0);
+    expect(sent).toEqual(['kept']);
+  });
+
+  it('keeps no more bytes than maxBufferedBytes and one record', async () => {
+    const { commit, relay, backlog, producer } = await setUp(pool);
+    await commit(...numbers(30).map((n) => record(n, 'x'.repeat(10_000))));
+    let most = 0;
+    const onRecord = (): undefined => {
+      most = Math.max(most, running.health().bufferedBytes);
+    };
+    const running = await relay({ maxBufferedBytes: 35_000, producer: await producer({ hooks: { onRecord } }) });
+    await backlog(0);
+    expect(most).toBeGreaterThan(10_000);
+    expect(most).toBeLessThan(45_100);
+  });
+
+  it('loses nothing while Kafka is down', async () => {
+    const { fill, relay, sent, backlog, cluster, producer } = await setUp(pool, { brokers: 1 });
+    const running = await relay({
+      producer: await producer({ maxBlockMs: 100, requestTimeoutMs: 2_000, deliveryTimeoutMs: 3_000 }),
+    });
+    cluster.broker(1).kill();
+    await fill('a', 20, "'k'");
+    await eventually(() => expect(running.health().reason).toContain('blocked'));
+    cluster.broker(1).restart();
+    await backlog(0);
+    expect([...new Set(sent)]).toEqual(numbers(20));
+  });
+
+  it('reports an outage of Postgres, and continues after it', async () => {
+    const { fill, relay, sent, backlog } = await setUp(pool);
+    await fill('a', 100, "'k'");
+    const running = await relay();
+    await eventually(() => expect(sent.length).toBeGreaterThan(0));
+    await service.stop('immediate');
+    await eventually(() =>
+      expect(running.health()).toMatchObject({ canPublish: false, backlog: null, oldestAgeMs: null }),
+    );
+    await service.start();
+    await backlog(0);
+    expect([...new Set(sent)]).toEqual(numbers(100));
+    await eventually(() => expect(running.health()).toMatchObject({ canPublish: true, reason: null }));
+  });
+
+  it('finds rows whose ids are assigned again, and does not take them for acknowledged ones', async () => {
+    const { table, commit, relay, sent, backlog, cluster } = await setUp(pool);
+    await commit(record('k', 'lost by the failover', 'late'));
+    const running = await relay();
+    await eventually(() => expect(running.health().bufferedRows).toBe(1));
+    await pool.query(`DELETE FROM ${table}; SELECT setval('${table}_commit_seq', 1, false);
+      INSERT INTO ${table} (topic, value) VALUES ('a', 'same id')`);
+    cluster.createTopic('late');
+    await backlog(0);
+    expect(sent).toContain('same id');
+  });
+
+  it('sends rows that were committed with triggers disabled', async () => {
+    const { outbox, commit, relay, sent, backlog } = await setUp(pool);
+    await commit(record('k', '1'));
+    await relay();
+    await backlog(0);
+    const client = await begin(pool, 'BEGIN; SET LOCAL session_replication_role = replica');
+    await outbox.add(client, record('k', '2'));
+    await client.query('COMMIT');
+    await backlog(0);
+    expect(sent).toEqual(['1', '2']);
+  });
+
+  it('hands over without duplicates when it closes, or when its producer stops', async () => {
+    const { commit, fill, relay, sent, backlog, producer } = await setUp(pool);
+    await fill('a', 200, 'n % 2');
+    const leaseMs = 3_600_000;
+    const first = await relay({ leaseMs });
+    await eventually(() => expect(sent.length).toBeGreaterThan(0));
+    await first.close();
+    expect(first.health()).toMatchObject({ state: 'closed', canPublish: false });
+    const shared = createProducerPool({ create: () => producer() });
+    const second = await relay({ leaseMs, producer: shared });
+    await backlog(0);
+    await shared.close();
+    await commit(record('k', '201'));
+    await relay({ leaseMs });
+    await backlog(0);
+    expect(sent.toSorted((x, y) => +x - +y)).toEqual(numbers(201));
+    expect(second.health()).toMatchObject({
+      state: 'standby',
+      canPublish: false,
+      reason: expect.stringContaining('closed'),
+    });
+  });
+
+  it('closes in time while the database does not respond', async () => {
+    const { producer } = await setUp(pool);
+    const silent = { connect() {}, query: () => new Promise(() => {}) };
+    const relay = createOutbox({ pool: silent }).startRelay({ producer: await producer(), logger: quiet });
+    await relay.close({ timeoutMs: 10 });
+    expect(relay.health().state).toBe('closed');
+  });
+
+  it('is not affected by hooks and loggers that fail', async () => {
+    const fail = (): never => {
+      throw new Error('broken');
+    };
+    const hooks = { onAdd: fail, aroundSend: async () => fail(), aroundRelay: fail, onRelayClosed: fail };
+    const { commit, relay, sent, backlog } = await setUp(pool, {}, { hooks });
+    await commit(record('k', '1'));
+    await relay({ logger: async () => fail() });
+    await backlog(0);
+    expect(sent).toEqual(['1']);
+  });
+
+  it('refuses a producer that could lose records, and invalid options', async () => {
+    const { outbox, producer } = await setUp(pool);
+    const weak = await producer({ idempotence: false, acks: 1 });
+    expect(() => outbox.startRelay({ producer: weak })).toThrow("acks: 'all'");
+    expect(() => createOutbox({})).toThrow('either pool');
+    expect(() => createOutbox({ pool, table: 'a"b' })).toThrow('table must be');
+    const client = await begin(pool);
+    expect(() => createOutbox({ pool: client })).toThrow("pg's Pool");
+    await expect(outbox.discard({ id: '1 OR true' })).rejects.toMatchObject({ fields: ['id'] });
+    await expect(outbox.discard({} as never)).rejects.toMatchObject({ code: 'CONFIG' });
+  });
+});
