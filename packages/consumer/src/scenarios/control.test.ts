@@ -275,3 +275,19 @@ test('a seek to anything but an offset, a place or a time is refused, and moves 
     expect(consumer.health().partitions).toMatchObject([{ offset: '0' }]);
   });
 });
+
+test('with concurrency, a revocation starts no message of a paused partition', async () => {
+  const group = new SimulatedGroup(1);
+  const begun: string[] = [];
+  await group.play(async () => {
+    for (const value of ['a1', 'a2', 'b1']) await group.send([value], 0, { key: value[0]! });
+    const consumer = await group.consume({
+      concurrency: 2,
+      handle: ({ value }) => group.pause(begun.push(String(value)) === 1 ? 5_000 : 0),
+    });
+    await group.until(() => begun.length === 2);
+    consumer.pause();
+    await consumer.close();
+  });
+  expect([begun, group.committed()]).toEqual([['a1', 'b1'], 1]);
+});

@@ -160,11 +160,12 @@ export class ByKey implements Handling {
 
   /**
    * Whether to start it. During a revocation, messages before one that has started still run:
-   * otherwise that one could not be committed and would be redelivered.
+   * otherwise that one could not be committed and would be redelivered. A pause still holds.
    */
   #isWanted({ interruptions, nextOffset }: Begun): boolean {
     const partition = this.#partition;
-    return partition.interruptions === interruptions || (partition.state === 'ending' && nextOffset < this.#begunTo);
+    if (partition.interruptions === interruptions) return true;
+    return partition.state === 'ending' && !partition.isPaused && nextOffset < this.#begunTo;
   }
 
   /** The next message of the key may run. */
