@@ -40,6 +40,10 @@ export class Member {
   readonly #world: ConsumingWorld;
   readonly #transports: ProtocolTransport[] = [];
   readonly #dice: Dice;
+  /** For how the application subscribes and pauses. */
+  readonly #controlDice: Dice;
+  #isPaused = false;
+  #wasFrozen = false;
   /** `null` until it has started. */
   #consumer: Consumer | null = null;
   #producer: TransactionalProducer | undefined;
@@ -51,6 +55,8 @@ export class Member {
     const runtime = world.runtime.fork(name);
     this.#process = new SimulatedProcess(runtime);
     this.#dice = new Dice(() => runtime.random());
+    const control = world.runtime.fork(`control of ${name}`);
+    this.#controlDice = new Dice(() => control.random());
   }
 
   /** Rejects when no broker can be reached. */
@@ -72,11 +78,14 @@ export class Member {
       );
     }
     const store = plan.effects === 'database' ? database.connect(this.#process) : undefined;
+    // With `latest`, a match that is new to the group is read from its beginning, which the ledger does not model.
+    const isByPattern = plan.mode === 'operations' && plan.from === 'earliest' && this.#controlDice.chance(0.3);
+    if (isByPattern) this.#world.coverage.add('operation: subscribed by pattern');
     const options: Options = {
       ...handling,
       transport: this.#connect(),
       groupId,
-      topics,
+      topics: isByPattern ? new RegExp(`^(${topics.join('|')})$`, 'g') : topics,
       from: plan.from,
       groupInstanceId: isStatic ? instance : undefined,
       groupProtocol: plan.groupProtocol,
@@ -101,6 +110,9 @@ export class Member {
     };
     this.#consumer = await createConsumer(options);
     trace.note(this.name, () => `has started: ${JSON.stringify(this.deployment)}`);
+    // A pause that leaves a gap between concurrent messages excuses repeats.
+    if (plan.mode === 'operations' && plan.style !== 'by key' && this.#controlDice.chance(0.3))
+      this.#pauseOnce(this.#consumer);
   }
 
   async close(): Promise<void> {
@@ -110,6 +122,8 @@ export class Member {
     await consumer?.close();
     const tookMs = this.#world.runtime.monotonicMs() - beganMs;
     this.#world.trace.note(this.name, () => `closed in ${Math.round(tookMs)} ms`);
+    if (tookMs > this.#world.plan.drainTimeoutMs + 1 && !this.#wasFrozen)
+      this.#world.ledger.report('close ends in time', `${this.name} took ${tookMs} ms`);
     await this.#producer?.close();
   }
 
@@ -122,7 +136,23 @@ export class Member {
 
   freeze(durationMs: number): void {
     this.#world.trace.note(this.name, () => `freezes for ${durationMs} ms`);
+    this.#wasFrozen = true;
     this.#process.freeze(durationMs);
+  }
+
+  #pauseOnce(consumer: Consumer): void {
+    const { runtime } = this.#process;
+    const setPaused = (isPaused: boolean): void => {
+      this.#isPaused = isPaused;
+      this.#world.trace.note(this.name, () => (isPaused ? 'pauses' : 'resumes'));
+      if (isPaused) consumer.pause();
+      else consumer.resume();
+    };
+    this.#world.coverage.add('operation: consumer paused');
+    runtime.schedule(this.#controlDice.int(0, 3_000), () => {
+      setPaused(true);
+      runtime.schedule(this.#controlDice.scale(100, 10_000), () => setPaused(false));
+    });
   }
 
   #connect(): ProtocolTransport {
@@ -141,6 +171,9 @@ export class Member {
     const first = messages[0]!;
     if (!this.deployment.topics.includes(first.topic))
       ledger.report('a member handles only topics it subscribes to', `${this.name} got ${first.topic}`);
+    // Otherwise a message starts with its transaction, which may precede the pause.
+    if (this.#isPaused && plan.effects === 'none')
+      ledger.report('a paused member starts no message', `${this.name} got ${first.topic}-${first.partition}`);
     ledger.begins(this.name, first);
     const durationMs = this.#dice.int(0, plan.handlingMaxMs);
     if (durationMs > 0) await new Promise<void>((resolve) => this.#process.runtime.schedule(durationMs, resolve));

@@ -34,8 +34,6 @@ export interface ConsumingRun {
 const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
 const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000 };
-/** Beside `drainTimeoutMs`. */
-const closeGraceMs = 40_000;
 
 /** Runs a group of consumers from its plan to the ledger's verdict. */
 export async function runConsumingSeed(
@@ -114,10 +112,7 @@ async function live(world: ConsumingWorld): Promise<void> {
   while (backlog(world, subscribed).length > 0 && runtime.monotonicMs() < deadlineMs) await pauseFor(world, 250);
   ledger.violations.push(...backlog(world, subscribed));
   watching.end();
-  const beganMs = runtime.monotonicMs();
   await Promise.all(members.map((member) => member.close()));
-  if (runtime.monotonicMs() - beganMs > plan.drainTimeoutMs + closeGraceMs)
-    ledger.report('close ends in time', `it took ${runtime.monotonicMs() - beganMs} ms`);
   if (plan.handlesOnce) ledger.checkHandledOnce();
   ledger.checkEffectsOnce(effectsOf(world));
 }

@@ -40,6 +40,8 @@ test('H8: through redeploys, added partitions, truncation, late commits and fail
     'operation: members ended with different subscriptions',
     "operation: partition added under from: 'latest'",
     'operation: log truncated',
+    'operation: subscribed by pattern',
+    'operation: consumer paused',
     'operation: commit held back with transactions',
     'operation: commit held back without transactions',
     'operation: database failover lost effects',
