@@ -20,14 +20,14 @@ import type { CoordinatorProcess, TransactionCoordinator } from '../transaction/
 import type { TransactionCoordinators } from '../transaction/coordinators.ts';
 import { handleTransactionRequest } from '../transaction/handle-request.ts';
 import { describeProducers, writeMarkers } from '../transaction/partition-requests.ts';
+import type { AdminRequest } from './admin-messages.ts';
+import { handleAdminRequest } from './admin-requests.ts';
 import { BrokerSocket, type Envelope, type SocketBroker, type SocketClient } from './broker-socket.ts';
 import { FetchHandler } from './fetch-handler.ts';
 import { findOffset, WaitingFetches } from './fetching.ts';
 import { findEpochEnd } from './leader-epochs.ts';
-import { electLeader, movePartition, movingPartitions } from './placement-requests.ts';
-import type { ClusterReply, ClusterRequest, ConnectionApiName, NewPlace, PartitionName } from './requests.ts';
-import { requestFields } from './requests.ts';
-import { createTopics, deleteTopic } from './topic-requests.ts';
+import type { ClusterReply, ClusterRequest, ConnectionApiName, PartitionName } from './requests.ts';
+import { namedBy, requestFields } from './requests.ts';
 
 export type BrokerState = 'running' | 'paused' | 'killed';
 
@@ -222,6 +222,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
       this.kill();
       return;
     }
+    for (const { topic, partition } of namedBy(request)) this.#findPartition(topic, partition)?.cleaner.runDueChecks();
     const failure = request.api === 'produce' ? undefined : plan?.answers.find(({ where }) => where === null);
     const fail = (injected: InjectedError): ClusterReply => {
       this.#reportInjected(injected, request);
@@ -267,11 +268,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
           | ConnectionApiName
           | 'offsetForLeaderEpoch'
           | 'listOffsets'
-          | 'createTopics'
-          | 'deleteTopics'
-          | 'electLeaders'
-          | 'alterPartitionReassignments'
-          | 'listPartitionReassignments'
+          | AdminRequest['api']
           | 'findCoordinator'
           | 'listGroups'
           | 'describeProducers'
@@ -306,19 +303,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
       return { api, partitions: request.partitions.map((name) => describeProducers(brokerId, find, name)) };
     if (api === 'writeTxnMarkers')
       return { api, errorCodes: request.markers.map((each) => writeMarkers(brokerId, find, each)) };
-    if (api === 'electLeaders') {
-      const judge = (name: PartitionName) => ({ ...name, ...electLeader(this.#controller, name, request.isUnclean) });
-      return { api, partitions: request.partitions.map(judge) };
-    }
-    if (api === 'alterPartitionReassignments') {
-      const judge = (place: NewPlace) => ({ ...place, ...movePartition(this.#controller, place, request.mayResize) });
-      return { api, partitions: request.partitions.map(judge) };
-    }
-    if (api === 'listPartitionReassignments')
-      return { api, partitions: movingPartitions(this.#controller, request.partitions) };
-    if (api === 'deleteTopics')
-      return { api, topics: request.topics.map((topic) => deleteTopic(this.#controller, topic)) };
-    return { api, topics: createTopics(this.#controller, request.topics, request.validateOnly) };
+    return handleAdminRequest(this.#controller, brokerId, request);
   }
 
   #initProducerId(
@@ -350,7 +335,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
   }
 
   #produce(
-    { produce, isOwned }: Extract<ClusterRequest, { api: 'produce' }>,
+    { produce, isOwned, refusals }: Extract<ClusterRequest, { api: 'produce' }>,
     plan: FaultPlan | null,
     done: (results: PartitionResult[]) => void,
   ): void {
@@ -380,6 +365,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
       if (this.#controller.isOtherTopic(topic, topicId)) {
         respond(refusedResult({ topic, partition }, UNKNOWN_TOPIC_ID));
       } else if (found === undefined) respond(refusedResult({ topic, partition }, UNKNOWN_TOPIC_OR_PARTITION));
+      else if (refusals?.[index]) respond(refusedResult({ topic, partition }, refusals[index]!));
       else if (isInternal(topic)) respond(refusedResult({ topic, partition }, INVALID_TOPIC_EXCEPTION));
       else this.#admission.append(found, batch, terms, respond);
     }

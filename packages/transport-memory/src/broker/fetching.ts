@@ -19,6 +19,7 @@ const {
   NONE,
   NOT_LEADER_OR_FOLLOWER,
   OFFSET_OUT_OF_RANGE,
+  UNKNOWN_SERVER_ERROR,
   UNKNOWN_LEADER_EPOCH,
   UNKNOWN_TOPIC_OR_PARTITION,
 } = protocolErrorCodes;
@@ -97,6 +98,8 @@ function readNow(
     const end = isReadCommitted ? lastStableOffset : highWatermark;
     if (fetchOffset < logStartOffset || fetchOffset > log.logEndOffset)
       return failedFetch(requested, OFFSET_OUT_OF_RANGE);
+    if (Math.min(partitionMaxBytes, maxBytes) < 0 && fetchOffset < end)
+      return failedFetch(requested, UNKNOWN_SERVER_ERROR);
     const preferredReadReplica =
       member === leader && rackId !== '' ? preferredReplica(cluster, known!, member, rackId, fetchOffset) : undefined;
     const batches: Uint8Array[] = [];

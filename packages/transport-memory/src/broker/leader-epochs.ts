@@ -10,7 +10,7 @@ export function findEpochEnd(brokerId: number, find: FindPartition, query: Epoch
   if (typeof member === 'number') return { ...nothing, errorCode: member };
   const own = member.view.leaderEpoch;
   const { log } = member.replica;
-  if (leaderEpoch > own) return nothing;
+  if (leaderEpoch > own || leaderEpoch === -1) return nothing;
   if (leaderEpoch === own) return { ...nothing, leaderEpoch, endOffset: log.logEndOffset };
   const end = log.endOfEpoch(leaderEpoch);
   // The requested epoch precedes the log's first epoch, so it had no records.

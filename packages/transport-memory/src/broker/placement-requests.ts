@@ -2,13 +2,11 @@ import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { Controller } from '../replication/controller.ts';
 import { noLeader } from '../replication/leadership.ts';
 import { isMoving } from '../replication/placement.ts';
-import type { MovingPartition, NewPlace, PartitionName, PartitionOutcome } from './requests.ts';
+import { type MovingPartition, type NewPlace, type Outcome, outcome } from './admin-messages.ts';
+import type { PartitionName } from './requests.ts';
 
 const { NONE, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
-type Outcome = Pick<PartitionOutcome, 'errorCode' | 'errorMessage'>;
-
-const outcome = (errorCode: number, errorMessage: string | null = null): Outcome => ({ errorCode, errorMessage });
 const done = outcome(NONE);
 
 /** Validates a replica assignment; returns the error or null. */

@@ -4,16 +4,16 @@ import type {
   ProduceRequest,
   ProducerIdentity,
 } from '@sendonce/producer-core/transport';
-import type { Topic, TopicOptions } from '../config/options.ts';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { GroupReply, GroupRequest, ListedGroup } from '../group/group-requests.ts';
-import type { Placement } from '../replication/placement.ts';
+import type { ProducedPartition } from '../replication/partition.ts';
 import type {
   DescribedPartition,
   MarkerRequest,
   TransactionReply,
   TransactionRequest,
 } from '../transaction/requests.ts';
+import type { AdminReply, AdminRequest } from './admin-messages.ts';
 
 export type { PartitionName };
 
@@ -118,38 +118,6 @@ export interface FoundEpochEnd extends PartitionName {
   readonly endOffset: number;
 }
 
-export interface NewTopic {
-  readonly topic: string;
-  readonly options: TopicOptions;
-  /** A manual replica assignment: broker IDs by partition. */
-  readonly assignments: readonly { readonly partition: number; readonly brokerIds: readonly number[] }[];
-}
-
-/** A partition's target replicas; null cancels its reassignment. */
-export interface NewPlace extends PartitionName {
-  readonly replicas: readonly number[] | null;
-}
-
-export type MovingPartition = PartitionName & Placement;
-
-/** The result for one partition of a request. */
-export interface PartitionOutcome extends PartitionName {
-  readonly errorCode: number;
-  readonly errorMessage: string | null;
-}
-
-/** The result of creating or deleting one topic. */
-export interface TopicResult {
-  readonly topic: string;
-  readonly errorCode: number;
-  readonly errorMessage: string | null;
-}
-
-export interface NewTopicResult extends TopicResult {
-  /** The topic's configuration; null if the request was rejected. */
-  readonly made: Topic | null;
-}
-
 type OfConnection = { [K in ConnectionApiName]: { readonly api: K } }[ConnectionApiName];
 
 /** A decoded client request. */
@@ -159,6 +127,8 @@ export type ClusterRequest =
       readonly produce: ProduceRequest;
       /** If true, nothing else uses the batches' bytes, so the log may keep them without copying. */
       readonly isOwned?: boolean;
+      /** An error code per partition, for what only the wire format can get wrong: `acks`, or a codec too new for it. */
+      readonly refusals?: readonly number[];
     }
   | {
       readonly api: 'initProducerId';
@@ -180,16 +150,7 @@ export type ClusterRequest =
   | { readonly api: 'fetch'; readonly fetch: FetchRequest }
   | { readonly api: 'listOffsets'; readonly partitions: readonly OffsetQuery[]; readonly isReadCommitted: boolean }
   | { readonly api: 'offsetForLeaderEpoch'; readonly partitions: readonly EpochQuery[] }
-  | { readonly api: 'createTopics'; readonly topics: readonly NewTopic[]; readonly validateOnly: boolean }
-  | { readonly api: 'deleteTopics'; readonly topics: readonly string[] }
-  | { readonly api: 'electLeaders'; readonly partitions: readonly PartitionName[]; readonly isUnclean: boolean }
-  /** `mayResize`: whether the replication factor may change. */
-  | {
-      readonly api: 'alterPartitionReassignments';
-      readonly partitions: readonly NewPlace[];
-      readonly mayResize: boolean;
-    }
-  | { readonly api: 'listPartitionReassignments'; readonly partitions: readonly PartitionName[] }
+  | AdminRequest
   | { readonly api: 'findCoordinator'; readonly of: 'group' | 'transaction'; readonly ids: readonly string[] }
   | { readonly api: GroupApiName; readonly groups: readonly GroupRequest[] }
   | { readonly api: 'listGroups' }
@@ -198,7 +159,7 @@ export type ClusterRequest =
   | { readonly api: 'writeTxnMarkers'; readonly markers: readonly MarkerRequest[] };
 
 export type ClusterReply =
-  | { readonly api: 'produce'; readonly results: PartitionResult[] }
+  | { readonly api: 'produce'; readonly results: ProducedPartition[] }
   | { readonly api: 'initProducerId'; readonly identity: ProducerIdentity }
   | { readonly api: 'metadata'; readonly metadata: ClusterMetadata }
   | OfConnection
@@ -210,10 +171,7 @@ export type ClusterReply =
     }
   | { readonly api: 'listOffsets'; readonly partitions: readonly FoundOffset[] }
   | { readonly api: 'offsetForLeaderEpoch'; readonly partitions: readonly FoundEpochEnd[] }
-  | { readonly api: 'createTopics'; readonly topics: readonly NewTopicResult[] }
-  | { readonly api: 'deleteTopics'; readonly topics: readonly TopicResult[] }
-  | { readonly api: 'electLeaders' | 'alterPartitionReassignments'; readonly partitions: readonly PartitionOutcome[] }
-  | { readonly api: 'listPartitionReassignments'; readonly partitions: readonly MovingPartition[] }
+  | AdminReply
   /** A broker ID per group or transactional ID; -1 if no coordinator is available. */
   | { readonly api: 'findCoordinator'; readonly brokerIds: readonly number[] }
   | { readonly api: GroupApiName; readonly groups: readonly GroupReply[] }
@@ -230,16 +188,11 @@ export function partitionsOf(request: ClusterRequest): readonly PartitionName[] 
   return namedBy(request).map(({ topic, partition }) => ({ topic, partition }));
 }
 
-function namedBy(request: ClusterRequest): readonly PartitionName[] {
+/** As {@link partitionsOf}, without copying. */
+export function namedBy(request: ClusterRequest): readonly PartitionName[] {
   if (request.api === 'produce') return request.produce.partitions;
   if (request.api === 'fetch') return request.fetch.partitions;
-  if (request.api === 'listOffsets' || request.api === 'offsetForLeaderEpoch') return request.partitions;
-  if (
-    request.api === 'electLeaders' ||
-    request.api === 'alterPartitionReassignments' ||
-    request.api === 'listPartitionReassignments'
-  )
-    return request.partitions;
+  if ('partitions' in request && request.api !== 'describeProducers') return request.partitions;
   if ('groups' in request)
     return request.groups.flatMap((group) => {
       if (group.kind === 'commit') return group.commit.offsets;
@@ -260,7 +213,7 @@ export function detach(request: ClusterRequest): ClusterRequest {
   if (request.api !== 'produce') return request;
   const { produce } = request;
   const partitions = produce.partitions.map((each) => ({ ...each, batch: Buffer.from(each.batch) }));
-  return { api: 'produce', produce: { ...produce, partitions } };
+  return { ...request, produce: { ...produce, partitions }, isOwned: false };
 }
 
 /** The request's fields for events. */

@@ -1,108 +1,214 @@
-import { ConfigError, protocolErrorCodes as code } from '@sendonce/producer-core/transport';
-import { partitionsForClientsMax } from '../config/options.ts';
+import { protocolErrorCodes as code, zeroUuid } from '@sendonce/kafka-protocol';
+import { isInternal } from '../config/internal-topics.ts';
+import { partitionsForClientsMax, type Topic } from '../config/options.ts';
+import { findTopicConfigError } from '../config/topic-configs.ts';
+import { findTopicNameError } from '../config/topic-name.ts';
 import type { Controller } from '../replication/controller.ts';
+import {
+  type NewPartitions,
+  type NewTopic,
+  type NewTopicResult,
+  type Outcome,
+  outcome,
+  type TopicReference,
+} from './admin-messages.ts';
 import { wrongReplicas } from './placement-requests.ts';
-import type { NewTopic, NewTopicResult, TopicResult } from './requests.ts';
+import { standardMessages } from './standard-messages.ts';
 
-type TopicError = Pick<TopicResult, 'errorCode' | 'errorMessage'>;
+const byDefault = -1;
+const metadataTopic = '__cluster_metadata';
+const duplicateName = outcome(code.INVALID_REQUEST, 'Duplicate topic name.');
+const noRoom = outcome(
+  code.INVALID_PARTITIONS,
+  `Clients can create at most ${partitionsForClientsMax} partitions in this cluster. Delete some topics first.`,
+);
 
-const inOrder = (assignments: NewTopic['assignments']): (readonly number[])[] =>
-  [...assignments].sort((one, other) => one.partition - other.partition).map(({ brokerIds }) => brokerIds);
+/** Handles each topic. A duplicate name is rejected and appears once in the response. */
+function eachOnce<T extends { readonly name: string }, R extends Outcome>(
+  topics: readonly T[],
+  handle: (topic: T) => R,
+) {
+  return [...Map.groupBy(topics, ({ name }) => name)].map(([name, same]) => ({
+    name,
+    ...(same.length === 1 ? handle(same[0]!) : duplicateName),
+  }));
+}
 
-/** Validates a new topic's manual replica assignment; returns the error or null. */
-function wrongAssignments(controller: Controller, { options, assignments }: NewTopic): TopicError | null {
-  const refuse = (errorCode: number, errorMessage: string): TopicError => ({ errorCode, errorMessage });
-  const chosen = 'A manual partition assignment was specified, but';
-  if (options.partitions !== undefined)
-    return refuse(code.INVALID_REQUEST, `${chosen} numPartitions was not set to -1.`);
-  if (options.replicationFactor !== undefined)
-    return refuse(code.INVALID_REQUEST, `${chosen} replication factor was not set to -1.`);
-  const seen = new Set<number>();
-  const count = assignments[0]!.brokerIds.length;
-  for (const { partition, brokerIds } of assignments) {
-    if (seen.has(partition))
-      return refuse(
-        code.INVALID_REPLICA_ASSIGNMENT,
-        `Found multiple manual partition assignments for partition ${partition}`,
-      );
-    seen.add(partition);
-    const wrong = wrongReplicas(brokerIds, controller.brokerIds);
-    if (wrong !== null) return refuse(code.INVALID_REPLICA_ASSIGNMENT, wrong);
-    if (brokerIds.length !== count)
-      return refuse(
-        code.INVALID_REPLICA_ASSIGNMENT,
-        `The manual partition assignment includes a partition with ${brokerIds.length} replica(s), but this is not consistent with previous partitions, which have ${count} replica(s).`,
-      );
-  }
-  for (const { partition, brokerIds } of assignments) {
-    if (!brokerIds.some((brokerId) => controller.isAvailable(brokerId)))
-      return refuse(
-        code.INVALID_REPLICA_ASSIGNMENT,
-        `All brokers specified in the manual partition assignment for partition ${partition} are fenced or in controlled shutdown.`,
-      );
-  }
-  const isWhole = assignments.every((_, partition) => seen.has(partition));
-  return isWhole
-    ? null
-    : refuse(code.INVALID_REPLICA_ASSIGNMENT, 'partitions should be a consecutive 0-based integer sequence');
+export function createTopics(
+  controller: Controller,
+  brokerId: number,
+  topics: readonly NewTopic[],
+  validateOnly: boolean,
+): NewTopicResult[] {
+  const partitionsOf = ({ assignments, numPartitions }: NewTopic): number =>
+    assignments.length || Math.max(1, numPartitions);
+  if (topics.reduce((sum, topic) => sum + partitionsOf(topic), 0) > partitionsForClientsMax)
+    return eachOnce(topics, () =>
+      outcome(code.POLICY_VIOLATION, 'Excessively large number of partitions per request.'),
+    );
+  return eachOnce(topics, (wanted): Omit<NewTopicResult, 'name'> => {
+    const { name, assignments } = wanted;
+    const configs = new Map(wanted.configs.map(({ name, value }) => [name, value ?? '']));
+    const error =
+      findNameError(controller, name) ??
+      findConfigError(wanted, configs) ??
+      (assignments.length > 0 ? findAssignmentError(controller, wanted) : findCountError(controller, wanted));
+    if (error !== null) return error;
+    const partitions = partitionsOf(wanted);
+    if (!controller.hasRoomFor(partitions)) return noRoom;
+    const replicas = assignments
+      .toSorted((one, other) => one.partitionIndex - other.partitionIndex)
+      .map(({ brokerIds }) => brokerIds);
+    const replicationFactor =
+      replicas[0]?.length ??
+      (wanted.replicationFactor === byDefault ? Math.min(3, controller.brokerIds.length) : wanted.replicationFactor);
+    const topic: Topic = { partitions, replicationFactor, firstOffset: 0, configs, defaults: new Map() };
+    if (!validateOnly) controller.createValidTopic(name, topic, replicas);
+    const described = controller.configs.describeTopic(topic, brokerId);
+    return {
+      ...outcome(code.NONE),
+      created: { topicId: controller.topicId(name), numPartitions: partitions, replicationFactor, configs: described },
+    };
+  });
 }
 
 /** Metric names replace "." with "_", so topics that differ only in these would collide. */
 const nameInMetrics = (topic: string): string => topic.replaceAll('.', '_');
 
-/** A duplicate name is rejected and appears once in the response. */
-export function createTopics(
-  controller: Controller,
-  topics: readonly NewTopic[],
-  validateOnly: boolean,
-): NewTopicResult[] {
-  return [...Map.groupBy(topics, ({ topic }) => topic)].map(([topic, [wanted, ...others]]) => {
-    if (others.length === 0) return createTopic(controller, wanted!, validateOnly);
-    return { topic, errorCode: code.INVALID_REQUEST, errorMessage: 'Duplicate topic name.', made: null };
-  });
+function findNameError(controller: Controller, name: string): Outcome | null {
+  // The coordinators create their own topics, and would not follow one that a client made.
+  if (name === metadataTopic || (isInternal(name) && controller.topic(name) === undefined))
+    return outcome(code.INVALID_REQUEST, `Creation of internal topic ${name} is prohibited.`);
+  const nameError = findTopicNameError(name);
+  if (nameError !== null) return outcome(code.INVALID_TOPIC_EXCEPTION, nameError);
+  if (controller.topic(name) !== undefined)
+    return outcome(code.TOPIC_ALREADY_EXISTS, `Topic '${name}' already exists.`);
+  const twin = controller.topicNames.find((other) => nameInMetrics(other) === nameInMetrics(name));
+  return twin === undefined
+    ? null
+    : outcome(code.INVALID_TOPIC_EXCEPTION, `Topic '${name}' collides with existing topic: ${twin}`);
 }
 
-function createTopic(controller: Controller, wanted: NewTopic, validateOnly: boolean): NewTopicResult {
-  const { topic, assignments } = wanted;
-  const refuse = (errorCode: number, errorMessage: string | null): NewTopicResult => ({
-    topic,
-    errorCode,
-    errorMessage,
-    made: null,
-  });
-  if (controller.topicId(topic) !== undefined)
-    return refuse(code.TOPIC_ALREADY_EXISTS, `Topic '${topic}' already exists.`);
-  const twin = controller.topicNames.find((name) => nameInMetrics(name) === nameInMetrics(topic));
-  if (twin !== undefined)
-    return refuse(code.INVALID_TOPIC_EXCEPTION, `Topic '${topic}' collides with existing topic: ${twin}`);
-  const wrong = assignments.length > 0 ? wrongAssignments(controller, wanted) : null;
-  if (wrong !== null) return refuse(wrong.errorCode, wrong.errorMessage);
-  const [first] = assignments;
-  const options = first
-    ? { ...wanted.options, partitions: assignments.length, replicationFactor: first.brokerIds.length }
-    : wanted.options;
-  if (!controller.hasRoomFor(options.partitions ?? 1))
-    return refuse(
-      code.INVALID_PARTITIONS,
-      `Clients can create at most ${partitionsForClientsMax} partitions in this cluster. Delete some topics first.`,
+function findConfigError(wanted: NewTopic, configs: Topic['configs']): Outcome | null {
+  const nulls = wanted.configs.filter(({ value }) => value === null).map(({ name }) => name);
+  const error =
+    nulls.length > 0 ? `Null value not supported for topic configs: ${nulls.join(',')}` : findTopicConfigError(configs);
+  return error === null ? null : outcome(code.INVALID_CONFIG, error);
+}
+
+function findCountError({ brokerIds }: Controller, { numPartitions, replicationFactor }: NewTopic): Outcome | null {
+  if (replicationFactor < 1 && replicationFactor !== byDefault)
+    return outcome(
+      code.INVALID_REPLICATION_FACTOR,
+      'Replication factor must be larger than 0, or -1 to use the default value.',
     );
-  try {
-    const made = validateOnly
-      ? controller.checkNewTopic(topic, options)
-      : controller.createTopic(topic, options, inOrder(assignments));
-    return { topic, errorCode: code.NONE, errorMessage: null, made };
-  } catch (error) {
-    if (!(error instanceof ConfigError)) throw error;
-    if (error.fields.includes('topic')) return refuse(code.INVALID_TOPIC_EXCEPTION, error.message);
-    if (error.fields.includes('partitions')) return refuse(code.INVALID_PARTITIONS, error.message);
-    if (error.fields.includes('replicationFactor')) return refuse(code.INVALID_REPLICATION_FACTOR, error.message);
-    return refuse(code.INVALID_CONFIG, error.message);
-  }
+  if (numPartitions < 1 && numPartitions !== byDefault)
+    return outcome(code.INVALID_PARTITIONS, 'Number of partitions was set to an invalid non-positive value.');
+  if (replicationFactor <= brokerIds.length) return null;
+  return outcome(
+    code.INVALID_REPLICATION_FACTOR,
+    `Unable to replicate the partition ${replicationFactor} time(s): The target replication factor of ${replicationFactor} cannot be reached because only ${brokerIds.length} broker(s) are registered.`,
+  );
 }
 
-export function deleteTopic(controller: Controller, topic: string): TopicResult {
-  if (controller.topicId(topic) === undefined)
-    return { topic, errorCode: code.UNKNOWN_TOPIC_OR_PARTITION, errorMessage: 'There is no such topic.' };
-  controller.deleteTopic(topic);
-  return { topic, errorCode: code.NONE, errorMessage: null };
+const wrongAssignment = (message: string): Outcome => outcome(code.INVALID_REPLICA_ASSIGNMENT, message);
+
+function findAssignmentError(
+  controller: Controller,
+  { numPartitions, replicationFactor, assignments }: NewTopic,
+): Outcome | null {
+  const chosen = 'A manual partition assignment was specified, but';
+  if (replicationFactor !== byDefault)
+    return outcome(code.INVALID_REQUEST, `${chosen} replication factor was not set to -1.`);
+  if (numPartitions !== byDefault) return outcome(code.INVALID_REQUEST, `${chosen} numPartitions was not set to -1.`);
+  const seen = new Set<number>();
+  for (const { partitionIndex, brokerIds } of assignments) {
+    if (seen.has(partitionIndex))
+      return wrongAssignment(`Found multiple manual partition assignments for partition ${partitionIndex}`);
+    seen.add(partitionIndex);
+    const error = findReplicasError(controller, partitionIndex, brokerIds, assignments[0]!.brokerIds.length);
+    if (error !== null) return error;
+  }
+  const isWhole = assignments.every((_, partition) => seen.has(partition));
+  return isWhole ? null : wrongAssignment('partitions should be a consecutive 0-based integer sequence');
+}
+
+function findReplicasError(
+  controller: Controller,
+  partition: number,
+  brokerIds: readonly number[],
+  count: number,
+): Outcome | null {
+  const wrong = wrongReplicas(brokerIds, controller.brokerIds);
+  if (wrong !== null) return wrongAssignment(wrong);
+  if (brokerIds.length !== count)
+    return wrongAssignment(
+      `The manual partition assignment includes a partition with ${brokerIds.length} replica(s), but this is not consistent with previous partitions, which have ${count} replica(s).`,
+    );
+  if (brokerIds.some((brokerId) => controller.isAvailable(brokerId))) return null;
+  return wrongAssignment(
+    `All brokers specified in the manual partition assignment for partition ${partition} are fenced or in controlled shutdown.`,
+  );
+}
+
+export function createPartitions(controller: Controller, topics: readonly NewPartitions[], validateOnly: boolean) {
+  return eachOnce(topics, ({ name, count, assignments }) => {
+    const existing = controller.partitionsOf(name);
+    const added = count - existing.length;
+    if (existing.length === 0) return outcome(code.UNKNOWN_TOPIC_OR_PARTITION);
+    if (added === 0) return outcome(code.INVALID_PARTITIONS, `Topic already has ${count} partition(s).`);
+    if (added < 0)
+      return outcome(
+        code.INVALID_PARTITIONS,
+        `The topic ${name} currently has ${existing.length} partition(s); ${count} would not be an increase.`,
+      );
+    if (isInternal(name))
+      return outcome(code.INVALID_REQUEST, `The in-memory broker cannot add partitions to internal topic ${name}.`);
+    if (assignments !== null && assignments.length !== added)
+      return wrongAssignment(
+        `Attempted to add ${added} additional partition(s), but only ${assignments.length} assignment(s) were specified.`,
+      );
+    const replicas = assignments?.map(({ brokerIds }) => brokerIds) ?? [];
+    for (const [index, brokerIds] of replicas.entries()) {
+      const error = findReplicasError(controller, existing.length + index, brokerIds, existing[0]!.assigned.length);
+      if (error !== null) return error;
+    }
+    if (!controller.hasRoomFor(added)) return noRoom;
+    if (!validateOnly) controller.addPartitions(name, count, replicas);
+    return outcome(code.NONE);
+  });
+}
+
+/** A topic that is named more than once, in whichever way, is not deleted and appears once in the response. */
+export function deleteTopics(controller: Controller, topics: readonly TopicReference[]): (TopicReference & Outcome)[] {
+  const invalid = (topic: TopicReference, message: string) => ({ ...topic, ...outcome(code.INVALID_REQUEST, message) });
+  const isWellFormed = ({ name, topicId }: TopicReference): boolean => (name === null) !== (topicId === zeroUuid);
+  const malformed = topics
+    .filter((topic) => !isWellFormed(topic))
+    .map((topic) =>
+      invalid(
+        topic,
+        topic.name === null
+          ? 'Neither topic name nor id were specified.'
+          : 'You may not specify both topic name and topic id.',
+      ),
+    );
+  const byTopic = Map.groupBy(topics.filter(isWellFormed), ({ name, topicId }) =>
+    name === null ? topicId : (controller.topicId(name) ?? `unknown ${name}`),
+  );
+  const results = [...byTopic].map(([topicId, same]) => {
+    const first = same[0]!;
+    const name = controller.topicNameOf(topicId);
+    const byName = same.filter((topic) => topic.name !== null).length;
+    if (byName > 0 && byName < same.length)
+      return invalid({ name: name!, topicId }, 'The provided topic name maps to an ID that was already supplied.');
+    if (same.length > 1) return invalid(first, byName > 0 ? 'Duplicate topic name.' : 'Duplicate topic id.');
+    if (name === undefined) {
+      const error = byName > 0 ? 'UNKNOWN_TOPIC_OR_PARTITION' : 'UNKNOWN_TOPIC_ID';
+      return { ...first, ...outcome(code[error], standardMessages[error]) };
+    }
+    controller.deleteTopic(name);
+    return { name, topicId, ...outcome(code.NONE) };
+  });
+  return [...results, ...malformed];
 }

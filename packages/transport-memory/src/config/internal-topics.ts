@@ -23,7 +23,6 @@ export const offsetsPartitionOf = (groupId: string): number => hashOf(groupId) %
 /** Configuration shared by the internal topics. */
 export const internalTopicOptions = {
   segmentBytes: 128 * 1024,
-  // Compacted instead: the oldest record may still be current.
-  retentionBytes: Number.POSITIVE_INFINITY,
   maxMessageBytes: 0x7fffffff,
+  configs: { 'cleanup.policy': 'compact' },
 } as const;

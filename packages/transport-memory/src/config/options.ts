@@ -9,7 +9,6 @@ import {
   numberFromText,
   oneOf,
   optional,
-  type Resolved,
   readOptions,
   runtime as readRuntime,
   text,
@@ -18,10 +17,13 @@ import {
 } from '@sendonce/producer-core/option-reader';
 import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
 import { ConfigError, type Runtime } from '@sendonce/producer-core/transport';
+import type { Configs } from './config-definition.ts';
 import type { DelayRange } from './delay-line.ts';
 import { type DelayOption, delay } from './delay-option.ts';
 import type { Profile } from './profile.ts';
 import { lastUsableEpoch } from './profile.ts';
+import { findTopicConfigError, unlimitedDefaults } from './topic-configs.ts';
+import { findTopicNameError } from './topic-name.ts';
 
 export interface TopicOptions {
   /**
@@ -50,7 +52,8 @@ export interface TopicOptions {
    */
   readonly retentionBytes?: number | undefined;
   /**
-   * Segments whose newest record is older than this are deleted (`retention.ms`). Checked when a segment rolls.
+   * Segments whose newest record is older than this are deleted (`retention.ms`). Checked when a segment rolls,
+   * and every five minutes.
    * @defaultValue `Infinity`
    */
   readonly retentionMs?: number | undefined;
@@ -69,6 +72,11 @@ export interface TopicOptions {
    * @defaultValue `0`
    */
   readonly firstOffset?: number | undefined;
+  /**
+   * Any of Kafka's topic configs by name, such as `{ 'cleanup.policy': 'compact' }`, validated as Kafka does.
+   * @defaultValue none
+   */
+  readonly configs?: Readonly<Record<string, string | number | boolean>> | undefined;
 }
 
 export interface MemoryClusterOptions {
@@ -199,6 +207,17 @@ export interface MemoryClusterOptions {
    */
   readonly sessionTimeoutMs?: number | undefined;
   /**
+   * The shortest session timeout that a member of a classic group may request (`group.min.session.timeout.ms`). Kafka's
+   * default of 6,000 would slow tests down.
+   * @defaultValue `0`
+   */
+  readonly groupMinSessionTimeoutMs?: number | undefined;
+  /**
+   * The longest such timeout (`group.max.session.timeout.ms`). Kafka's default is 1,800,000.
+   * @defaultValue `2147483647`
+   */
+  readonly groupMaxSessionTimeoutMs?: number | undefined;
+  /**
    * The rack of each broker, starting with broker 1 (`broker.rack`). A leader sends a consumer that names its rack to an
    * in-sync follower there (KIP-392).
    * @defaultValue `[]`
@@ -222,7 +241,15 @@ export interface MemoryClusterOptions {
   readonly codecs?: readonly CompressionCodec[] | undefined;
 }
 
-export type Topic = Resolved<TopicOptions>;
+export interface Topic {
+  readonly partitions: number;
+  readonly replicationFactor: number;
+  readonly firstOffset: number;
+  /** The configs that are set on the topic. */
+  readonly configs: Configs;
+  /** Replacements for Kafka's defaults. */
+  readonly defaults: Configs;
+}
 
 export interface ClusterSettings {
   readonly brokers: number;
@@ -248,6 +275,8 @@ export interface ClusterSettings {
   readonly metadataDelay: DelayRange;
   readonly electionDelayMs: number;
   readonly sessionTimeoutMs: number;
+  readonly groupMinSessionTimeoutMs: number;
+  readonly groupMaxSessionTimeoutMs: number;
   readonly racks: readonly string[];
   readonly consumerByteRate: number;
   readonly fetchSessionSlots: number;
@@ -255,17 +284,24 @@ export interface ClusterSettings {
 }
 
 const dayMs = 24 * 60 * 60 * 1000;
-const segmentBytesMax = 16 * 1024 * 1024;
 const brokersMax = 100;
 export const partitionsMax = 100_000;
 /** Cluster-wide partition limit for topics created by clients. */
 export const partitionsForClientsMax = 10_000;
 const int32Max = 0x7fffffff;
-/** Kafka's rules for topic names. */
-const topicNamePattern = /^(?!\.{1,2}$)[a-zA-Z0-9._-]{1,249}$/;
+
+/** The topic options that are shorthands for a config. */
+const configOfOption = {
+  minInsyncReplicas: 'min.insync.replicas',
+  segmentBytes: 'segment.bytes',
+  retentionBytes: 'retention.bytes',
+  retentionMs: 'retention.ms',
+  timestampType: 'message.timestamp.type',
+  maxMessageBytes: 'max.message.bytes',
+} as const;
 
 export function isTopicName(name: unknown): name is string {
-  return typeof name === 'string' && topicNamePattern.test(name);
+  return typeof name === 'string' && findTopicNameError(name) === null;
 }
 
 export function readClusterOptions(given: unknown): ClusterSettings {
@@ -295,6 +331,8 @@ export function readClusterOptions(given: unknown): ClusterSettings {
       metadataDelayMs: delay(0),
       electionDelayMs: wholeNumber(0),
       sessionTimeoutMs: wholeNumber(9_000),
+      groupMinSessionTimeoutMs: wholeNumber(0, { max: int32Max }),
+      groupMaxSessionTimeoutMs: wholeNumber(int32Max, { max: int32Max }),
       racks: readRacks,
       consumerByteRate: limit(Number.POSITIVE_INFINITY, { min: 1 }),
       fetchSessionSlots: wholeNumber(1000),
@@ -313,37 +351,50 @@ export function readClusterOptions(given: unknown): ClusterSettings {
   return { ...settings, topics: new Map(read) };
 }
 
-export function readTopicOptions(
-  name: unknown,
-  given: unknown,
-  cluster: Pick<ClusterSettings, 'brokers' | 'maxMessageBytes' | 'retentionBytes'>,
-): Topic {
+export function readTopicOptions(name: unknown, given: unknown, cluster: Pick<ClusterSettings, 'brokers'>): Topic {
   if (!isTopicName(name)) fail('topic', 'a name of 1 to 249 letters, digits, ".", "_" and "-"', name);
-  const { segmentBytes, ...topic } = readOptions<Omit<Topic, 'segmentBytes'> & Pick<TopicOptions, 'segmentBytes'>>(
-    `topic "${name}"`,
-    given,
-    {
-      partitions: wholeNumber(1, { min: 1, max: partitionsMax }),
-      replicationFactor: wholeNumber(Math.min(3, cluster.brokers), { min: 1, max: cluster.brokers }),
-      minInsyncReplicas: wholeNumber(1, { min: 1 }),
-      segmentBytes: optional(wholeNumber(undefined, { min: 1 })),
-      retentionBytes: limit(cluster.retentionBytes),
-      retentionMs: limit(Number.POSITIVE_INFINITY),
-      timestampType: oneOf(['CreateTime', 'LogAppendTime'], 'CreateTime'),
-      maxMessageBytes: wholeNumber(cluster.maxMessageBytes, { min: 1, max: int32Max }),
-      firstOffset: wholeNumber(0),
-    },
-  );
-  if (topic.minInsyncReplicas > topic.replicationFactor) {
+  const { partitions, replicationFactor, firstOffset, configs, ...shorthands } = readOptions(`topic "${name}"`, given, {
+    partitions: wholeNumber(1, { min: 1, max: partitionsMax }),
+    replicationFactor: wholeNumber(Math.min(3, cluster.brokers), { min: 1, max: cluster.brokers }),
+    minInsyncReplicas: optional(wholeNumber(undefined, { min: 1 })),
+    segmentBytes: optional(wholeNumber(undefined, { min: 1 })),
+    retentionBytes: optional(limit(Number.POSITIVE_INFINITY)),
+    retentionMs: optional(limit(Number.POSITIVE_INFINITY)),
+    timestampType: optional(oneOf(['CreateTime', 'LogAppendTime'], 'CreateTime')),
+    maxMessageBytes: optional(wholeNumber(undefined, { min: 1, max: int32Max })),
+    firstOffset: wholeNumber(0),
+    configs: readConfigs,
+  });
+  const { minInsyncReplicas = 1 } = shorthands;
+  if (minInsyncReplicas > replicationFactor) {
     throw new ConfigError(
-      `topic "${name}": minInsyncReplicas ${topic.minInsyncReplicas} exceeds replicationFactor ${topic.replicationFactor}. Raise replicationFactor, or lower minInsyncReplicas.`,
+      `topic "${name}": minInsyncReplicas ${minInsyncReplicas} exceeds replicationFactor ${replicationFactor}. Raise replicationFactor, or lower minInsyncReplicas.`,
       ['minInsyncReplicas', 'replicationFactor'],
     );
   }
-  // The active segment is never deleted, so a large one would defeat a small retention limit.
-  const byDefault = Math.min(segmentBytesMax, Math.max(1, Math.floor(topic.retentionBytes / 4)));
-  return { ...topic, segmentBytes: segmentBytes ?? byDefault };
+  const error = findTopicConfigError(configs);
+  if (error !== null) throw new ConfigError(`topic "${name}": ${error}`, ['configs']);
+  for (const [option, config] of Object.entries(configOfOption)) {
+    const value = shorthands[option as keyof typeof configOfOption];
+    if (value === undefined) continue;
+    if (configs.has(config))
+      throw new ConfigError(`topic "${name}": set either ${option} or the config ${config}, not both.`, [
+        option,
+        'configs',
+      ]);
+    configs.set(config, value === Number.POSITIVE_INFINITY ? '-1' : String(value));
+  }
+  return { partitions, replicationFactor, firstOffset, configs, defaults: unlimitedDefaults };
 }
+
+const readConfigs: FieldReader<Map<string, string>> = (given = {}, field) => {
+  if (!isPlainObject(given)) fail(field, 'a plain object that maps config names to values', given);
+  const textOf = (value: unknown, name: string): string =>
+    ['string', 'number', 'boolean'].includes(typeof value)
+      ? String(value)
+      : fail(`${field}.${name}`, 'a string, number or boolean', value);
+  return new Map(Object.entries(given).map(([name, value]) => [name, textOf(value, name)]));
+};
 
 export const readTransactionVersion: FieldReader<1 | 2> = (given = 2, field) => {
   const version = numberFromText(given);

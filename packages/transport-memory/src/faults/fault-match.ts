@@ -86,11 +86,20 @@ export function readFaultMatch(given: FaultMatch): ReadFaultMatch {
   );
 }
 
-const apisWithTopics: readonly ApiName[] = ['metadata', 'createTopics', 'deleteTopics'];
+const apisWithTopics: readonly ApiName[] = [
+  'metadata',
+  'createTopics',
+  'deleteTopics',
+  'createPartitions',
+  'describeConfigs',
+  'alterConfigs',
+  'incrementalAlterConfigs',
+];
 const apisWithPartitions: readonly ApiName[] = [
   'produce',
   'fetch',
   'listOffsets',
+  'deleteRecords',
   'offsetForLeaderEpoch',
   'electLeaders',
   'alterPartitionReassignments',
@@ -148,8 +157,9 @@ function isNamed(match: ReadRequestMatch, { topic, partition }: { topic: string;
 }
 
 function topicsOf(request: ClusterRequest): readonly string[] {
-  if (request.api === 'createTopics') return request.topics.map(({ topic }) => topic);
-  return request.api === 'deleteTopics' ? request.topics : [];
+  if (request.api === 'createTopics' || request.api === 'createPartitions' || request.api === 'deleteTopics')
+    return request.topics.flatMap(({ name }) => name ?? []);
+  return 'resources' in request ? request.resources.map(({ resourceName }) => resourceName) : [];
 }
 
 function baseSequenceOf(batch: Uint8Array): number | null {

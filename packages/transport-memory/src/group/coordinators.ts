@@ -58,6 +58,7 @@ export class GroupCoordinators {
       topics,
       record,
       sessionTimeoutMs: sessionTimeoutMs,
+      classicSessionTimeouts: { minMs: settings.groupMinSessionTimeoutMs, maxMs: settings.groupMaxSessionTimeoutMs },
       offsetsRetentionMs: offsetsRetentionMs,
       nextMemberId: (groupId, name) => this.nextMemberId(groupId, name),
       isResident: (groupId, memberId) => this.#residents.get(groupId)?.has(memberId) === true,

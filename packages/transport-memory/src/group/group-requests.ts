@@ -61,7 +61,7 @@ export interface DescribedClassicGroup {
 
 export type GroupReply =
   /** A top-level error. */
-  | { readonly kind: 'error'; readonly errorCode: number }
+  | { readonly kind: 'error'; readonly errorCode: number; readonly errorMessage?: string | undefined }
   | { readonly kind: 'consumerHeartbeat'; readonly response: HeartbeatResponse }
   | { readonly kind: 'join'; readonly joined: JoinResponse }
   | { readonly kind: 'sync'; readonly synced: SyncResponse }

@@ -11,14 +11,7 @@ import type { HeartbeatRequest, HeartbeatResponse } from './consumer-heartbeat.t
 import { consumerProtocolType, maySubscribe, toConsumerGroup } from './conversion.ts';
 import { groupRecords, offsetRecord, type StoredGroup } from './group-log.ts';
 import type { GroupPartition } from './group-partition.ts';
-import type {
-  CommitRequest,
-  DescribedClassicGroup,
-  GroupReply,
-  GroupRequest,
-  ListedGroup,
-  OffsetToCommit,
-} from './group-requests.ts';
+import type { CommitRequest, DescribedClassicGroup, GroupReply, GroupRequest, ListedGroup } from './group-requests.ts';
 import { explain, type HeartbeatError, noConsumerGroup, validateHeartbeat } from './heartbeat-errors.ts';
 import { LiveConsumerGroup } from './live-consumer-group.ts';
 import type { TopicDirectory } from './target-assignment.ts';
@@ -28,6 +21,8 @@ export interface GroupShardSurroundings {
   readonly topics: TopicDirectory;
   readonly record: RecordEvent;
   readonly sessionTimeoutMs: number;
+  /** The session timeouts that members of the classic protocol may request. */
+  readonly classicSessionTimeouts: { readonly minMs: number; readonly maxMs: number };
   readonly offsetsRetentionMs: number;
   readonly nextMemberId: (groupId: string, name: string) => string;
   readonly isResident: (groupId: string, memberId: string) => boolean;
@@ -42,6 +37,7 @@ const {
   GROUP_SUBSCRIBED_TO_TOPIC,
   ILLEGAL_GENERATION,
   INVALID_GROUP_ID,
+  INVALID_SESSION_TIMEOUT,
   NONE,
   NON_EMPTY_GROUP,
   NOT_COORDINATOR,
@@ -53,7 +49,14 @@ const {
 
 const metadataCharactersMax = 4096;
 /** Requests that require a group ID. Others accept an empty one, which old clients send. */
-const needsName: readonly GroupRequest['kind'][] = ['join', 'sync', 'heartbeat', 'leave', 'deleteOffsets'];
+const needsName: readonly GroupRequest['kind'][] = [
+  'join',
+  'sync',
+  'heartbeat',
+  'leave',
+  'deleteOffsets',
+  'describeConsumer',
+];
 
 /** The groups of one partition of `__consumer_offsets`, while a broker leads it. */
 export class GroupShard {
@@ -104,7 +107,7 @@ export class GroupShard {
   handle(request: GroupRequest, done: (reply: GroupReply) => void): void {
     const { groupId, kind } = request;
     const errors = (errorCodes: readonly number[]): void => done({ kind: 'errors', errorCodes });
-    const fail = (errorCode: number): void => done({ kind: 'error', errorCode });
+    const fail = (errorCode: number, errorMessage?: string): void => done({ kind: 'error', errorCode, errorMessage });
     if (groupId === '' && needsName.includes(kind)) {
       fail(INVALID_GROUP_ID);
       return;
@@ -128,7 +131,7 @@ export class GroupShard {
     } else if (kind === 'commit') this.#commit(groupId, request.commit, errors);
     else if (kind === 'committed') this.#fetchOffsets(request, done);
     else if (kind === 'deleteOffsets') this.#deleteOffsets(groupId, request.partitions, done);
-    else if (group === undefined) fail(GROUP_ID_NOT_FOUND);
+    else if (group === undefined) fail(GROUP_ID_NOT_FOUND, `Group ${groupId} not found.`);
     else if (kind === 'delete') {
       if (isEmpty(group)) this.#delete(groupId, (errorCode) => errors([errorCode]));
       else fail(NON_EMPTY_GROUP);
@@ -136,12 +139,18 @@ export class GroupShard {
       done({ kind: 'describedConsumer', group: group.state });
     else if (kind === 'describeClassic' && group.kind === 'classic')
       done({ kind: 'describedClassic', group: describe(group) });
-    else fail(GROUP_ID_NOT_FOUND);
+    else
+      fail(GROUP_ID_NOT_FOUND, `Group ${groupId} is not a ${group.kind === 'classic' ? 'consumer' : 'classic'} group.`);
   }
 
   // ---- groups
 
   #join(groupId: string, request: JoinRequest, done: (response: JoinResponse) => void): void {
+    const { minMs, maxMs } = this.#surroundings.classicSessionTimeouts;
+    if (request.sessionTimeoutMs < minMs || request.sessionTimeoutMs > maxMs) {
+      done(unjoined(INVALID_SESSION_TIMEOUT, request.memberId));
+      return;
+    }
     const group = this.find(groupId);
     if (group?.kind === 'consumer' && isEmpty(group)) {
       // An empty group has no protocol: its first member decides.
@@ -273,12 +282,17 @@ export class GroupShard {
       if (isTransactional && refused === protocolErrorCodes.STALE_MEMBER_EPOCH) refused = ILLEGAL_GENERATION;
     } else if (group !== undefined) refused = group.checkCommit(identity, generation, isTransactional);
     else if (generation >= 0) refused = isOld || isTransactional ? ILLEGAL_GENERATION : GROUP_ID_NOT_FOUND;
-    return offsets.map((each) => refused || this.#checkOffset(each));
+    return offsets.map(
+      (each) =>
+        this.#checkPartition(each) ||
+        refused ||
+        (each.metadata.length > metadataCharactersMax ? OFFSET_METADATA_TOO_LARGE : NONE),
+    );
   }
 
-  #checkOffset({ topic, partition, metadata }: OffsetToCommit): number {
-    if (partition >= this.#surroundings.topics.partitionCount(topic)) return UNKNOWN_TOPIC_OR_PARTITION;
-    return metadata.length > metadataCharactersMax ? OFFSET_METADATA_TOO_LARGE : NONE;
+  #checkPartition({ topic, partition }: PartitionName): number {
+    const exists = partition >= 0 && partition < this.#surroundings.topics.partitionCount(topic);
+    return exists ? NONE : UNKNOWN_TOPIC_OR_PARTITION;
   }
 
   commitRecords(groupId: string, { offsets, retentionMs }: CommitRequest, errorCodes: readonly number[]) {
@@ -369,8 +383,9 @@ export class GroupShard {
       done({ kind: 'error', errorCode: NON_EMPTY_GROUP });
       return;
     }
-    const errorCodes = partitions.map(({ topic }) =>
-      this.#isSubscribed(group, topic) ? GROUP_SUBSCRIBED_TO_TOPIC : NONE,
+    const errorCodes = partitions.map(
+      (name) =>
+        this.#checkPartition(name) || (this.#isSubscribed(group, name.topic) ? GROUP_SUBSCRIBED_TO_TOPIC : NONE),
     );
     const records = partitions
       .filter((name, index) => errorCodes[index] === NONE && this.log.offsets.find(groupId, name) !== undefined)

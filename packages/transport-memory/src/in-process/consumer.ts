@@ -222,7 +222,9 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
   }
 
   #batchFor(assigned: Assigned): LogBatch | null {
-    const replica = this.#surroundings.partition(assigned.name)?.leader?.replica;
+    const partition = this.#surroundings.partition(assigned.name);
+    partition?.cleaner.runDueChecks();
+    const replica = partition?.leader?.replica;
     if (replica === undefined) return null;
     const { logStartOffset, logEndOffset } = replica.log;
     if (assigned.position < logStartOffset) this.#reset(assigned, logStartOffset);

@@ -127,9 +127,22 @@ export class PartitionHandle {
     this.#partition().deleteRecordsBefore(wholeNumber(undefined)(offset, 'offset'));
   }
 
-  /** Applies retention now. Otherwise it is applied when a segment rolls. */
+  /** Applies retention now. Otherwise it is applied when a segment rolls, and every five minutes. */
   enforceRetention(): void {
-    this.#partition().enforceRetention();
+    this.#partition().cleaner.enforceRetention();
+  }
+
+  /**
+   * Compacts the log now, including the active segment, up to the last stable offset and `min.compaction.lag.ms`.
+   * Returns the number of records removed. Does nothing without a leader.
+   * @throws {ConfigError} if the topic's `cleanup.policy` does not include `compact`.
+   */
+  compact(): number {
+    if (this.#member().replica.config.isCompacted) return this.#partition().cleaner.compact();
+    throw new ConfigError(
+      `compact: topic "${this.#topic}" is not compacted. Create it with configs: { 'cleanup.policy': 'compact' }.`,
+      ['topic'],
+    );
   }
 
   /** Expires idle producer IDs on every replica now. Returns those that the leader expired. */

@@ -47,7 +47,8 @@ export function readRecords(
   return format === 'text' ? records.map(asText) : records.map(asText).map(withParsedValue);
 }
 
-function committedRecords({ topic, index, shown: { replica } }: Partition, codecs: Codecs): ConsumedRecord[] {
+function committedRecords({ topic, index, cleaner, shown: { replica } }: Partition, codecs: Codecs): ConsumedRecord[] {
+  cleaner.runDueChecks();
   const { log, lastStableOffset } = replica;
   return [...log.batches()]
     .filter((batch) => batch.nextOffset <= lastStableOffset && !batch.header.isControl && !replica.isAborted(batch))

@@ -9,12 +9,14 @@ import {
 } from '@sendonce/producer-core/record-batch';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { hasProducerId } from './log-batch.ts';
-import { findRecordFault } from './record-walk.ts';
+import { findRecordFault, type RawRecord, splitRecords } from './record-walk.ts';
 
 /** Why a batch can't be stored. */
 export interface BatchFault {
   readonly errorCode: number;
   readonly reason: string;
+  /** The offending records, if the batch as a whole is well-formed. */
+  readonly recordErrors?: readonly { readonly batchIndex: number; readonly message: string }[];
 }
 
 /** Decompresses a batch's records. Throws on corrupt data. */
@@ -57,6 +59,21 @@ export function checkBatch(
 
 export function isFault(checked: RecordBatchHeader | BatchFault): checked is BatchFault {
   return 'errorCode' in checked;
+}
+
+/** The records of a batch that passed {@link checkBatch}, so its codec is loaded. */
+export function recordsOf(bytes: Buffer, { codecId }: RecordBatchHeader, decompress: Decompress): RawRecord[] {
+  const section = bytes.subarray(batchHeaderBytes);
+  return splitRecords(codecId === 0 ? section : decompress(codecId, section));
+}
+
+/** Whether the bytes are exactly one batch of the current format, which Kafka checks before it turns to the log. */
+export function isOneBatch(batch: Uint8Array): boolean {
+  const bytes = Buffer.from(batch.buffer, batch.byteOffset, batch.byteLength);
+  return (
+    findFramingFault(bytes) === null &&
+    bytes.length === batchLengthOverheadBytes + bytes.readInt32BE(headerAt.batchLength)
+  );
 }
 
 function findFramingFault(bytes: Buffer): BatchFault | null {

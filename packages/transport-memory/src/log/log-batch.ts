@@ -9,13 +9,20 @@ export class LogBatch {
   readonly lastSequence: number;
   /** The leader's wall-clock append time. Kept outside the bytes, as in Kafka's time index. */
   readonly appendedMs: number;
+  /** When compaction may remove the batch's tombstones or marker; null until a compaction has seen them. */
+  readonly deleteHorizonMs: number | null;
   readonly #bytes: Buffer;
   /** The pool that gets the buffer back once no log holds the batch; `null` leaves it to the garbage collector. */
   #spares: SpareBuffers | null;
   #logs = 0;
 
   /** `bytes` must be validated and have their base offset set. `spares` is the pool that they came from. */
-  constructor(bytes: Buffer, appendedMs: number, spares: SpareBuffers | null = null) {
+  constructor(
+    bytes: Buffer,
+    appendedMs: number,
+    spares: SpareBuffers | null = null,
+    deleteHorizonMs: number | null = null,
+  ) {
     const header = readBatchHeader(bytes);
     this.#bytes = bytes;
     this.#spares = spares;
@@ -24,6 +31,7 @@ export class LogBatch {
     this.lastOffset = this.baseOffset + header.lastOffsetDelta;
     this.lastSequence = lastSequenceOf(header);
     this.appendedMs = appendedMs;
+    this.deleteHorizonMs = deleteHorizonMs;
   }
 
   /** A reader may keep the bytes, so the buffer is never recycled after this. */

@@ -29,7 +29,7 @@ describe('a log', () => {
   it('agrees with a plain list, whatever is appended, truncated and deleted', () => {
     fc.assert(
       fc.property(fc.array(action, { maxLength: 80 }), fc.integer({ min: 1, max: 600 }), (actions, segmentBytes) => {
-        const log = new PartitionLog({ segmentBytes, firstOffset: 10 });
+        const log = new PartitionLog({ segmentBytes, segmentMs: Number.POSITIVE_INFINITY }, 10);
         let model: LogBatch[] = [];
         let logStartOffset = 10;
         let leaderEpoch = 0;
@@ -70,13 +70,13 @@ describe('a log', () => {
   });
 
   it('takes no batch for another offset than the next', () => {
-    const log = new PartitionLog({ segmentBytes: 1_000, firstOffset: 0 });
+    const log = new PartitionLog({ segmentBytes: 1_000, segmentMs: Number.POSITIVE_INFINITY }, 0);
     const batch = append(log, 2);
     expect(() => log.append(batch)).toThrow(/Cannot append .* the log end offset is 2/);
   });
 
   it('moves its start back when a cut takes the batch that it began in', () => {
-    const log = new PartitionLog({ segmentBytes: 1_000, firstOffset: 0 });
+    const log = new PartitionLog({ segmentBytes: 1_000, segmentMs: Number.POSITIVE_INFINITY }, 0);
     append(log, 2);
     append(log, 4);
     log.deleteBefore(4);
@@ -86,7 +86,7 @@ describe('a log', () => {
   });
 
   it('counts its bytes', () => {
-    const log = new PartitionLog({ segmentBytes: 200, firstOffset: 0 });
+    const log = new PartitionLog({ segmentBytes: 200, segmentMs: Number.POSITIVE_INFINITY }, 0);
     const sizeBytes = append(log, 1).sizeBytes;
     for (let n = 0; n < 5; n++) append(log, 1);
     expect([log.sizeBytes, log.segmentBaseOffsets]).toEqual([6 * sizeBytes, [0, 2, 4]]);
@@ -97,7 +97,7 @@ describe('a log', () => {
   });
 
   it('forgets the epochs of what was deleted', () => {
-    const log = new PartitionLog({ segmentBytes: 200, firstOffset: 0 });
+    const log = new PartitionLog({ segmentBytes: 200, segmentMs: Number.POSITIVE_INFINITY }, 0);
     for (let epoch = 0; epoch < 6; epoch++) append(log, 2, epoch);
     log.deleteBefore(7);
     expect(log.endOfEpoch(2)).toEqual({ leaderEpoch: -1, endOffset: 7 });
@@ -106,7 +106,7 @@ describe('a log', () => {
   });
 
   it('lets segments go by size and by age, whole, and never the active one or what is not replicated', () => {
-    const log = new PartitionLog({ segmentBytes: 200, firstOffset: 0 });
+    const log = new PartitionLog({ segmentBytes: 200, segmentMs: Number.POSITIVE_INFINITY }, 0);
     for (let n = 0; n < 10; n++) append(log, 1, 0, n * 100);
     const never = Number.POSITIVE_INFINITY;
     const { sizeBytes } = log;

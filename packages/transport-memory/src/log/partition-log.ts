@@ -18,13 +18,21 @@ export interface RetentionLimits {
   readonly retentionMs: number;
 }
 
+/** When a new segment starts. */
+export interface SegmentLimits {
+  readonly segmentBytes: number;
+  readonly segmentMs: number;
+}
+
 /**
  * One replica's log: batches in segments, and the start offset of each leader epoch.
  *
- * As in Kafka, it is unbounded unless the topic has retention.
+ * As in Kafka, it is unbounded unless the topic has retention. Compaction leaves gaps between batches.
  */
 export class PartitionLog {
-  readonly #segmentBytes: number;
+  limits: SegmentLimits;
+  /** Offsets below this one have been compacted. */
+  compactedUpTo: number;
   readonly #firstOffset: number;
   #segments: Segment[];
   #epochs: LeaderEpochStart[] = [];
@@ -32,8 +40,9 @@ export class PartitionLog {
   #logEndOffset: number;
   #sizeBytes = 0;
 
-  constructor({ segmentBytes, firstOffset }: { readonly segmentBytes: number; readonly firstOffset: number }) {
-    this.#segmentBytes = segmentBytes;
+  constructor(limits: SegmentLimits, firstOffset: number) {
+    this.limits = limits;
+    this.compactedUpTo = firstOffset;
     this.#firstOffset = firstOffset;
     this.#logStartOffset = firstOffset;
     this.#logEndOffset = firstOffset;
@@ -63,21 +72,34 @@ export class PartitionLog {
     return this.#epochs[this.#epochs.length - 1]?.leaderEpoch ?? -1;
   }
 
-  /** Whether a batch of this size starts a new segment. */
-  rollsFor(sizeBytes: number): boolean {
+  /** The first offset of the segment that is appended to. */
+  get activeBaseOffset(): number {
+    return this.#segments[this.#segments.length - 1]!.baseOffset;
+  }
+
+  /** Whether the batch starts a new segment. */
+  rollsFor({ sizeBytes, appendedMs }: LogBatch): boolean {
     const active = this.#segments[this.#segments.length - 1]!;
-    return active.batches.length > 0 && active.sizeBytes + sizeBytes > this.#segmentBytes;
+    const [first] = active.batches;
+    if (first === undefined) return false;
+    const { segmentBytes, segmentMs } = this.limits;
+    return active.sizeBytes + sizeBytes > segmentBytes || appendedMs - first.appendedMs > segmentMs;
+  }
+
+  /** Starts a new segment, unless the active one is empty. */
+  roll(): void {
+    if (this.activeBaseOffset < this.#logEndOffset)
+      this.#segments.push({ baseOffset: this.#logEndOffset, batches: [], sizeBytes: 0 });
   }
 
   append(batch: LogBatch): void {
-    if (batch.baseOffset !== this.#logEndOffset) {
+    const followsGap = batch.baseOffset > this.#logEndOffset && batch.baseOffset <= this.compactedUpTo;
+    if (batch.baseOffset !== this.#logEndOffset && !followsGap) {
       throw new Error(
         `Cannot append a batch at offset ${batch.baseOffset}: the log end offset is ${this.#logEndOffset}`,
       );
     }
-    if (this.rollsFor(batch.sizeBytes)) {
-      this.#segments.push({ baseOffset: batch.baseOffset, batches: [], sizeBytes: 0 });
-    }
+    if (this.rollsFor(batch)) this.roll();
     const active = this.#segments[this.#segments.length - 1]!;
     batch.retain();
     active.batches.push(batch);
@@ -143,6 +165,7 @@ export class PartitionLog {
     if (lastBatch === undefined) this.#restartAt(Math.max(Math.min(offset, this.#logEndOffset), this.#firstOffset));
     else this.#logEndOffset = lastBatch.nextOffset;
     this.#logStartOffset = Math.min(this.#logStartOffset, this.#logEndOffset);
+    this.compactedUpTo = Math.min(this.compactedUpTo, this.#logEndOffset);
     this.#epochs = this.#epochs.filter((start) => start.startOffset < this.#logEndOffset);
     return removed;
   }
@@ -151,6 +174,7 @@ export class PartitionLog {
   restartAt(offset: number): void {
     this.#restartAt(offset);
     this.#logStartOffset = offset;
+    this.compactedUpTo = offset;
     this.#epochs = [];
   }
 
@@ -166,11 +190,32 @@ export class PartitionLog {
     this.#epochs = epochsFrom(this.#epochs, this.#logStartOffset);
   }
 
+  /** Applies the result of a compaction: each of these batches is replaced, or removed if null. */
+  replace(replacements: ReadonlyMap<LogBatch, LogBatch | null>): void {
+    for (const [batch, replacement] of replacements) {
+      replacement?.retain();
+      batch.release();
+      this.compactedUpTo = Math.max(this.compactedUpTo, batch.nextOffset);
+    }
+    const segments = this.#segments.map(({ baseOffset, batches: before }) => {
+      const batches = before.flatMap((batch) => (replacements.has(batch) ? (replacements.get(batch) ?? []) : batch));
+      return { baseOffset, batches, sizeBytes: batches.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0) };
+    });
+    this.#segments = segments.filter((segment) => segment.batches.length > 0 || segment === segments.at(-1));
+    this.#sizeBytes = segments.reduce((sum, { sizeBytes }) => sum + sizeBytes, 0);
+  }
+
+  /** Whether the log has batches and all are older than `retentionMs`. */
+  hasExpired(retentionMs: number, nowMs: number): boolean {
+    for (const batch of this.batches()) if (!isOlderThan(batch, retentionMs, nowMs)) return false;
+    return this.#logStartOffset < this.#logEndOffset;
+  }
+
   /** The log start offset after retention; at most `upTo`, and never inside the active segment. */
   retainedFrom({ retentionBytes, retentionMs }: RetentionLimits, nowMs: number, upTo: number): number {
     let sizeBytes = this.#sizeBytes;
     let from = this.#logStartOffset;
-    const isTooOld = ({ header }: LogBatch): boolean => nowMs - header.maxTimestampMs > retentionMs;
+    const isTooOld = (batch: LogBatch): boolean => isOlderThan(batch, retentionMs, nowMs);
     for (let at = 0; at + 1 < this.#segments.length; at++) {
       const segment = this.#segments[at]!;
       const nextBaseOffset = this.#segments[at + 1]!.baseOffset;
@@ -198,6 +243,11 @@ export class PartitionLog {
     }
     return low;
   }
+}
+
+/** By its newest record's timestamp or, if it has none, by the time of its append. */
+export function isOlderThan({ header, appendedMs }: LogBatch, ageMs: number, nowMs: number): boolean {
+  return nowMs - (header.maxTimestampMs < 0 ? appendedMs : header.maxTimestampMs) > ageMs;
 }
 
 function firstEndingAtOrAfter(batches: readonly LogBatch[], offset: number): number {

@@ -137,6 +137,8 @@ export interface ProducerStateOptions {
 
 /** One replica's producer state (Kafka's `ProducerStateManager`). */
 export class ProducerState {
+  /** Idle time after which an entry expires; a config that can change. */
+  expirationMs: number;
   readonly #options: ProducerStateOptions;
   readonly #entries = new Map<bigint, ProducerEntry>();
   /** Producers with an open transaction. */
@@ -146,6 +148,7 @@ export class ProducerState {
 
   constructor(options: ProducerStateOptions) {
     this.#options = options;
+    this.expirationMs = options.producerIdExpirationMs;
   }
 
   get size(): number {
@@ -246,7 +249,7 @@ export class ProducerState {
 
   #isIdle(entry: ProducerEntry, nowMs: number): boolean {
     const since = this.#options.rules.idleSince === 'write' ? entry.lastWriteMs : entry.lastTimestampMs;
-    return entry.transactionOffset === null && nowMs - since >= this.#options.producerIdExpirationMs;
+    return entry.transactionOffset === null && nowMs - since >= this.expirationMs;
   }
 
   #removeWhere(goes: (entry: ProducerEntry) => boolean): bigint[] {

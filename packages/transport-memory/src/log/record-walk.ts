@@ -46,6 +46,47 @@ export function findRecordFault(
   return position === end ? null : 'bytes remain after the last record';
 }
 
+/** A record's encoded bytes, with the fields that a broker looks at. */
+export interface RawRecord {
+  readonly bytes: Buffer;
+  readonly timestampDeltaMs: number;
+  readonly key: Buffer | null;
+  readonly isTombstone: boolean;
+}
+
+/** Splits a records section in which {@link findRecordFault} found nothing wrong. */
+export function splitRecords(section: Buffer): RawRecord[] {
+  const records: RawRecord[] = [];
+  for (position = 0; position < section.length; ) {
+    const start = position;
+    const end = readVarint(section, section.length) + position;
+    position++; // attributes
+    const timestampDeltaMs = readVarlong(section);
+    readVarint(section, end); // offset delta
+    const keyLength = readVarint(section, end);
+    const key = keyLength < 0 ? null : section.subarray(position, position + keyLength);
+    position += key?.length ?? 0;
+    records.push({
+      bytes: section.subarray(start, end),
+      timestampDeltaMs,
+      key,
+      isTombstone: readVarint(section, end) < 0,
+    });
+    position = end;
+  }
+  return records;
+}
+
+/** A well-formed zigzag varlong; exact up to 2^52. */
+function readVarlong(bytes: Uint8Array): number {
+  let raw = 0;
+  for (let scale = 1; ; scale *= 0x80) {
+    const byte = bytes[position++]!;
+    raw += (byte & 0x7f) * scale;
+    if (byte < 0x80) return raw % 2 === 0 ? raw / 2 : -(raw + 1) / 2;
+  }
+}
+
 /** A zigzag varint; NaN when it runs past `end` or is too long, and so is the position: no field after it can be read. */
 function readVarint(bytes: Uint8Array, end: number): number {
   let raw = 0;

@@ -1,8 +1,11 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
+import type { LogConfig } from '../config/cluster-configs.ts';
 import type { RecordEvent } from '../config/events.ts';
 import type { ProfileRules } from '../config/profile.ts';
+import type { Decompress } from './batch-check.ts';
+import { compact } from './compaction.ts';
 import type { LogBatch } from './log-batch.ts';
-import { PartitionLog } from './partition-log.ts';
+import { isOlderThan, PartitionLog } from './partition-log.ts';
 import { type EndedTransaction, type ProducerEntry, ProducerState } from './producer-state.ts';
 import { decodeSnapshot, encodeSnapshot } from './snapshot.ts';
 import { SpareBuffers } from './spare-buffers.ts';
@@ -14,9 +17,8 @@ export interface ReplicaOptions {
   readonly rules: ProfileRules;
   readonly runtime: Runtime;
   readonly record: RecordEvent;
-  readonly segmentBytes: number;
+  readonly config: LogConfig;
   readonly firstOffset: number;
-  readonly producerIdExpirationMs: number;
   readonly producerIdExpirationCheckMs: number;
 }
 
@@ -34,17 +36,29 @@ export class Replica {
   readonly #snapshots = new Map<number, Buffer>();
   /** Aborted transactions, in the order of their markers: durable, as Kafka's transaction index is. */
   #aborted: EndedTransaction[] = [];
+  #config: LogConfig;
   #state: ProducerState;
   #lastCheckMs: number;
 
   constructor(options: ReplicaOptions) {
     this.#options = options;
     this.brokerId = options.brokerId;
-    this.log = new PartitionLog(options);
-    this.spares = new SpareBuffers(2 * options.segmentBytes);
+    this.log = new PartitionLog(options.config, options.firstOffset);
+    this.#config = options.config;
+    this.spares = new SpareBuffers(2 * options.config.segmentBytes);
     this.highWatermark = this.log.logEndOffset;
-    this.#state = new ProducerState(options);
+    this.#state = this.#newState();
     this.#lastCheckMs = options.runtime.monotonicMs();
+  }
+
+  get config(): LogConfig {
+    return this.#config;
+  }
+
+  set config(config: LogConfig) {
+    this.#config = config;
+    this.log.limits = config;
+    this.#state.expirationMs = config.producerIdExpirationMs;
   }
 
   /** No open transaction has records below this offset. */
@@ -110,13 +124,73 @@ export class Replica {
    */
   append(batch: LogBatch): boolean {
     this.#runDueCheck();
-    const rolls = this.log.rollsFor(batch.sizeBytes);
+    const rolls = this.log.rollsFor(batch);
     if (rolls) this.#takeSnapshot();
     this.log.append(batch);
     const ended = this.#state.note(batch);
     if (ended !== null) this.#state.forgetEnded(this.highWatermark);
     if (ended?.isCommit === false) this.#aborted.push(ended);
     return rolls;
+  }
+
+  /** Starts a new segment, so that the records so far can be deleted or compacted. */
+  roll(): void {
+    this.#takeSnapshot();
+    this.log.roll();
+  }
+
+  /** Whether enough of the log is uncompacted, a record has waited too long, or a tombstone has expired. */
+  get needsCompaction(): boolean {
+    const { isCompacted, minCleanableDirtyRatio, maxCompactionLagMs } = this.#config;
+    if (!isCompacted) return false;
+    const nowMs = this.#options.runtime.wallClockMs();
+    let bytes = 0;
+    let dirtyBytes = 0;
+    for (const batch of this.#compactable(nowMs)) {
+      const isDirty = batch.nextOffset > this.log.compactedUpTo;
+      if (isDirty && isOlderThan(batch, maxCompactionLagMs, nowMs)) return true;
+      if (batch.deleteHorizonMs !== null && batch.deleteHorizonMs <= nowMs) return true;
+      bytes += batch.sizeBytes;
+      if (isDirty) dirtyBytes += batch.sizeBytes;
+    }
+    return dirtyBytes > minCleanableDirtyRatio * bytes;
+  }
+
+  /** Compacts the closed segments. Returns the number of records removed, markers included. */
+  compact(decompress: Decompress): number {
+    const nowMs = this.#options.runtime.wallClockMs();
+    const replacements = compact([...this.#compactable(nowMs)], {
+      nowMs,
+      decompress,
+      deleteRetentionMs: this.#config.deleteRetentionMs,
+      isAborted: (batch) => this.isAborted(batch),
+      isLastOfProducer: ({ header, lastOffset }) => {
+        const entry = this.findProducer(header.producerId);
+        return entry?.lastOffset === lastOffset || entry?.batches.at(-1)?.lastOffset === lastOffset;
+      },
+    });
+    this.log.replace(replacements);
+    let removed = 0;
+    const gone = new Set<number>();
+    for (const [batch, replacement] of replacements) {
+      removed += batch.header.recordCount - (replacement?.header.recordCount ?? 0);
+      if (replacement === null) gone.add(batch.baseOffset);
+    }
+    // Without its marker, a consumer would take the producer's later transactions for the aborted one.
+    this.#aborted = this.#aborted.filter(({ markerOffset }) => !gone.has(markerOffset));
+    // Likewise, an older snapshot may have a transaction open whose marker is gone.
+    for (const offset of this.#snapshots.keys()) if (offset < this.log.compactedUpTo) this.#snapshots.delete(offset);
+    return removed;
+  }
+
+  /** The batches before the active segment, the first open transaction and the minimum compaction lag. */
+  *#compactable(nowMs: number): Generator<LogBatch, void, undefined> {
+    const { minCompactionLagMs } = this.#config;
+    const upTo = Math.min(this.log.activeBaseOffset, this.lastStableOffset);
+    for (const batch of this.log.batches()) {
+      if (batch.nextOffset > upTo || (minCompactionLagMs > 0 && !isOlderThan(batch, minCompactionLagMs, nowMs))) return;
+      yield batch;
+    }
   }
 
   /** Removes batches that end at or after `offset`, and their producer state (M6). */
@@ -137,7 +211,7 @@ export class Replica {
     this.highWatermark = offset;
     this.#snapshots.clear();
     this.#aborted = [];
-    this.#state = new ProducerState(this.#options);
+    this.#state = this.#newState();
   }
 
   deleteBefore(offset: number): void {
@@ -169,7 +243,7 @@ export class Replica {
   /** Clears the producer state, except what open transactions need. */
   forgetProducers(): void {
     const inTransaction = [...this.#state.entries()].filter(([, { transactionOffset }]) => transactionOffset !== null);
-    this.#state = new ProducerState(this.#options);
+    this.#state = this.#newState();
     for (const [producerId, entry] of inTransaction) this.#state.restore(producerId, entry);
     this.#snapshots.clear();
   }
@@ -188,11 +262,18 @@ export class Replica {
 
   /** The state that the log alone gives, without any snapshot. */
   rebuildFromLog(): Map<bigint, ProducerEntry> {
-    const state = new ProducerState(this.#options);
+    const state = this.#newState();
     for (const batch of this.log.batches()) state.note(batch);
     state.forgetBefore(this.log.logStartOffset);
     state.expire(this.#options.runtime.wallClockMs());
     return new Map(state.entries());
+  }
+
+  #newState(): ProducerState {
+    return new ProducerState({
+      rules: this.#options.rules,
+      producerIdExpirationMs: this.#config.producerIdExpirationMs,
+    });
   }
 
   #takeSnapshot(): void {
@@ -201,7 +282,7 @@ export class Replica {
   }
 
   #rebuildState(): void {
-    const state = new ProducerState(this.#options);
+    const state = this.#newState();
     let replayFrom = this.log.logStartOffset;
     for (const offset of this.snapshotOffsets.reverse()) {
       const entries = this.#readSnapshot(offset);

@@ -33,6 +33,8 @@ curl -X POST ${url}/brokers/1/restart
 curl ${url}/topics/refunds -d '{"partitions":2}'                             # create a topic
 curl ${url}/topics/refunds/add-partitions -d '{"partitions":3}'              # the new total
 curl -X DELETE ${url}/topics/refunds
+curl ${url}/topics/balances -d '{"configs":{"cleanup.policy":"compact"}}'
+curl -X POST ${url}/topics/balances/0/compact                                # or "enforce-retention"
 curl ${url}/topics/payments/0/delete-records-before -d '{"offset":100}'
 curl -X POST ${url}/topics/payments/0/forget-producers                       # "expire-producers": only the idle ones
 curl -X POST ${url}/topics/payments/0/lose-snapshots                         # or "damage-snapshots"
@@ -80,6 +82,8 @@ const partitionActions: Readonly<Record<string, (partition: PartitionHandle, giv
   'move-leader': (partition, { broker }) => partition.moveLeader(broker as number),
   'unclean-election': (partition, { broker }) => partition.uncleanElection(broker as number),
   'delete-records-before': (partition, { offset }) => partition.deleteRecordsBefore(offset as number),
+  compact: (partition) => partition.compact(),
+  'enforce-retention': (partition) => partition.enforceRetention(),
   'expire-producers': (partition) => partition.expireProducers(),
   'forget-producers': (partition) => partition.forgetProducers(),
   'lose-snapshots': (partition, { broker }) => partition.loseSnapshots(broker as number),

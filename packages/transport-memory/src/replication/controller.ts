@@ -5,7 +5,9 @@ import {
   protocolErrorCodes,
   type TopicMetadata,
 } from '@sendonce/producer-core/transport';
+import { ClusterConfigs, type LogConfig } from '../config/cluster-configs.ts';
 import type { Codecs } from '../config/codecs.ts';
+import type { Configs } from '../config/config-definition.ts';
 import { EventLog } from '../config/events.ts';
 import { isInternal } from '../config/internal-topics.ts';
 import {
@@ -28,7 +30,9 @@ import { ProducerIdController } from './producer-ids.ts';
 
 interface TopicEntry {
   readonly topicId: string;
-  readonly options: Topic;
+  options: Topic;
+  /** The options as resolved for each broker so far. */
+  readonly logConfigs: Map<number, LogConfig>;
   readonly partitions: Partition[];
 }
 
@@ -43,6 +47,7 @@ const topicIdBytes = 16;
 /** Elects leaders and tracks live brokers. It never fails, and its decisions are durable. */
 export class Controller {
   readonly producerIds: ProducerIdController;
+  readonly configs: ClusterConfigs;
   readonly #settings: ClusterSettings;
   readonly #codecs: Codecs;
   readonly #events: EventLog;
@@ -65,6 +70,7 @@ export class Controller {
     this.#topicChanged = topicChanged;
     this.#transactionVersion = settings.transactionVersion;
     this.#settings = settings;
+    this.configs = new ClusterConfigs(settings);
     this.#codecs = codecs;
     this.#events = events;
     this.producerIds = new ProducerIdController({
@@ -108,6 +114,10 @@ export class Controller {
     return [...this.#brokers.keys()];
   }
 
+  topic(name: string): Topic | undefined {
+    return this.#topics.get(name)?.options;
+  }
+
   topicId(topic: string): string | undefined {
     return this.#topics.get(topic)?.topicId;
   }
@@ -115,15 +125,6 @@ export class Controller {
   topicNameOf(topicId: string): string | undefined {
     for (const [name, entry] of this.#topics) if (entry.topicId === topicId) return name;
     return undefined;
-  }
-
-  /**
-   * Validates a topic without creating it.
-   * @throws {ConfigError} as {@link createTopic} does.
-   */
-  checkNewTopic(name: string, options: TopicOptions): Topic {
-    if (this.#topics.has(name)) throw new ConfigError(`topic "${name}" already exists`, ['topic']);
-    return readTopicOptions(name, options, this.#settings);
   }
 
   /** Whether the ID belongs to a deleted topic rather than the current one of that name. */
@@ -191,6 +192,7 @@ export class Controller {
       partition.decide(
         afterBrokerDown(partition.leadership, brokerId, partition.assigned, (id) => this.isAvailable(id)),
       );
+      this.#electUncleanIfAllowed(partition);
     }
   }
 
@@ -202,7 +204,15 @@ export class Controller {
       if (member === undefined) continue;
       partition.decide(afterBrokerUp(partition.leadership, brokerId));
       partition.inform(member);
+      this.#electUncleanIfAllowed(partition);
     }
+  }
+
+  /** With `unclean.leader.election.enable`, the first live replica takes over a partition that has no leader. */
+  #electUncleanIfAllowed(partition: Partition): void {
+    if (partition.leadership.leader !== noLeader) return;
+    const first = partition.members.find(({ brokerId }) => this.isAvailable(brokerId));
+    if (first?.replica.config.allowsUncleanElection) this.uncleanElection(partition, first.brokerId);
   }
 
   // ---- requested elections
@@ -257,22 +267,54 @@ export class Controller {
 
   /** Reassigns the partition to these existing brokers, completing once they have caught up. */
   moveTo(partition: Partition, brokerIds: readonly number[]): void {
-    const { options } = this.#topics.get(partition.topic)!;
-    partition.moveTo(brokerIds, (brokerId) => this.#makeMember(partition.topic, partition.index, options, brokerId));
+    partition.moveTo(brokerIds, (brokerId) => this.#makeMember(partition.topic, partition.index, brokerId));
+  }
+
+  // ---- configs
+
+  /** Replaces an existing topic's configs with valid ones. */
+  setTopicConfigs(name: string, configs: Configs): void {
+    const entry = this.#topicOrThrow(name);
+    entry.options = { ...entry.options, configs };
+    this.#reconfigure(name, entry);
+  }
+
+  /** Replaces the dynamic configs of a broker or, with null, the defaults of all brokers. */
+  setBrokerConfigs(brokerId: number | null, configs: Configs): void {
+    this.configs.setDynamic(brokerId, configs);
+    for (const [name, entry] of this.#topics) this.#reconfigure(name, entry);
+  }
+
+  #reconfigure(name: string, { logConfigs, partitions }: TopicEntry): void {
+    logConfigs.clear();
+    for (const partition of partitions) {
+      for (const { brokerId, replica } of partition.members) replica.config = this.#logConfig(name, brokerId);
+      this.#electUncleanIfAllowed(partition);
+    }
+  }
+
+  #logConfig(name: string, brokerId: number): LogConfig {
+    const { options, logConfigs } = this.#topicOrThrow(name);
+    if (!logConfigs.has(brokerId)) {
+      const config = this.configs.logConfig(options, brokerId);
+      // The coordinators compact their own logs.
+      logConfigs.set(brokerId, isInternal(name) ? { ...config, isCompacted: false, isDeletable: false } : config);
+    }
+    return logConfigs.get(brokerId)!;
   }
 
   // ---- topics
 
-  /**
-   * Returns the topic's configuration.
-   * @throws {ConfigError} if the topic exists or an option is invalid.
-   */
-  createTopic(name: string, options: TopicOptions = {}, assignments: Assignments = []): Topic {
-    const made = this.checkNewTopic(name, options);
-    const { topicId, partitions } = this.addTopic(name, made, assignments);
+  /** @throws {ConfigError} if the topic exists or an option is invalid. */
+  createTopic(name: string, options: TopicOptions = {}): void {
+    if (this.#topics.has(name)) throw new ConfigError(`topic "${name}" already exists`, ['topic']);
+    this.createValidTopic(name, readTopicOptions(name, options, this.#settings));
+  }
+
+  createValidTopic(name: string, topic: Topic, assignments: Assignments = []): void {
+    const { topicId, partitions } = this.addTopic(name, topic, assignments);
     this.#events.record({ type: 'topic-created', topic: name, topicId, partitions: partitions.length });
     this.#topicChanged(name);
-    return made;
   }
 
   /** Limits client-created partitions, so that a small request cannot exhaust memory. */
@@ -295,14 +337,14 @@ export class Controller {
     const topicId = Buffer.from(
       Array.from({ length: topicIdBytes }, () => Math.floor(this.#settings.runtime.random() * 256)),
     ).toString('base64url');
-    const entry: TopicEntry = { topicId, options, partitions: [] };
+    const entry: TopicEntry = { topicId, options, logConfigs: new Map(), partitions: [] };
     this.#topics.set(name, entry);
     this.#growTo(name, entry, options.partitions, assignments);
     return entry;
   }
 
   /** @throws {ConfigError} when there is no such topic, or it has as many partitions already. */
-  addPartitions(name: string, count: number): void {
+  addPartitions(name: string, count: number, assignments: Assignments = []): void {
     const entry = this.#topicOrThrow(name);
     const partitions = wholeNumber(undefined, { max: partitionsMax })(count, 'partitions');
     if (partitions <= entry.partitions.length) {
@@ -311,7 +353,7 @@ export class Controller {
         ['partitions'],
       );
     }
-    this.#growTo(name, entry, partitions);
+    this.#growTo(name, entry, partitions, assignments);
     this.#events.record({ type: 'partitions-added', topic: name, partitions });
     this.#topicChanged(name);
   }
@@ -331,23 +373,23 @@ export class Controller {
     return entry;
   }
 
-  #growTo(name: string, entry: TopicEntry, count: number, assignments: Assignments = []): void {
-    for (let index = entry.partitions.length; index < count; index++) {
-      entry.partitions.push(this.#makePartition(name, index, entry.options, assignments[index]));
-    }
+  /** `assignments` are those of the added partitions. */
+  #growTo(name: string, { options, partitions }: TopicEntry, count: number, assignments: Assignments): void {
+    const first = partitions.length;
+    const replicationFactor = partitions[0]?.assigned.length ?? options.replicationFactor;
+    for (let index = first; index < count; index++)
+      partitions.push(this.#makePartition(name, index, replicationFactor, assignments[index - first]));
   }
 
-  #makePartition(topic: string, index: number, options: Topic, assignment?: readonly number[]): Partition {
+  #makePartition(topic: string, index: number, replicationFactor: number, assignment?: readonly number[]): Partition {
     const { runtime, profile, replicationDelay, metadataDelay, brokers } = this.#settings;
     const assigned =
-      assignment ??
-      Array.from({ length: options.replicationFactor }, (_, replica) => ((index + replica) % brokers) + 1);
+      assignment ?? Array.from({ length: replicationFactor }, (_, replica) => ((index + replica) % brokers) + 1);
     const up = assigned.filter((brokerId) => this.isAvailable(brokerId));
     const isr = up.length > 0 ? up : assigned;
     const leadership = { leader: up[0] ?? noLeader, leaderEpoch: 0, isr };
-    const members = assigned.map((brokerId) => this.#makeMember(topic, index, options, brokerId));
+    const members = assigned.map((brokerId) => this.#makeMember(topic, index, brokerId));
     const partition = new Partition(members, leadership, {
-      ...options,
       topic,
       index,
       rules: profiles[profile],
@@ -362,8 +404,8 @@ export class Controller {
     return partition;
   }
 
-  #makeMember(topic: string, partition: number, options: Topic, brokerId: number): PartitionMember {
-    const { runtime, profile, producerIdExpirationMs, producerIdExpirationCheckMs } = this.#settings;
+  #makeMember(topic: string, partition: number, brokerId: number): PartitionMember {
+    const { runtime, profile, producerIdExpirationCheckMs } = this.#settings;
     const replica = new Replica({
       topic,
       partition,
@@ -371,9 +413,8 @@ export class Controller {
       rules: profiles[profile],
       runtime,
       record: this.#eventsOf(topic).record,
-      segmentBytes: options.segmentBytes,
-      firstOffset: options.firstOffset,
-      producerIdExpirationMs,
+      config: this.#logConfig(topic, brokerId),
+      firstOffset: this.#topicOrThrow(topic).options.firstOffset,
       producerIdExpirationCheckMs,
     });
     return new PartitionMember(this.#brokers.get(brokerId)!, replica, runtime);

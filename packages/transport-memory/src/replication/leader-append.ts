@@ -1,15 +1,17 @@
 import { headerAt, placeBatch, type RecordBatchHeader, writeBatchCrc } from '@sendonce/producer-core/record-batch';
 import type { ProfileRules } from '../config/profile.ts';
-import { type BatchCheckOptions, checkBatch, isFault } from '../log/batch-check.ts';
+import { type BatchFault, checkBatch, type Decompress, isFault } from '../log/batch-check.ts';
 import { hasProducerId, LogBatch, lastSequenceOf } from '../log/log-batch.ts';
+import { findRuleViolation } from '../log/record-rules.ts';
 import type { Replica } from '../log/replica.ts';
 import { validateBatch } from '../log/validation.ts';
 import type { PartitionMember } from './partition-member.ts';
 
-export interface LeaderAppendOptions extends BatchCheckOptions {
+export interface LeaderAppendOptions {
+  readonly topic: string;
+  readonly index: number;
   readonly rules: ProfileRules;
-  /** LogAppendTime: the broker's clock replaces the records' timestamps. */
-  readonly timestampType: 'CreateTime' | 'LogAppendTime';
+  readonly decompress: Decompress;
 }
 
 /** Where and when a batch is appended. */
@@ -32,14 +34,12 @@ export type AppendOutcome =
       readonly lastOffset: number;
       readonly timestampMs: number;
     }
-  | {
+  | (BatchFault & {
       readonly kind: 'refused';
       /** Null if the batch is invalid. */
       readonly header: RecordBatchHeader | null;
-      readonly errorCode: number;
-      readonly reason: string;
       readonly expectedSequence: number | null;
-    };
+    });
 
 const logAppendTimeBit = 0b1000;
 
@@ -51,8 +51,12 @@ export function appendAsLeader(
   options: LeaderAppendOptions,
 ): AppendOutcome {
   const bytes = Buffer.from(sent.buffer, sent.byteOffset, sent.byteLength);
-  const header = checkBatch(bytes, options, place.isInTransaction);
+  const { topic, index: partition, decompress } = options;
+  const { config } = replica;
+  const header = checkBatch(bytes, { maxMessageBytes: config.maxMessageBytes, decompress }, place.isInTransaction);
   if (isFault(header)) return { kind: 'refused', header: null, ...header, expectedSequence: null };
+  const violation = findRuleViolation(bytes, header, decompress, { topic, partition, config, nowMs: place.nowMs });
+  if (violation !== null) return { kind: 'refused', header, ...violation, expectedSequence: null };
   if (hasProducerId(header)) {
     const entry = replica.findProducer(header.producerId);
     const validation = validateBatch(
@@ -73,7 +77,7 @@ export function appendAsLeader(
     if (validation.kind === 'refuse') return { ...validation, kind: 'refused', header };
     verifications.forget(header.producerId);
   }
-  const batch = placed(bytes, header, replica, place, options);
+  const batch = placed(bytes, header, replica, place);
   return { kind: 'stored', header, batch, rolled: replica.append(batch) };
 }
 
@@ -81,14 +85,13 @@ export function appendAsLeader(
 function placed(
   sent: Buffer,
   header: RecordBatchHeader,
-  { log, spares }: Replica,
+  { log, spares, config }: Replica,
   { leaderEpoch, nowMs, isOwned }: Place,
-  { timestampType }: LeaderAppendOptions,
 ): LogBatch {
   // Copy a small slice, which would otherwise pin a large read buffer.
   const bytes = isOwned && 2 * sent.length > sent.buffer.byteLength ? sent : spares.copyOf(sent);
   placeBatch(bytes, BigInt(log.logEndOffset), leaderEpoch);
-  if (timestampType === 'LogAppendTime') {
+  if (config.timestampType === 'LogAppendTime') {
     bytes.writeInt16BE(header.attributes | logAppendTimeBit, headerAt.attributes);
     bytes.writeBigInt64BE(BigInt(nowMs), headerAt.maxTimestamp);
     writeBatchCrc(bytes, bytes.length);

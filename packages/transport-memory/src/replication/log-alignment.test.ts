@@ -2,6 +2,8 @@ import { placeBatch } from '@sendonce/producer-core/record-batch';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
+import { ClusterConfigs } from '../config/cluster-configs.ts';
+import { readClusterOptions } from '../config/options.ts';
 import { profiles } from '../config/profile.ts';
 import { LogBatch } from '../log/log-batch.ts';
 import { Replica } from '../log/replica.ts';
@@ -20,6 +22,8 @@ function write(member: PartitionMember, leaderEpoch: number, count = 1): LogBatc
   return batch;
 }
 
+const settings = readClusterOptions({ producerIdExpirationMs: 1_000, topics: { payments: { segmentBytes: 200 } } });
+
 function memberOf(brokerId: number): PartitionMember {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const replica = new Replica({
@@ -29,9 +33,8 @@ function memberOf(brokerId: number): PartitionMember {
     rules: profiles.tutorial,
     runtime,
     record: () => {},
-    segmentBytes: 200,
+    config: new ClusterConfigs(settings).logConfig(settings.topics.get('payments')!, 1),
     firstOffset: 0,
-    producerIdExpirationMs: 1_000,
     producerIdExpirationCheckMs: 1_000,
   });
   return new PartitionMember({ brokerId, isRunning: true }, replica, runtime);

@@ -13,12 +13,14 @@ import {
 } from '@sendonce/producer-core/transport';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { EventLog } from '../config/events.ts';
+import type { BatchFault } from '../log/batch-check.ts';
 import { hasProducerId, LogBatch } from '../log/log-batch.ts';
 import { encodeMarker, type TransactionMarker } from '../log/marker.ts';
-import type { RetentionLimits } from '../log/partition-log.ts';
+import type { Replica } from '../log/replica.ts';
 import { isInOpenTransaction } from '../log/verification.ts';
 import { type AppendOutcome, appendAsLeader, type LeaderAppendOptions } from './leader-append.ts';
 import { elect, firstAvailable, type Leadership, noLeader } from './leadership.ts';
+import { LogCleaner } from './log-cleaner.ts';
 import type { AckEnd, PartitionMember } from './partition-member.ts';
 import {
   completed,
@@ -31,12 +33,7 @@ import {
 } from './placement.ts';
 import { copyFromLeader, truncateToLeader } from './replication.ts';
 
-export interface PartitionOptions
-  extends Pick<LeaderAppendOptions, 'rules' | 'timestampType' | 'maxMessageBytes' | 'decompress'>,
-    RetentionLimits {
-  readonly topic: string;
-  readonly index: number;
-  readonly minInsyncReplicas: number;
+export interface PartitionOptions extends LeaderAppendOptions {
   readonly replicationDelay: DelayRange;
   /** How long a broker takes to learn of a new leader. */
   readonly metadataDelay: DelayRange;
@@ -52,8 +49,10 @@ export interface ProduceTerms extends Pick<ProduceRequest, 'acks' | 'timeoutMs' 
   readonly isOwned?: boolean | undefined;
 }
 
+export type ProducedPartition = PartitionResult & Pick<BatchFault, 'recordErrors'>;
+
 /** Completes one partition of a Produce request. Called once, possibly synchronously, unless the broker dies. */
-export type ProduceDone = (result: PartitionResult) => void;
+export type ProduceDone = (result: ProducedPartition) => void;
 
 const { NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_APPEND, REQUEST_TIMED_OUT } =
   protocolErrorCodes;
@@ -62,6 +61,7 @@ const { NOT_LEADER_OR_FOLLOWER, NOT_ENOUGH_REPLICAS, NOT_ENOUGH_REPLICAS_AFTER_A
 export class Partition {
   readonly topic: string;
   readonly index: number;
+  readonly cleaner: LogCleaner;
   readonly #options: PartitionOptions;
   readonly #where: { readonly topic: string; readonly partition: number };
   readonly #watchers = new Set<() => void>();
@@ -78,6 +78,7 @@ export class Partition {
     this.#where = { topic: options.topic, partition: options.index };
     this.#leadership = leadership;
     this.#options = options;
+    this.cleaner = new LogCleaner(this, options.runtime, options.decompress);
   }
 
   /** The controller's view, which brokers may not have received yet. */
@@ -106,6 +107,13 @@ export class Partition {
   get leader(): PartitionMember | undefined {
     const leader = this.member(this.#leadership.leader);
     return leader?.process.isRunning && leader.believesItLeads ? leader : undefined;
+  }
+
+  /** The leader's replica and then those that follow it; none without a leader. */
+  get activeReplicas(): Replica[] {
+    const { leader } = this;
+    if (leader === undefined) return [];
+    return [leader, ...this.members.filter((member) => member.follows(leader))].map(({ replica }) => replica);
   }
 
   /**
@@ -140,7 +148,7 @@ export class Partition {
       done(this.#notLeader(member));
       return;
     }
-    const { minInsyncReplicas } = this.#options;
+    const minInsyncReplicas = this.#minInsyncReplicas(member);
     if (acks === 'all' && member.view.isr.length < minInsyncReplicas) {
       done(
         this.#refused(
@@ -156,13 +164,14 @@ export class Partition {
     const outcome = appendAsLeader(member, sent, place, this.#options);
     this.#report(member, outcome);
     if (outcome.kind === 'refused') {
-      done(this.#refused(member, outcome.errorCode, outcome.reason));
+      const { errorCode, reason, recordErrors } = outcome;
+      done({ ...this.#refused(member, errorCode, reason), ...(recordErrors && { recordErrors }) });
       return;
     }
     const { baseOffset, lastOffset } = outcome.kind === 'stored' ? outcome.batch : outcome;
     if (outcome.kind === 'stored') {
       this.#replicate(member);
-      if (outcome.rolled) this.enforceRetention();
+      if (outcome.rolled) this.cleaner.segmentRolled();
     }
     const appendedMs = outcome.kind === 'stored' ? nowMs : outcome.timestampMs;
     const respond = (errorCode: number): void => done(this.#stored(member, errorCode, baseOffset, appendedMs));
@@ -349,10 +358,15 @@ export class Partition {
   committedRecordsMissingFrom(member: PartitionMember): number {
     const [best] = [...this.members].sort((one, other) => other.replica.highWatermark - one.replica.highWatermark);
     const { log, highWatermark } = best!.replica;
-    const kept = new Set(member.replica.log.batches());
+    const own = member.replica.log;
+    // Compaction copies batches, so they are identified by offset and epoch.
+    const idOf = ({ baseOffset, header }: LogBatch): string => `${baseOffset} ${header.partitionLeaderEpoch}`;
+    const kept = new Set(Array.from(own.batches(), idOf));
     let missing = 0;
     for (const batch of log.batches()) {
-      if (batch.lastOffset < highWatermark && !kept.has(batch)) missing += batch.header.recordCount;
+      const isCompactedAway = batch.baseOffset >= own.logStartOffset && batch.nextOffset <= own.compactedUpTo;
+      if (batch.lastOffset < highWatermark && !kept.has(idOf(batch)) && !isCompactedAway)
+        missing += batch.header.recordCount;
     }
     return missing;
   }
@@ -421,29 +435,26 @@ export class Partition {
 
   /** Moves the log start on every running replica; at most to the high watermark. */
   deleteRecordsBefore(offset: number): void {
-    const leader = this.leader;
+    const replicas = this.activeReplicas;
+    const [leader] = replicas;
     if (leader === undefined) return;
-    const upTo = Math.min(offset, leader.replica.highWatermark);
-    if (upTo <= leader.replica.log.logStartOffset) return;
-    for (const member of this.members) {
-      if (member === leader || member.follows(leader)) member.replica.deleteBefore(upTo);
-    }
+    const upTo = Math.min(offset, leader.highWatermark);
+    if (upTo <= leader.log.logStartOffset) return;
+    for (const replica of replicas) replica.deleteBefore(upTo);
     this.#options.events.record({ type: 'records-deleted', ...this.#where, logStartOffset: upTo });
-  }
-
-  enforceRetention(): void {
-    const replica = this.leader?.replica;
-    if (replica === undefined) return;
-    const nowMs = this.#options.runtime.wallClockMs();
-    this.deleteRecordsBefore(replica.log.retainedFrom(this.#options, nowMs, replica.highWatermark));
   }
 
   // ---- responses
 
+  /** As in Kafka 4, a minimum above the replication factor means all replicas. */
+  #minInsyncReplicas({ replica }: PartitionMember): number {
+    return Math.min(replica.config.minInsyncReplicas, this.assigned.length);
+  }
+
   #ackError(leader: PartitionMember, end: AckEnd): number {
     if (end === 'timed-out') return REQUEST_TIMED_OUT;
     if (end === 'not-leader') return NOT_LEADER_OR_FOLLOWER;
-    const enough = leader.view.isr.length >= this.#options.minInsyncReplicas;
+    const enough = leader.view.isr.length >= this.#minInsyncReplicas(leader);
     return enough ? protocolErrorCodes.NONE : NOT_ENOUGH_REPLICAS_AFTER_APPEND;
   }
 
@@ -458,7 +469,7 @@ export class Partition {
       partition: this.index,
       errorCode,
       baseOffset: BigInt(baseOffset),
-      logAppendTimeMs: this.#options.timestampType === 'LogAppendTime' ? appendedMs : -1,
+      logAppendTimeMs: member.replica.config.timestampType === 'LogAppendTime' ? appendedMs : -1,
       logStartOffset: BigInt(member.replica.log.logStartOffset),
     };
   }

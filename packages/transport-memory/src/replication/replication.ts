@@ -7,12 +7,17 @@ import type { PartitionMember } from './partition-member.ts';
 export function copyFromLeader(follower: PartitionMember, leader: PartitionMember): void {
   const from = leader.replica;
   const to = follower.replica;
-  const { logStartOffset } = from.log;
+  const { logStartOffset, compactedUpTo } = from.log;
   const { logEndOffset } = to.log;
   const [next] = from.log.batchesFrom(Math.max(logEndOffset, logStartOffset));
   // The next batch was deleted, or the empty follower's offset is not a batch boundary on the leader.
   const isApart = next === undefined ? logEndOffset < logStartOffset : next.baseOffset !== logEndOffset;
-  if (isApart) to.restartAt(next?.baseOffset ?? logStartOffset);
+  if (logEndOffset < compactedUpTo) {
+    // Compaction may have removed tombstones and markers that the follower lacks, so it copies the whole log.
+    const [first] = from.log.batches();
+    to.restartAt(Math.min(first?.baseOffset ?? logStartOffset, logStartOffset));
+    to.log.compactedUpTo = compactedUpTo;
+  } else if (isApart) to.restartAt(next?.baseOffset ?? logStartOffset);
   for (const batch of from.log.batchesFrom(to.log.logEndOffset)) to.append(batch);
   to.highWatermark = Math.min(to.log.logEndOffset, from.highWatermark);
   to.deleteBefore(logStartOffset);

@@ -92,5 +92,5 @@ it('M5: retention drops whole old segments, on every replica', async () => {
     await aged.produce({ producerId: 1, baseSequence: n, timestampMs: runtime.wallClockMs() });
   await aged.runtime.advance(1_001);
   aged.cluster.partition('payments', 0).enforceRetention();
-  expect(aged.cluster.partition('payments', 0).logStartOffset).toBe(6);
+  expect(aged.cluster.partition('payments', 0).logStartOffset).toBe(9);
 });

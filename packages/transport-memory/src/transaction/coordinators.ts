@@ -78,7 +78,8 @@ export class TransactionCoordinators {
     done: (errorCode: number) => void,
   ): void {
     const owner = this.#coordinators.get(this.brokerOf(transactionalId));
-    if (!owner?.process.isRunning) done(protocolErrorCodes.COORDINATOR_NOT_AVAILABLE);
+    if (transactionalId === '') done(protocolErrorCodes.INVALID_REQUEST);
+    else if (!owner?.process.isRunning) done(protocolErrorCodes.COORDINATOR_NOT_AVAILABLE);
     else if (version === 1) done(owner.coordinator.verify(transactionalId, identity, partition));
     else owner.coordinator.add(transactionalId, identity, [partition], version, done);
   }

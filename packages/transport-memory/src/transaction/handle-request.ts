@@ -31,7 +31,9 @@ export function handleTransactionRequest(
     else coordinator.add(transactionalId, identity, [partition], 1, respond);
   } else if (request.kind === 'end') {
     const { transactionalId, identity } = request;
-    coordinator.end(transactionalId, identity, request, (errorCode, next) => done({ kind: 'end', errorCode, next }));
+    if (transactionalId === '') done({ kind: 'end', errorCode: INVALID_REQUEST, next: null });
+    else
+      coordinator.end(transactionalId, identity, request, (errorCode, next) => done({ kind: 'end', errorCode, next }));
   } else if (request.kind === 'describe') {
     done({ kind: 'describe', transactions: request.transactionalIds.map((id) => describe(coordinator, id)) });
   } else {

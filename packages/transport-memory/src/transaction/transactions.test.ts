@@ -228,7 +228,10 @@ it('an ID that is unused for seven days expires', async () => {
 it('the transaction version is advertised to clients, also when it changes', async () => {
   const { client, cluster } = scene(2, { transactionVersion: 1 });
   const told = async (version: number) => {
-    const { finalizedFeatures, finalizedFeaturesEpoch, supportedFeatures } = await client.ask(apiVersions, version, {});
+    const { finalizedFeatures, finalizedFeaturesEpoch, supportedFeatures } = await client.ask(apiVersions, version, {
+      clientSoftwareName: 'test',
+      clientSoftwareVersion: '1',
+    });
     return [finalizedFeaturesEpoch, finalizedFeatures.map((each) => each.maxVersionLevel), supportedFeatures.length];
   };
   expect(await told(4)).toEqual([0n, [1], 1]);

@@ -69,8 +69,8 @@ it('kafkajs creates, lists and deletes topics, and gets the reason for each fail
   expect((await admin.listTopics()).sort()).toEqual(['payments', 'refunds']);
   expect(cluster.partition('refunds', 1).isr).toHaveLength(3);
   expect(await admin.createTopics({ topics: [{ topic: 'refunds' }] })).toBe(false);
-  const compacted = { topic: 'compacted', configEntries: [{ name: 'cleanup.policy', value: 'compact' }] };
-  await expect(admin.createTopics({ topics: [compacted] })).rejects.toThrow();
+  const shredded = { topic: 'shredded', configEntries: [{ name: 'cleanup.policy', value: 'shred' }] };
+  await expect(admin.createTopics({ topics: [shredded] })).rejects.toThrow();
   await expect(admin.createTopics({ topics: [{ topic: 'huge', numPartitions: 9_999 }] })).rejects.toThrow();
   await admin.deleteTopics({ topics: ['refunds'] });
   expect(await admin.listTopics()).toEqual(['payments']);

@@ -12,7 +12,7 @@ export class RawClient implements Disposable {
 
   constructor(address: string) {
     const [host, port] = address.split(':');
-    this.socket = connect(Number(port), host);
+    this.socket = connect({ port: Number(port), host, noDelay: true });
     this.socket.on('error', () => {});
     this.closed = new Promise((resolve) => this.socket.once('close', () => resolve()));
     this.socket.on('data', (chunk: Buffer) => {

@@ -1,5 +1,6 @@
 import { apiVersions } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { servedAlterConfigs, servedDescribeConfigs, servedIncrementalAlterConfigs } from './served/configs.ts';
 import { servedFetch, servedListOffsets, servedOffsetForLeaderEpoch } from './served/fetch.ts';
 import { servedFindCoordinator } from './served/find-coordinator.ts';
 import {
@@ -22,7 +23,12 @@ import { servedProduce } from './served/produce.ts';
 import { servedDescribeProducers, servedWriteTxnMarkers } from './served/producers.ts';
 import { servedSaslAuthenticate, servedSaslHandshake } from './served/sasl.ts';
 import { errorOf, type ServedApi, serve } from './served/served-api.ts';
-import { servedCreateTopics, servedDeleteTopics } from './served/topics.ts';
+import {
+  servedCreatePartitions,
+  servedCreateTopics,
+  servedDeleteRecords,
+  servedDeleteTopics,
+} from './served/topics.ts';
 import {
   servedAddOffsetsToTxn,
   servedAddPartitionsToTxn,
@@ -31,14 +37,22 @@ import {
   servedListTransactions,
 } from './served/transactions.ts';
 
+const firstWithSoftware = 3;
 const firstWithOptionalFeatures = 4;
+/** Kafka's rule for a client's software name and version. */
+const softwarePattern = /^[a-zA-Z0-9]([a-zA-Z0-9.-]*[a-zA-Z0-9])?$/;
 
 const servedApiVersions = serve({
   api: apiVersions,
   name: 'apiVersions',
   announced: apiVersions.versions,
   read: () => ({ api: 'apiVersions' }),
-  respond: (reply, _body, { controller }, version) => {
+  respond: (reply, { clientSoftwareName, clientSoftwareVersion }, { controller }, version) => {
+    if (
+      version >= firstWithSoftware &&
+      ![clientSoftwareName, clientSoftwareVersion].every((text) => softwarePattern.test(text))
+    )
+      return { errorCode: protocolErrorCodes.INVALID_REQUEST };
     const { epoch, transactionVersion } = controller.features;
     const name = 'transaction.version';
     return {
@@ -65,6 +79,11 @@ export const servedApis: ReadonlyMap<number, ServedApi> = new Map(
     servedSaslAuthenticate,
     servedCreateTopics,
     servedDeleteTopics,
+    servedCreatePartitions,
+    servedDeleteRecords,
+    servedDescribeConfigs,
+    servedAlterConfigs,
+    servedIncrementalAlterConfigs,
     servedElectLeaders,
     servedAlterPartitionReassignments,
     servedListPartitionReassignments,

@@ -1,10 +1,12 @@
-import { fetch, listOffsets, offsetForLeaderEpoch, protocolErrorCodes, zeroUuid } from '@sendonce/kafka-protocol';
+import { fetch, listOffsets, offsetForLeaderEpoch, protocolErrorCodes, type ValueOf } from '@sendonce/kafka-protocol';
 import type { FetchedPartition } from '../../broker/requests.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
 
-const { NONE, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
+const { INVALID_REQUEST, NONE, UNKNOWN_SERVER_ERROR, UNKNOWN_TOPIC_OR_PARTITION, UNSUPPORTED_VERSION } =
+  protocolErrorCodes;
 
 const readCommitted = 1;
+const isIsolationLevel = (level: number): boolean => level === 0 || level === readCommitted;
 /** The first version that returns the current leader and its endpoint. */
 const firstWithLeader = 16;
 const firstWithTopicIds = 13;
@@ -38,7 +40,7 @@ export const servedFetch = serve({
       api: 'fetch',
       fetch: {
         minBytes: body.minBytes,
-        maxWaitMs: Math.max(0, body.maxWaitMs),
+        maxWaitMs: isIsolationLevel(body.isolationLevel) ? Math.max(0, body.maxWaitMs) : 0,
         maxBytes: body.maxBytes,
         isReadCommitted: body.isolationLevel === readCommitted,
         partitions: body.topics.flatMap((each) => {
@@ -58,7 +60,15 @@ export const servedFetch = serve({
       },
     };
   },
-  respond: (reply, { isolationLevel }, { addressOf, controller }, version) => {
+  respond: (reply, { isolationLevel, topics, sessionId }, { addressOf, controller }, version) => {
+    if (!isIsolationLevel(isolationLevel)) {
+      const errorCode = UNKNOWN_SERVER_ERROR;
+      const responses = topics.map(({ topic, partitions }) => ({
+        topic,
+        partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, errorCode, highWatermark: -1n })),
+      }));
+      return { errorCode, sessionId, responses: version < firstWithTopicIds ? responses : [] };
+    }
     if (reply.api !== 'fetch') return { errorCode: errorOf(reply) };
     const leaders = new Set<number>();
     const responseOf = (each: FetchedPartition) => {
@@ -67,7 +77,7 @@ export const servedFetch = serve({
       if (currentLeader !== undefined) leaders.add(currentLeader.brokerId);
       return {
         partitionIndex: each.partition,
-        errorCode: unknownById(errorCode, each.topicId ?? zeroUuid),
+        errorCode: unknownById(errorCode, each.topicId, controller),
         currentLeader: currentLeader && { leaderId: currentLeader.brokerId, leaderEpoch: currentLeader.leaderEpoch },
         highWatermark: BigInt(highWatermark),
         lastStableOffset: BigInt(lastStableOffset),
@@ -94,6 +104,35 @@ export const servedFetch = serve({
   },
 });
 
+/** The first version that supports each special timestamp. */
+const firstWithTimestamp: ReadonlyMap<bigint, number> = new Map([
+  [-1n, 0],
+  [-2n, 0],
+  [-3n, 7],
+  [-4n, 8],
+  [-5n, 9],
+]);
+
+type OffsetsTopic = ValueOf<typeof listOffsets.request>['topics'][number];
+
+/** Returns the error for a query that is invalid whatever the log holds. */
+function offsetQueryCheck(topics: readonly OffsetsTopic[], isolationLevel: number, version: number) {
+  const names = topics.flatMap(({ name, partitions }) =>
+    partitions.map(({ partitionIndex }) => `${partitionIndex} ${name}`),
+  );
+  const byName = Map.groupBy(names, (name) => name);
+  return (name: string, { partitionIndex, timestamp }: OffsetsTopic['partitions'][number]): number => {
+    if (!isIsolationLevel(isolationLevel)) return UNKNOWN_SERVER_ERROR;
+    if (byName.get(`${partitionIndex} ${name}`)!.length > 1) return INVALID_REQUEST;
+    const isSupported = timestamp >= 0n || version >= (firstWithTimestamp.get(timestamp) ?? Number.POSITIVE_INFINITY);
+    return isSupported ? NONE : UNSUPPORTED_VERSION;
+  };
+}
+
+const oncePerPartition = <T extends { readonly partitionIndex: number }>(results: readonly T[]): T[] => [
+  ...new Map(results.map((result) => [result.partitionIndex, result])).values(),
+];
+
 export const servedListOffsets = serve({
   api: listOffsets,
   name: 'listOffsets',
@@ -110,17 +149,22 @@ export const servedListOffsets = serve({
       })),
     ),
   }),
-  respond: (reply, { topics }) => {
+  respond: (reply, { topics, isolationLevel }, _context, version) => {
+    const check = offsetQueryCheck(topics, isolationLevel, version);
     const found = reply.api === 'listOffsets' ? reply.partitions.values() : null;
     return {
       topics: topics.map(({ name, partitions }) => ({
         name,
-        partitions: partitions.map(({ partitionIndex }) => {
-          const each = found?.next().value;
-          if (each === undefined) return { partitionIndex, errorCode: errorOf(reply) };
-          const { errorCode, offset, timestampMs, leaderEpoch } = each;
-          return { partitionIndex, errorCode, offset: BigInt(offset), timestamp: BigInt(timestampMs), leaderEpoch };
-        }),
+        partitions: oncePerPartition(
+          partitions.map((query) => {
+            const { partitionIndex } = query;
+            const each = found?.next().value;
+            const refusal = check(name, query);
+            if (each === undefined || refusal !== NONE) return { partitionIndex, errorCode: refusal || errorOf(reply) };
+            const { errorCode, offset, timestampMs, leaderEpoch } = each;
+            return { partitionIndex, errorCode, offset: BigInt(offset), timestamp: BigInt(timestampMs), leaderEpoch };
+          }),
+        ),
       })),
     };
   },

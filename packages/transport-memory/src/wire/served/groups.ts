@@ -64,7 +64,9 @@ export const servedConsumerGroupDescribe = serve({
     groups: groupIds.map((groupId, index) => {
       const group = groupReply(reply, index);
       if (group.kind === 'describedConsumer') return describeConsumer(group.group, controller);
-      return { groupId, errorCode: group.kind === 'error' ? group.errorCode : errorOf(reply) };
+      return group.kind === 'error'
+        ? { groupId, errorCode: group.errorCode, errorMessage: group.errorMessage }
+        : { groupId, errorCode: errorOf(reply) };
     }),
   }),
 });
@@ -112,7 +114,8 @@ export const servedDescribeGroups = serve({
       if (group.kind !== 'describedClassic') {
         const errorCode = group.kind === 'error' ? group.errorCode : errorOf(reply);
         if (errorCode !== protocolErrorCodes.GROUP_ID_NOT_FOUND) return { groupId, errorCode };
-        return { groupId, groupState: 'Dead', errorCode: version < firstWithNotFound ? NONE : errorCode };
+        const errorMessage = group.kind === 'error' ? group.errorMessage : null;
+        return { groupId, groupState: 'Dead', errorCode: version < firstWithNotFound ? NONE : errorCode, errorMessage };
       }
       const { state, protocolType, protocol, members } = group.group;
       return {
@@ -160,10 +163,10 @@ export const servedDeleteGroups = serve({
   announced: deleteGroups.versions,
   read: ({ groupsNames }) => ({
     api: 'deleteGroups',
-    groups: groupsNames.map((groupId) => ({ kind: 'delete', groupId })),
+    groups: [...new Set(groupsNames)].map((groupId) => ({ kind: 'delete', groupId })),
   }),
   respond: (reply, { groupsNames }) => ({
-    results: groupsNames.map((groupId, index) => {
+    results: [...new Set(groupsNames)].map((groupId, index) => {
       const group = groupReply(reply, index);
       return { groupId, errorCode: group.kind === 'errors' ? group.errorCodes[0]! : errorOfGroup(group) };
     }),

@@ -44,11 +44,17 @@ export const servedJoinGroup = serve({
   },
 });
 
+const firstWithProtocol = 5;
+
 export const servedSyncGroup = serve({
   api: syncGroup,
   name: 'syncGroup',
   announced: syncGroup.versions,
-  read: ({ groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments }) => ({
+  read: (
+    { groupId, generationId, memberId, groupInstanceId, protocolType, protocolName, assignments },
+    _context,
+    version,
+  ) => ({
     api: 'syncGroup',
     groups: [
       {
@@ -58,8 +64,9 @@ export const servedSyncGroup = serve({
           memberId,
           instanceId: groupInstanceId,
           generation: generationId,
-          protocolType,
-          protocol: protocolName,
+          // A missing protocol matches no group's in the versions that require one.
+          protocolType: version < firstWithProtocol ? null : (protocolType ?? ''),
+          protocol: version < firstWithProtocol ? null : (protocolName ?? ''),
           assignments,
         },
       },

@@ -9,6 +9,7 @@ import { errorOf, serve } from './served-api.ts';
 
 /** Election types: 0 is preferred, 1 is unclean. */
 const uncleanElection = 1;
+const isElectionType = (type: number): boolean => type === 0 || type === uncleanElection;
 const { ELECTION_NOT_NEEDED, INVALID_REQUEST } = protocolErrorCodes;
 
 /** Groups partitions by topic, in order. */
@@ -24,12 +25,12 @@ export const servedElectLeaders = serve({
     const named = topicPartitions?.flatMap(({ topic, partitions }) =>
       partitions.map((partition) => ({ topic, partition })),
     );
-    const partitions = electionType > uncleanElection ? [] : (named ?? controller.partitionNames);
+    const partitions = isElectionType(electionType) ? (named ?? controller.partitionNames) : [];
     return { api: 'electLeaders', isUnclean: electionType === uncleanElection, partitions };
   },
   respond: (reply, { electionType, topicPartitions }) => {
     if (reply.api !== 'electLeaders') return { errorCode: errorOf(reply) };
-    if (electionType > uncleanElection) {
+    if (!isElectionType(electionType)) {
       const refusal = { errorCode: INVALID_REQUEST, errorMessage: `Unknown election type ${electionType}` };
       return {
         errorCode: INVALID_REQUEST,
@@ -62,11 +63,11 @@ export const servedAlterPartitionReassignments = serve({
       partitions.map(({ partitionIndex, replicas }) => ({ topic: name, partition: partitionIndex, replicas })),
     ),
   }),
-  respond: (reply, { allowReplicationFactorChange }) => {
+  respond: (reply, { allowReplicationFactorChange, topics }) => {
     if (reply.api !== 'alterPartitionReassignments') return { allowReplicationFactorChange, errorCode: errorOf(reply) };
     return {
       allowReplicationFactorChange,
-      errorMessage: null,
+      errorMessage: topics.length === 0 ? '' : null,
       responses: byTopic(reply.partitions).map(([name, partitions]) => ({
         name,
         partitions: partitions.map(({ partition, errorCode, errorMessage }) => ({

@@ -1,5 +1,9 @@
-import { describeProducers, writeTxnMarkers } from '@sendonce/kafka-protocol';
+import { describeProducers, protocolErrorCodes, writeTxnMarkers } from '@sendonce/kafka-protocol';
+import { standardMessages } from '../../broker/standard-messages.ts';
+import { findTopicNameError } from '../../config/topic-name.ts';
 import { errorOf, serve } from './served-api.ts';
+
+const { INVALID_TOPIC_EXCEPTION, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
 
 interface TopicPartitions {
   readonly name: string;
@@ -14,13 +18,22 @@ export const servedDescribeProducers = serve({
   name: 'describeProducers',
   announced: describeProducers.versions,
   read: ({ topics }) => ({ api: 'describeProducers', partitions: partitionsOf(topics) }),
-  respond: (reply, { topics }) => {
+  respond: (reply, { topics }, { controller }) => {
     const found = reply.api === 'describeProducers' ? reply.partitions.values() : null;
     return {
       topics: topics.map(({ name, partitionIndexes }) => ({
         name,
         partitions: partitionIndexes.map((partitionIndex) => {
           const described = found?.next().value;
+          const nameError = findTopicNameError(name);
+          if (nameError !== null)
+            return { partitionIndex, errorCode: INVALID_TOPIC_EXCEPTION, errorMessage: nameError };
+          if (described !== undefined && controller.topic(name) === undefined)
+            return {
+              partitionIndex,
+              errorCode: UNKNOWN_TOPIC_OR_PARTITION,
+              errorMessage: standardMessages.UNKNOWN_TOPIC_OR_PARTITION,
+            };
           return {
             partitionIndex,
             errorCode: described?.errorCode ?? errorOf(reply),

@@ -23,7 +23,12 @@ export const servedSaslAuthenticate = serve({
   read: () => ({ api: 'saslAuthenticate' }),
   respond: (reply, { authBytes }, { login }) => {
     if (reply.api !== 'saslAuthenticate') return { errorCode: errorOf(reply) };
-    const response = login?.hear(Buffer.from(authBytes)) ?? { errorCode: ILLEGAL_SASL_STATE };
+    if (login === undefined)
+      return {
+        errorCode: ILLEGAL_SASL_STATE,
+        errorMessage: 'SaslAuthenticate request received after successful authentication',
+      };
+    const response = login.hear(Buffer.from(authBytes));
     const errorMessage =
       response.errorCode === NONE ? null : 'invalid username or password, or an unexpected SASL message';
     return { ...response, errorMessage };

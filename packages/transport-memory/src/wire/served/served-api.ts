@@ -59,5 +59,10 @@ export function nameOf(
   return name || (controller.topicNameOf(topicId) ?? '');
 }
 
-export const unknownById = (errorCode: number, topicId: string): number =>
-  topicId !== zeroUuid && errorCode === UNKNOWN_TOPIC_OR_PARTITION ? UNKNOWN_TOPIC_ID : errorCode;
+/** Whether a request names a topic by an ID that no topic has. */
+const isUnknownId = (topicId: string | undefined, controller: Controller): boolean =>
+  topicId !== undefined && topicId !== zeroUuid && controller.topicNameOf(topicId) === undefined;
+
+/** A missing partition of an existing topic keeps its error; a missing topic given by ID has its own. */
+export const unknownById = (errorCode: number, topicId: string | undefined, controller: Controller): number =>
+  errorCode === UNKNOWN_TOPIC_OR_PARTITION && isUnknownId(topicId, controller) ? UNKNOWN_TOPIC_ID : errorCode;

@@ -1,87 +1,77 @@
-import { createTopics, deleteTopics, zeroUuid } from '@sendonce/kafka-protocol';
-import type { Topic, TopicOptions } from '../../config/options.ts';
-import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
-
-/** Kafka's names for the supported topic options. Any other config is rejected by name. */
-const configNames: ReadonlyMap<string, { readonly option: keyof TopicOptions; readonly isText?: true }> = new Map([
-  ['min.insync.replicas', { option: 'minInsyncReplicas' }],
-  ['segment.bytes', { option: 'segmentBytes' }],
-  ['retention.bytes', { option: 'retentionBytes' }],
-  ['retention.ms', { option: 'retentionMs' }],
-  ['max.message.bytes', { option: 'maxMessageBytes' }],
-  ['message.timestamp.type', { option: 'timestampType', isText: true }],
-]);
-
-function readConfig(name: string, value: string | null): [string, unknown] {
-  const known = configNames.get(name);
-  if (known === undefined || known.isText) return [known?.option ?? name, value];
-  // Kafka's -1 is “no limit”.
-  return [known.option, value === '-1' ? Number.POSITIVE_INFINITY : Number(value)];
-}
-
-const byDefault = -1;
-/** Kafka's config source IDs. */
-const sources = { topic: 1, default: 5 } as const;
-
-function configsOf(topic: Topic, given: readonly { readonly name: string }[]) {
-  return [...configNames].map(([name, { option }]) => ({
-    name,
-    value: topic[option] === Number.POSITIVE_INFINITY ? '-1' : String(topic[option]),
-    configSource: given.some((config) => config.name === name) ? sources.topic : sources.default,
-  }));
-}
+import { createPartitions, createTopics, deleteRecords, deleteTopics, zeroUuid } from '@sendonce/kafka-protocol';
+import { errorOf, serve } from './served-api.ts';
 
 export const servedCreateTopics = serve({
   api: createTopics,
   name: 'createTopics',
   announced: createTopics.versions,
-  read: ({ topics, validateOnly }) => ({
-    api: 'createTopics',
-    validateOnly,
-    topics: topics.map(({ name, numPartitions, replicationFactor, assignments, configs }) => ({
-      topic: name,
-      options: {
-        ...(numPartitions !== byDefault && { partitions: numPartitions }),
-        ...(replicationFactor !== byDefault && { replicationFactor }),
-        ...Object.fromEntries(configs.map((config) => readConfig(config.name, config.value))),
-      },
-      assignments: assignments.map(({ partitionIndex, brokerIds }) => ({ partition: partitionIndex, brokerIds })),
-    })),
-  }),
-  respond: (reply, { topics }, { controller }) => {
+  read: ({ topics, validateOnly }) => ({ api: 'createTopics', topics, validateOnly }),
+  respond: (reply, { topics }) => {
     if (reply.api !== 'createTopics')
       return { topics: topics.map(({ name }) => ({ name, errorCode: errorOf(reply), errorMessage: null })) };
     return {
-      topics: reply.topics.map(({ topic, errorCode, errorMessage, made }) => ({
-        name: topic,
-        topicId: (made && controller.topicId(topic)) ?? zeroUuid,
-        errorCode,
-        errorMessage,
-        numPartitions: made?.partitions ?? byDefault,
-        replicationFactor: made?.replicationFactor ?? byDefault,
-        configs: made && configsOf(made, topics.find(({ name }) => name === topic)!.configs),
+      topics: reply.topics.map(({ created, ...result }) => ({
+        ...result,
+        ...created,
+        configs: created?.configs.map(({ name, value, source }) => ({ name, value, configSource: source })),
       })),
     };
   },
 });
 
+const firstWithTopicIds = 6;
+const byName = (names: readonly string[]) => names.map((name) => ({ name, topicId: zeroUuid }));
+
 export const servedDeleteTopics = serve({
   api: deleteTopics,
   name: 'deleteTopics',
   announced: deleteTopics.versions,
-  read: ({ topics, topicNames }, { controller }, version) => ({
+  read: ({ topics, topicNames }, _context, version) => ({
     api: 'deleteTopics',
-    topics: version < 6 ? topicNames : topics.map((topic) => nameOf(topic, controller)),
+    topics: version < firstWithTopicIds ? byName(topicNames) : topics,
   }),
-  respond: (reply, { topics, topicNames }, _context, version) => {
-    const requested = version < 6 ? topicNames.map((name) => ({ name, topicId: zeroUuid })) : topics;
-    const results = reply.api === 'deleteTopics' ? reply.topics : null;
+  respond: (reply, { topics, topicNames }) => ({
+    responses:
+      reply.api === 'deleteTopics'
+        ? reply.topics
+        : [...byName(topicNames), ...topics].map((topic) => ({ ...topic, errorCode: errorOf(reply) })),
+  }),
+});
+
+export const servedCreatePartitions = serve({
+  api: createPartitions,
+  name: 'createPartitions',
+  announced: createPartitions.versions,
+  read: ({ topics, validateOnly }) => ({ api: 'createPartitions', topics, validateOnly }),
+  respond: (reply, { topics }) => ({
+    results:
+      reply.api === 'createPartitions' ? reply.topics : topics.map(({ name }) => ({ name, errorCode: errorOf(reply) })),
+  }),
+});
+
+export const servedDeleteRecords = serve({
+  api: deleteRecords,
+  name: 'deleteRecords',
+  announced: deleteRecords.versions,
+  read: ({ topics }) => ({
+    api: 'deleteRecords',
+    partitions: topics.flatMap(({ name, partitions }) =>
+      partitions.map(({ partitionIndex, offset }) => ({
+        topic: name,
+        partition: partitionIndex,
+        offset: Number(offset),
+      })),
+    ),
+  }),
+  respond: (reply, { topics }) => {
+    const results = reply.api === 'deleteRecords' ? reply.partitions.values() : null;
     return {
-      responses: requested.map(({ name, topicId }, index) => ({
-        name: name ?? (results?.[index]?.topic || null),
-        topicId,
-        errorCode: unknownById(results?.[index]?.errorCode ?? errorOf(reply), topicId),
-        errorMessage: results?.[index]?.errorMessage ?? null,
+      topics: topics.map(({ name, partitions }) => ({
+        name,
+        partitions: partitions.map(({ partitionIndex }) => {
+          const { errorCode, lowWatermark } = results?.next().value ?? { errorCode: errorOf(reply), lowWatermark: -1 };
+          return { partitionIndex, errorCode, lowWatermark: BigInt(lowWatermark) };
+        }),
       })),
     };
   },

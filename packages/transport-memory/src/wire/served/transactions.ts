@@ -166,7 +166,16 @@ export const servedDescribeTransactions = serve({
   },
 });
 
-const stateNames = ['Empty', 'Ongoing', 'PrepareCommit', 'PrepareAbort', 'CompleteCommit', 'CompleteAbort'];
+const stateNames = [
+  'Empty',
+  'Ongoing',
+  'PrepareCommit',
+  'PrepareAbort',
+  'CompleteCommit',
+  'CompleteAbort',
+  'Dead',
+  'PrepareEpochFence',
+];
 
 export const servedListTransactions = serve({
   api: listTransactions,

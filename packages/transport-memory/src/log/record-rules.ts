@@ -1,0 +1,56 @@
+import type { RecordBatchHeader } from '@sendonce/producer-core/record-batch';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import type { LogConfig } from '../config/cluster-configs.ts';
+import { type BatchFault, type Decompress, recordsOf } from './batch-check.ts';
+
+const { INVALID_RECORD, INVALID_TIMESTAMP } = protocolErrorCodes;
+const noTimestamp = -1;
+
+/** The partition that a batch is appended to, and when. */
+export interface Destination {
+  readonly topic: string;
+  readonly partition: number;
+  readonly config: LogConfig;
+  readonly nowMs: number;
+}
+
+/** Checks a well-formed batch against its topic's configs: compaction needs keys, and timestamps have limits. */
+export function findRuleViolation(
+  bytes: Buffer,
+  header: RecordBatchHeader,
+  decompress: Decompress,
+  { topic, partition, config, nowMs }: Destination,
+): BatchFault | null {
+  const isTimed = config.timestampType === 'CreateTime';
+  const fromMs = nowMs - config.timestampBeforeMaxMs;
+  const toMs = nowMs + config.timestampAfterMaxMs;
+  // With the default configs, the header suffices.
+  if (!config.isCompacted && !(isTimed && (Number.isFinite(fromMs) || header.maxTimestampMs > toMs))) return null;
+  let hasInvalidTimestamp = false;
+  const recordErrors = recordsOf(bytes, header, decompress).flatMap(({ key, timestampDeltaMs }, batchIndex) => {
+    if (config.isCompacted && key === null)
+      return {
+        batchIndex,
+        message: `Compacted topic cannot accept message without key in topic partition ${topic}-${partition}`,
+      };
+    const timestampMs = header.baseTimestampMs + timestampDeltaMs;
+    if (!isTimed || timestampMs === noTimestamp || (timestampMs >= fromMs && timestampMs <= toMs)) return [];
+    hasInvalidTimestamp = true;
+    return {
+      batchIndex,
+      message: `Timestamp ${timestampMs} of message with offset ${batchIndex} is out of range. The timestamp should be within [${fromMs}, ${toMs}]`,
+    };
+  });
+  if (recordErrors.length === 0) return null;
+  const rejected = 'One or more records have been rejected due to';
+  if (hasInvalidTimestamp)
+    return { errorCode: INVALID_TIMESTAMP, reason: `${rejected} invalid timestamp`, recordErrors };
+  const first = recordErrors
+    .slice(0, 3)
+    .map(({ batchIndex, message }) => `RecordError(batchIndex=${batchIndex}, message='${message}')`);
+  return {
+    errorCode: INVALID_RECORD,
+    reason: `${rejected} ${recordErrors.length} record errors in total, and only showing the first three errors at most: [${first.join(', ')}]`,
+    recordErrors,
+  };
+}
