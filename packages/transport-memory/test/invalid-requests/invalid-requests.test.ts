@@ -1,0 +1,25 @@
+import { startKafka } from '@sendonce/test-services';
+import { beforeAll, expect, it } from 'vitest';
+import { createMemoryCluster } from '../../src/index.ts';
+import { servedApis } from '../../src/wire/served-apis.ts';
+import type { InvalidRequest } from './invalid-request.testkit.ts';
+import { invalidRequests, type Responses, responsesOf } from './responses.testkit.ts';
+
+let ofKafka: Map<InvalidRequest, Responses>;
+let ofMemory: Map<InvalidRequest, Responses>;
+
+beforeAll(async () => {
+  await using kafka = await startKafka({ version: '4.1.1' });
+  const cluster = createMemoryCluster({ groupMinSessionTimeoutMs: 6_000, groupMaxSessionTimeoutMs: 1_800_000 });
+  await using address = await cluster.listen();
+  [ofKafka, ofMemory] = await Promise.all([responsesOf(kafka.bootstrap[0]!), responsesOf(address.brokers[0]!)]);
+});
+
+it('has invalid requests for every API that the broker serves', () => {
+  expect(new Set(invalidRequests.map(({ api }) => api.key))).toEqual(new Set(servedApis.keys()));
+});
+
+it.each(invalidRequests)('responds as Kafka 4.1 does to $api.name with $name', (request) => {
+  expect(ofKafka.get(request)).not.toEqual({});
+  expect(ofMemory.get(request)).toEqual(ofKafka.get(request));
+});
