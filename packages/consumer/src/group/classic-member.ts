@@ -24,6 +24,8 @@ import {
  * place, and recovers a lost response at once, so this can be short.
  */
 const joinTimeoutMs = 10_000;
+/** A JoinGroup that timed out is expected to arrive, if at all, within so many heartbeats of the one that succeeded. */
+const strayJoinHeartbeats = 5;
 
 interface JoinedMember {
   readonly memberId: string;
@@ -60,10 +62,11 @@ export class ClassicMember implements GroupMember {
   /** It joined as a static member without a member ID, so its next assignment may be its predecessor's. */
   #mayInherit = false;
   /**
-   * Such JoinGroup requests without a response, since the last successful heartbeat. The coordinator takes one that arrives late for a
+   * Such JoinGroup requests without a response, that may still arrive. The coordinator takes one that arrives late for a
    * successor's, and fences this member. Each excuses one fencing, so two processes with the same ID do not displace each other for ever.
    */
   #strayJoins = 0;
+  #heartbeatsSinceJoin = 0;
   /** Until SyncGroup succeeds, a coordinator that restarts may forget the new member ID and fence it. That is excused once, too. */
   #mayReclaim = true;
   /** As the leader, it has left all partitions with their owners, and owes the group another rebalance. */
@@ -169,7 +172,7 @@ export class ClassicMember implements GroupMember {
     if (this.#state !== 'stable' || generation !== this.#generation) return false;
     if (groupActionFor(body.errorCode) === 'rejoin') return true;
     this.#check(body.errorCode, 'Heartbeat');
-    this.#strayJoins = 0;
+    if (++this.#heartbeatsSinceJoin >= strayJoinHeartbeats) this.#strayJoins = 0;
     this.#mayReclaim = true;
     return this.mustRejoin;
   }
@@ -215,6 +218,7 @@ export class ClassicMember implements GroupMember {
     };
     const claimsInstance = this.#memberId === '' && this.groupInstanceId !== null;
     if (claimsInstance) this.#mayInherit = true;
+    this.#heartbeatsSinceJoin = 0;
     let joined = await send().catch((error: unknown) => {
       if (claimsInstance) this.#strayJoins++;
       throw error;

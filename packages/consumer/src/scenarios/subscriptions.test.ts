@@ -179,19 +179,22 @@ describe.each(groupProtocols)('a topic that only the second member of a %s group
   });
 });
 
-test('a static member that is fenced by its own late JoinGroup joins again, and still yields to a successor', async () => {
-  const group = new SimulatedGroup(2, { topics });
-  await group.play(async () => {
-    // It arrives after the request has timed out and its retry has succeeded.
-    group.cluster.faults.delay({ api: 'joinGroup' }, { afterCloseMs: 2_000 });
-    const first = await group.consume({ groupInstanceId: 'pod-0', handle });
-    await group.pause(30_000);
-    expect(countOf('payments', first)).toBe(2);
-    const successor = await group.consume({ groupInstanceId: 'pod-0', handle });
-    await group.pause(30_000);
-    expect([countOf('payments', first), countOf('payments', successor)]).toEqual([0, 2]);
-  });
-});
+test.each([2_000, 8_000])(
+  'a static member that is fenced by its own JoinGroup, %i ms late, joins again, and still yields to a successor',
+  async (afterCloseMs) => {
+    const group = new SimulatedGroup(2, { topics });
+    await group.play(async () => {
+      // It arrives after the request has timed out and its retry has succeeded.
+      group.cluster.faults.delay({ api: 'joinGroup' }, { afterCloseMs });
+      const first = await group.consume({ groupInstanceId: 'pod-0', handle });
+      await group.pause(30_000);
+      expect(countOf('payments', first)).toBe(2);
+      const successor = await group.consume({ groupInstanceId: 'pod-0', handle });
+      await group.pause(30_000);
+      expect([countOf('payments', first), countOf('payments', successor)]).toEqual([0, 2]);
+    });
+  },
+);
 
 test('a restarted static member joins again when the coordinator restarts before it has stored the new member ID', async () => {
   const group = new SimulatedGroup(2, { brokers: 1, topics });
