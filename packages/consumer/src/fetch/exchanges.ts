@@ -100,7 +100,10 @@ export class Exchanges {
     let progressAtMs = Number.NEGATIVE_INFINITY;
     const onLate = (): void => {
       if (runtime.monotonicMs() - progressAtMs > lateAfterMs) void this.#recovery.refreshMetadata();
-      for (const { partition } of states) partition.receivingAtMs = Math.max(partition.receivingAtMs, progressAtMs);
+      for (const { partition } of states) {
+        partition.receivingAtMs = Math.max(partition.receivingAtMs, progressAtMs);
+        partition.overdueAtMs = runtime.monotonicMs();
+      }
       lateTimer = runtime.schedule(lateAfterMs, onLate);
     };
     let lateTimer = runtime.schedule(use.maxWaitMs + lateAfterMs, onLate);

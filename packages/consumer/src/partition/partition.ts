@@ -97,6 +97,8 @@ export class Partition implements TopicPartition {
   isWaitingToFetch = false;
   /** When bytes of a pending fetch response for it last arrived, on the monotonic clock: a slow link is not a stall. */
   receivingAtMs = Number.NEGATIVE_INFINITY;
+  /** When a fetch response for it was last found to be late, which is checked every second. */
+  overdueAtMs = Number.NEGATIVE_INFINITY;
   logStartOffset = -1;
   /** Set if a deduplicator stores offsets. Each start and seek creates a new one. */
   reading: Reading | null = null;

@@ -21,6 +21,8 @@ import type { PartitionFacts } from './standstill.ts';
 const checkEveryMs = 5_000;
 /** A response counts as arriving for so long after its latest bytes. */
 const receivingMs = 5_000;
+/** The fetcher confirms every second that a response is still late. */
+const overdueMs = 2_000;
 
 export interface ProgressDependencies {
   readonly runtime: Runtime;
@@ -148,6 +150,7 @@ export class ProgressWatch {
       dueInMs: partition.isWaiting ? partition.dueInMs : 0,
       isThrottled: partition.throttledUntilMs > nowMs,
       isReceiving: nowMs - partition.receivingAtMs < receivingMs,
+      isOverdue: nowMs - partition.overdueAtMs < overdueMs,
       inFlightBroker: partition.inFlightBroker,
     };
     const still = progress.sample(facts, nowMs);

@@ -47,6 +47,7 @@ const rules: Partial<Record<StandstillCause, Rule>> = {
   'memory-budget': { ...stuck, afterMs: 60_000, place: 'the memory budget' },
   starting: stuck,
   commit: stuck,
+  'no-response': stuck,
   unknown: stuck,
 };
 

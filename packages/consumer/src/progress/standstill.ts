@@ -17,6 +17,7 @@
  * - `open-transaction`: the next records wait for a producer's transaction to end.
  * - `throttled`: a broker enforces a quota.
  * - `slow-link`: a fetch response is still arriving.
+ * - `no-response`: the broker has not responded to a fetch in time.
  * - `resuming`: another cause has only just ended.
  * - `unknown`: none of these.
  */
@@ -36,6 +37,7 @@ export type StandstillCause =
   | 'open-transaction'
   | 'throttled'
   | 'slow-link'
+  | 'no-response'
   | 'resuming'
   | 'unknown';
 
@@ -70,6 +72,7 @@ export interface PartitionFacts {
   readonly dueInMs: number;
   readonly isThrottled: boolean;
   readonly isReceiving: boolean;
+  readonly isOverdue: boolean;
   /** The broker to which a fetch is in flight. */
   readonly inFlightBroker: number | null;
 }
@@ -113,6 +116,8 @@ export function explain(facts: PartitionFacts): Explanation {
     );
   if (facts.isThrottled) return because('throttled', quotaReason);
   if (facts.isReceiving) return because('slow-link', 'A fetch response is still arriving: the link is slow.');
+  if (facts.isOverdue && facts.inFlightBroker !== null)
+    return because('no-response', `Broker ${facts.inFlightBroker} has not responded to a fetch.`);
   const available = lag === null ? 'The end of the partition is unknown' : `${lag} offsets are available`;
   const fetch = facts.inFlightBroker === null ? 'No fetch is' : `A fetch from broker ${facts.inFlightBroker} is`;
   return because('unknown', `${available}, and nothing is being handled, for no known cause. ${fetch} in flight.`);

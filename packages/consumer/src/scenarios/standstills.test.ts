@@ -48,23 +48,26 @@ describe('H1: lag', () => {
     });
   });
 
-  test('of a blocked partition, and of one that it leaves no memory, follows the log', async () => {
-    const group = new SimulatedGroup(2);
+  test('of blocked partitions, and of one that they leave no memory, follows the log', async () => {
+    const group = new SimulatedGroup(3);
+    const values = numbers(10).map((value) => value.padEnd(1_000));
     await group.play(async () => {
+      for (const partition of [0, 1]) await group.send(values, partition);
       const consumer = await group.consume({
-        fetchAheadBytes: 1,
-        handle: () => Promise.reject(new Error('no account')),
+        fetchAheadBytes: 16_384,
+        maxDecompressedBytes: 16_384,
+        handle: ({ partition }) => (partition === 2 ? undefined : Promise.reject(new Error('no account'))),
       });
-      for (let round = 0; round < 10; round++) {
-        for (const partition of [0, 1]) await group.send(numbers(50), partition);
-        await group.pause(1_000);
+      for (let round = 0; round < 5; round++) {
+        await group.pause(5_000);
+        for (const partition of [0, 1, 2]) await group.send(values, partition);
       }
-      await group.pause(15_000);
-      expect(consumer.health()).toMatchObject({
-        lag: 1_000,
-        standstill: { cause: 'error', reason: expect.stringContaining('no account') },
-        partitions: [{ lag: 500 }, { lag: 500 }],
-      });
+      await group.pause(70_000);
+      expect(causes(consumer)).toEqual(['error', 'error', 'memory-budget']);
+      const { partitions, blocked, ...health } = consumer.health();
+      expect(partitions.map(({ lag, offset }) => lag! + Number(offset))).toEqual([60, 60, 50]);
+      expect(health).toMatchObject({ canHandle: false, reason: expect.stringContaining('no account') });
+      expect(blocked.map(({ name }) => name)).toContain('the memory budget');
     });
   });
 
@@ -230,6 +233,43 @@ describe('H1: health names the cause of a standstill:', () => {
     });
   });
 
+  test('a quota, which does not fail readiness', async () => {
+    const group = new SimulatedGroup(1, { consumerByteRate: 1_000 });
+    await group.play(async () => {
+      for (const value of numbers(4)) await group.send([value.padEnd(40_000)]);
+      const consumer = await group.consume({ fetchAheadBytes: 1, handle: () => {} });
+      await consumer.ready();
+      const seen = new Set<string | undefined>();
+      while (group.committed() !== 4) {
+        const { canHandle, blocked, standstill, throttled } = consumer.health();
+        expect([canHandle, blocked]).toEqual([true, []]);
+        if (standstill?.cause === 'throttled') expect(throttled).toContain('quota');
+        seen.add(standstill?.cause);
+        await group.pause(1_000);
+      }
+      expect(seen).toContain('throttled');
+      expect(seen).not.toContain('unknown');
+      await group.until(() => consumer.health().throttled === null);
+    });
+  });
+
+  test('waiting for more partitions than it has, with the consumer protocol', async () => {
+    const group = new SimulatedGroup(4);
+    await group.play(async () => {
+      const transport = group.cluster.transport();
+      const options = { groupProtocol: 'consumer', handle: () => {} } as const;
+      await group.consume({ ...options, transport, hooks: {}, logger: () => {} });
+      await group.pause(5_000);
+      await transport.close();
+      const consumer = await group.consume(options);
+      group.cluster.addPartitions('payments', 5);
+      await group.pause(30_000);
+      expect(consumer.assignment).toHaveLength(1);
+      expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [{ name: 'the assignment' }] });
+      await group.until(() => consumer.assignment.length === 5 && consumer.health().blocked.length === 0);
+    });
+  });
+
   test('a retry that is not due, whose wait does not count against its handler', async () => {
     const delay = { topic: 'payments.retry', afterMs: 120_000 };
     const group = new SimulatedGroup(1, { topics: { payments: {}, [delay.topic]: {} } });
@@ -244,6 +284,17 @@ describe('H1: health names the cause of a standstill:', () => {
       await group.pause(60_000);
       expect(consumer.health()).toMatchObject({ lag: 0, standstill: null });
       expect(group.warnings).toEqual([]);
+    });
+  });
+
+  test('a fetch that has neither a response nor, yet, a timeout', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      group.cluster.faults.loseRequest({ api: 'fetch' });
+      await group.send(['waits']);
+      const consumer = await group.consume({ requestTimeoutMs: 60_000, handle: () => {} });
+      await group.pause(30_000);
+      expect(consumer.health()).toMatchObject({ canHandle: false, lag: 1, standstill: { cause: 'no-response' } });
     });
   });
 
