@@ -24,6 +24,7 @@ const classicMember = 'consumer/src/group/classic-member.ts';
 const seedsMax = 100;
 /** Seeds of operations are short, and each fault needs several operations to coincide. `seeds.long.test.ts` shows that these pass without patches. */
 const operations = { mode: 'operations', seedsMax: 600 } as const;
+const stalls = { rule: 'H1', mode: 'stalls', seedsMax } as const;
 
 /** Ways to lose messages, to pass them over or to handle them twice, most of them seen in real clients. */
 export const brokenConsumers: readonly BrokenConsumer[] = [
@@ -293,5 +294,39 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       },
       { file: committer, find: 'this.#unacknowledgedIn = generation;', replace: '' },
     ],
+  },
+  {
+    name: 'a partition is not fetched again after resume(), and nothing reports an error',
+    ...stalls,
+    patches: [
+      {
+        file: 'consumer/src/fetch/fetcher.ts',
+        find: '      this.#compareTopic(partition);\n',
+        replace: `      this.#compareTopic(partition);
+      partition.wasPaused ||= partition.isPausedByUser;
+      if (partition.wasPaused) continue;
+`,
+      },
+    ],
+  },
+  {
+    name: 'end offsets come only from fetches, so the lag of a partition that is not fetched goes stale',
+    ...stalls,
+    patches: [
+      { file: 'consumer/src/progress/end-offsets.ts', find: '>= lookUpEveryMs', replace: '< 0' },
+      { file: 'consumer/src/progress/partition-progress.ts', find: '> endsExpireMs', replace: '< 0' },
+    ],
+  },
+  {
+    name: 'health takes a partition behind an open transaction for caught up',
+    ...stalls,
+    patches: [
+      { file: 'consumer/src/progress/partition-progress.ts', find: ' && behindTransaction === 0', replace: '' },
+    ],
+  },
+  {
+    name: 'health blames the handler for every standstill',
+    ...stalls,
+    patches: [{ file: 'consumer/src/progress/standstill.ts', find: 'if (facts.isInHandler)', replace: 'if (true)' }],
   },
 ];

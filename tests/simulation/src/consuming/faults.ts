@@ -1,6 +1,7 @@
 import type { FaultMatch } from '@sendonce/transport-memory';
 import { Dice } from '../dice.ts';
-import type { ConsumingFault } from './plan.ts';
+import { type ConsumingFault, type StallFault, stallFaults } from './plan.ts';
+import { stall } from './stalls.ts';
 import { type ConsumingWorld, groupId, pauseFor } from './world.ts';
 
 /** A topic doesn't grow beyond that. */
@@ -24,10 +25,13 @@ const apis: readonly NonNullable<FaultMatch['api']>[] = [
 /** Requests of transactional producers. */
 const transactionApis: typeof apis = ['produce', 'txnOffsetCommit', 'endTxn'];
 
+const isStall = (kind: ConsumingFault): kind is StallFault => stallFaults.some((each) => each === kind);
+
 /** Lets faults strike the group's requests and brokers at random until it is told to stop. */
 export class ConsumingFaults {
   readonly #world: ConsumingWorld;
   readonly #brokerIds: readonly number[];
+  readonly #stalls: Promise<void>[] = [];
   #isOver = false;
 
   constructor(world: ConsumingWorld) {
@@ -43,10 +47,12 @@ export class ConsumingFaults {
       void this.#strikeAgainAndAgain(kind as ConsumingFault, gapMs);
   }
 
-  stop(): void {
+  /** Resolves when the stalls are over too. */
+  async stop(): Promise<void> {
     this.#isOver = true;
     this.#world.cluster.faults.clear();
     for (const brokerId of this.#brokerIds) this.#bringUp(brokerId);
+    await Promise.all(this.#stalls);
   }
 
   async #strikeAgainAndAgain(kind: ConsumingFault, gapMs: number): Promise<void> {
@@ -57,12 +63,21 @@ export class ConsumingFaults {
       if (this.#isOver) return;
       this.#world.coverage.add(`fault: ${kind}`);
       this.#world.trace.note('fault', () => kind);
+      const { disturbances, runtime } = this.#world;
+      const disturbs = kind === 'longOutage' || !isStall(kind);
+      if (disturbs) disturbances.ongoing++;
       await this.#strike(kind, dice);
+      if (disturbs)
+        Object.assign(disturbances, { ongoing: disturbances.ongoing - 1, endedAtMs: runtime.monotonicMs() });
     }
   }
 
   #strike(kind: ConsumingFault, dice: Dice): void | Promise<void> {
     const { cluster, plan, ledger } = this.#world;
+    if (isStall(kind)) {
+      this.#stalls.push(stall(this.#world, kind, dice));
+      return this.#stalls.at(-1);
+    }
     const { faults } = cluster;
     const struck = plan.effects === 'transactions' ? [...apis, ...transactionApis] : apis;
     const match = (): FaultMatch => ({ api: dice.pick(struck), nth: dice.int(1, 3), times: dice.pick([1, 1, 3]) });

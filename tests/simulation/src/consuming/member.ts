@@ -1,9 +1,11 @@
 import {
   type Consumer,
   type ConsumerEvent,
+  type ConsumerHealth,
   type ConsumerMessage,
   type ConsumerOptions,
   createConsumer,
+  type TopicPartition,
 } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
 import { createProducer, type Transaction, type TransactionalProducer } from '@sendonce/producer-core';
@@ -12,6 +14,7 @@ import { Dice } from '../dice.ts';
 import type { Violation } from '../evidence.ts';
 import { SimulatedProcess } from '../simulated-process.ts';
 import type { DatabaseClient } from './database.ts';
+import type { PartitionLedger } from './partition-ledger.ts';
 import { watchCommits } from './watch-commits.ts';
 import { type ConsumingWorld, groupId, quiet, resultsTopic } from './world.ts';
 
@@ -31,11 +34,21 @@ interface EffectContext {
 type Options = ConsumerOptions<EffectContext, EffectContext, Transaction>;
 
 const handlerFailure = new Error('by chance');
+const lastingFailure = new Error('for a while');
 
 /** A process with one consumer in it. */
 export class Member {
   readonly name: string;
   readonly deployment: Deployment;
+  /** The partitions that its events say it has, and since when. */
+  readonly assignedAtMs = new Map<PartitionLedger, number>();
+  /** One entry per running handler. */
+  readonly running: PartitionLedger[] = [];
+  readonly paused = new Set<PartitionLedger>();
+  /** When it started or last thawed; in the future while it is frozen. */
+  awakeSinceMs = 0;
+  /** Messages whose latest attempt failed, by value. */
+  readonly #failing = new Map<string, PartitionLedger>();
   readonly #process: SimulatedProcess;
   readonly #world: ConsumingWorld;
   readonly #transports: ProtocolTransport[] = [];
@@ -97,29 +110,62 @@ export class Member {
       drainTimeoutMs: plan.drainTimeoutMs,
       commitIntervalMs: plan.commitIntervalMs,
       fetchAheadBytes: plan.fetchAheadBytes,
+      maxDecompressedBytes: plan.maxDecompressedBytes,
+      maxConcurrentHandlers: Number.isFinite(plan.maxConcurrentHandlers) ? plan.maxConcurrentHandlers : undefined,
       metadataMaxAgeMs: 5_000,
       onFailure: ({ message, attempt, error }) => {
+        this.#failing.set(String(message.value), ledger.partition(message));
+        if (error === lastingFailure) return { outcome: 'retry', afterMs: 3_000 };
         if (error !== handlerFailure)
           ledger.report("only a handler's own failure reaches the failure policy", `${this.name}: ${String(error)}`);
         if (attempt < 4) return { outcome: 'retry', afterMs: this.#dice.scale(1, 200) };
         ledger.skips(message);
+        this.#failing.delete(String(message.value));
         return { outcome: 'skipped' };
       },
       hooks: { onEvent: (event) => this.#onEvent(event) },
       logger: quiet,
     };
     this.#consumer = await createConsumer(options);
+    this.awakeSinceMs = runtime.monotonicMs();
+    this.#world.members.add(this);
     trace.note(this.name, () => `has started: ${JSON.stringify(this.deployment)}`);
     // A pause that leaves a gap between concurrent messages excuses repeats.
     if (plan.mode === 'operations' && plan.style !== 'by key' && this.#controlDice.chance(0.3))
       this.#pauseOnce(this.#consumer);
   }
 
+  health(): ConsumerHealth {
+    return this.#consumer!.health();
+  }
+
+  /** False once its revocation has begun. */
+  isAssigned(partition: PartitionLedger): boolean {
+    return this.#consumer!.assignment.some((each) => this.#world.ledger.partition(each) === partition);
+  }
+
+  isFailing(partition: PartitionLedger): boolean {
+    return [...this.#failing.values()].includes(partition);
+  }
+
+  /** Pauses the partition if it has it. Returns the function that resumes it. */
+  pause(at: TopicPartition): () => void {
+    const partition = this.#world.ledger.partition(at);
+    const ifAssigned = (action: 'pause' | 'resume'): void => {
+      if (this.isAssigned(partition)) this.#consumer![action]([at]);
+    };
+    this.paused.add(partition);
+    ifAssigned('pause');
+    return () => {
+      this.paused.delete(partition);
+      ifAssigned('resume');
+    };
+  }
+
   async close(): Promise<void> {
-    const consumer = this.#consumer;
-    this.#consumer = null;
     const beganMs = this.#world.runtime.monotonicMs();
-    await consumer?.close();
+    await this.#consumer?.close();
+    this.#leave();
     const tookMs = this.#world.runtime.monotonicMs() - beganMs;
     this.#world.trace.note(this.name, () => `closed in ${Math.round(tookMs)} ms`);
     if (tookMs > this.#world.plan.drainTimeoutMs + 1 && !this.#wasFrozen)
@@ -130,6 +176,7 @@ export class Member {
   /** The process dies, and its connections with it. */
   kill(): void {
     this.#process.kill();
+    this.#leave();
     for (const transport of this.#transports) void transport.close();
     this.#world.trace.note(this.name, () => 'is killed');
   }
@@ -138,6 +185,19 @@ export class Member {
     this.#world.trace.note(this.name, () => `freezes for ${durationMs} ms`);
     this.#wasFrozen = true;
     this.#process.freeze(durationMs);
+    this.awakeSinceMs = this.#world.runtime.monotonicMs() + durationMs;
+  }
+
+  #leave(): void {
+    this.#world.members.delete(this);
+    this.#release([...this.assignedAtMs.keys()]);
+  }
+
+  #release(partitions: readonly PartitionLedger[]): void {
+    for (const partition of partitions) {
+      this.assignedAtMs.delete(partition);
+      partition.releasedAtMs = this.#world.runtime.monotonicMs();
+    }
   }
 
   #pauseOnce(consumer: Consumer): void {
@@ -175,14 +235,20 @@ export class Member {
     if (this.#isPaused && plan.effects === 'none')
       ledger.report('a paused member starts no message', `${this.name} got ${first.topic}-${first.partition}`);
     ledger.begins(this.name, first);
-    const durationMs = this.#dice.int(0, plan.handlingMaxMs);
-    if (durationMs > 0) await new Promise<void>((resolve) => this.#process.runtime.schedule(durationMs, resolve));
+    const { runtime } = this.#process;
+    const partition = ledger.partition(first);
+    const durationMs = Math.max(this.#dice.int(0, plan.handlingMaxMs), partition.hangsUntilMs - runtime.monotonicMs());
+    this.running.push(partition);
+    if (durationMs > 0) await new Promise<void>((resolve) => runtime.schedule(durationMs, resolve));
+    this.running.splice(this.running.indexOf(partition), 1);
+    if (runtime.monotonicMs() < partition.failsUntilMs) throw lastingFailure;
     if (this.#dice.chance(plan.failing)) throw handlerFailure;
     for (const message of messages) {
       if (message !== first) ledger.begins(this.name, message);
       client?.insert(String(message.value));
       void tx?.send({ topic: resultsTopic, value: message.value });
       ledger.ends(message);
+      this.#failing.delete(String(message.value));
     }
     trace.note(this.name, () => {
       const handled = messages.map(({ offset, value }) => `${offset} (record ${value})`);
@@ -195,6 +261,11 @@ export class Member {
     const { type, ...details } = event;
     coverage.add(`event: ${type}`);
     trace.note(this.name, () => `${type} ${JSON.stringify(details, showBigInt)}`);
+    if ('partitions' in event) {
+      const partitions = event.partitions.map((each) => ledger.partition(each));
+      if (event.type !== 'partitions-assigned') this.#release(partitions);
+      else for (const partition of partitions) this.assignedAtMs.set(partition, this.#world.runtime.monotonicMs());
+    }
     if (
       (event.type === 'store-behind' && !database.hasLostOffsetOf(event)) ||
       (event.type === 'log-truncated' && !ledger.partition(event).wasTruncated)

@@ -5,6 +5,9 @@ import { readLoggedBatch } from '../log-reader.ts';
 import { type LedgerRecord, PartitionLedger } from './partition-ledger.ts';
 import type { ConsumingPlan } from './plan.ts';
 
+/** The end of a transaction takes an offset, and needs no handler. */
+const marker: LedgerRecord = { id: -1, key: null, handled: 0, isSkipped: true, wasTruncated: false };
+
 /** What was produced and what handlers did with it, checked as it happens. Shares no code with the consumer. */
 export class MessageLedger {
   readonly violations: Violation[] = [];
@@ -48,7 +51,7 @@ export class MessageLedger {
           requiredFrom: isReadWhole ? 0 : Number.POSITIVE_INFINITY,
           isTransactional: this.#plan.effects === 'transactions',
         },
-        (from) => idsIn(handle, from).map((id) => this.#records[id]!),
+        (from) => idsIn(handle, from).map((id) => this.#records[id] ?? marker),
         (violation) => this.violations.push(violation),
       ),
     );
@@ -74,10 +77,12 @@ export class MessageLedger {
   }
 
   ends(message: ConsumerMessage): void {
+    this.partition(message).outcomes++;
     if (this.#recordOf(message).handled++ > 0) this.repeats++;
   }
 
   skips(message: ConsumerMessage): void {
+    this.partition(message).outcomes++;
     this.#recordOf(message).isSkipped = true;
   }
 
@@ -116,7 +121,7 @@ export class MessageLedger {
   }
 }
 
-/** The ids of the records from an offset to the high watermark. */
+/** The ids of the records from an offset to the high watermark. A marker's is not a number. */
 function idsIn(handle: PartitionHandle, from: number): number[] {
   const end = handle.highWatermark;
   if (end <= from) return [];

@@ -29,6 +29,13 @@ export class PartitionLedger {
   readonly topic: string;
   readonly partition: number;
   readonly name: string;
+  /** How often a message got an outcome, repeats included. */
+  outcomes = 0;
+  /** When a member last gave it up, or died with it. */
+  releasedAtMs = 0;
+  /** Until when handlers of its messages hang, and fail. */
+  hangsUntilMs = 0;
+  failsUntilMs = 0;
   readonly #isTransactional: boolean;
   readonly #readLog: (from: number) => readonly LedgerRecord[];
   readonly #report: (violation: Violation) => void;
@@ -64,6 +71,12 @@ export class PartitionLedger {
   get required(): readonly LedgerRecord[] {
     const { records, requiredFrom } = this.#readTo(Number.POSITIVE_INFINITY);
     return records.slice(requiredFrom);
+  }
+
+  /** Whether a required record has no outcome yet. */
+  get hasOpenRecord(): boolean {
+    const version = this.#readTo(Number.POSITIVE_INFINITY);
+    return firstMissing(version, version.records.length) !== null;
   }
 
   get wasTruncated(): boolean {

@@ -6,8 +6,9 @@ import { Dice } from '../dice.ts';
  * - `rough`: processes die and freeze, brokers die, requests get lost. Each must be handled at least once.
  * - `operations`: short runs, calm or rough, with what operators do and suffer: redeploys with other subscriptions, static members, added
  *   partitions, log truncation, late commits and database failover. Effects in transactions or in a database must be there exactly once.
+ * - `stalls`: handlers hang or fail, partitions are paused, transactions stay open and requests get lost, each for up to 90 s. Health must say why.
  */
-export const consumingModes = ['calm', 'rough', 'operations'] as const;
+export const consumingModes = ['calm', 'rough', 'operations', 'stalls'] as const;
 export type ConsumingMode = (typeof consumingModes)[number];
 
 const roughFaults = [
@@ -22,7 +23,15 @@ const roughFaults = [
   'moveLeader',
   'addPartitions',
 ] as const;
-export type ConsumingFault = (typeof roughFaults)[number] | 'truncateLog' | 'lateCommit' | 'failOverDatabase';
+/** They make a partition stand still for long enough that health has to explain it. */
+export const stallFaults = ['hangHandler', 'failHandler', 'pausePartition', 'openTransaction', 'longOutage'] as const;
+export type StallFault = (typeof stallFaults)[number];
+export type ConsumingFault =
+  | (typeof roughFaults)[number]
+  | StallFault
+  | 'truncateLog'
+  | 'lateCommit'
+  | 'failOverDatabase';
 
 const harmless: readonly ConsumingFault[] = ['moveLeader', 'addPartitions'];
 
@@ -72,6 +81,9 @@ export interface ConsumingPlan {
   readonly drainTimeoutMs: number;
   readonly commitIntervalMs: number;
   readonly fetchAheadBytes: number;
+  /** With `fetchAheadBytes`, it sets the memory budget. */
+  readonly maxDecompressedBytes: number;
+  readonly maxConcurrentHandlers: number;
   /** Mean time between faults of each kind; those that are missing don't happen. */
   readonly faultGapsMs: Partial<Record<ConsumingFault, number>>;
 }
@@ -79,6 +91,7 @@ export interface ConsumingPlan {
 export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan {
   const runtime = createSimulatedRuntime({ seed }).fork('consuming plan');
   const dice = new Dice(() => runtime.random());
+  if (mode === 'stalls') return planStalls(seed, dice);
   return mode === 'operations' ? planOperations(seed, dice) : planGroup(seed, mode, dice);
 }
 
@@ -118,7 +131,32 @@ function planGroup(seed: number, mode: 'calm' | 'rough', dice: Dice): ConsumingP
     drainTimeoutMs: style === 'by key' ? 120_000 : 15_000,
     commitIntervalMs: dice.pick([0, 100, 1_000, 5_000]),
     fetchAheadBytes: dice.pick([1, 1_000, 64_000_000]),
+    maxDecompressedBytes: 64_000_000,
+    maxConcurrentHandlers: Number.POSITIVE_INFINITY,
     faultGapsMs: Object.fromEntries(kinds.map((kind) => [kind, dice.scale(300, 20_000)])),
+  };
+}
+
+/** Long runs with few records. */
+function planStalls(seed: number, dice: Dice): ConsumingPlan {
+  const base = planGroup(seed, dice.chance(0.3) ? 'rough' : 'calm', dice);
+  const kinds = [dice.pick(stallFaults), ...stallFaults.filter(() => dice.chance(0.2))];
+  return {
+    ...base,
+    mode: 'stalls',
+    handlesOnce: false,
+    seats: dice.int(1, 2),
+    durationMs: 80_000,
+    sendGapMs: 2_000,
+    burstMax: 4,
+    messagesMax: 100,
+    lifeMs: dice.scale(30_000, 300_000),
+    handlingMaxMs: Math.min(base.handlingMaxMs, 500),
+    heartbeatIntervalMs: Math.max(base.heartbeatIntervalMs, 1_000),
+    drainTimeoutMs: dice.pick([15_000, 120_000]),
+    maxDecompressedBytes: 200,
+    maxConcurrentHandlers: dice.pick([1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]),
+    faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, dice.scale(5_000, 30_000)])) },
   };
 }
 

@@ -12,6 +12,7 @@ import { MessageLedger } from './message-ledger.ts';
 import { type ConsumingMode, planConsuming } from './plan.ts';
 import { occupySeat, startMember } from './seat.ts';
 import { watchGroupOffsets } from './watch-commits.ts';
+import { watchStandstills } from './watch-standstills.ts';
 import { Workload } from './workload.ts';
 import { type ConsumingWorld, groupId, pauseFor, resultsTopic } from './world.ts';
 
@@ -33,7 +34,7 @@ export interface ConsumingRun {
 /** More than any run needs: who comes here spins. */
 const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
-const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000 };
+const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000 };
 
 /** Runs a group of consumers from its plan to the ledger's verdict. */
 export async function runConsumingSeed(
@@ -63,6 +64,8 @@ export async function runConsumingSeed(
     coverage,
     trace: new Trace(isTraced, () => runtime.monotonicMs()),
     database: new SimulatedDatabase(runtime.fork('database')),
+    members: new Set(),
+    disturbances: { ongoing: 0, endedAtMs: Number.NEGATIVE_INFINITY },
   };
   const { ledger, trace } = world;
   trace.note('plan', () => JSON.stringify(plan));
@@ -92,11 +95,12 @@ async function live(world: ConsumingWorld): Promise<void> {
   const faults = new ConsumingFaults(world);
   faults.start();
   const watching = watchGroupOffsets(world);
+  const standstills = watchStandstills(world);
   const sending = workload.run();
   const seats = Promise.all(Array.from({ length: plan.seats }, (_, seat) => occupySeat(world, seat)));
   // A member that starts or closes may wait for the faults to end.
   await pauseFor(world, plan.durationMs - runtime.monotonicMs());
-  faults.stop();
+  await faults.stop();
   world.network?.calm();
   const members = (await seats).flat();
   await sending;
@@ -112,6 +116,7 @@ async function live(world: ConsumingWorld): Promise<void> {
   while (backlog(world, subscribed).length > 0 && runtime.monotonicMs() < deadlineMs) await pauseFor(world, 250);
   ledger.violations.push(...backlog(world, subscribed));
   watching.end();
+  standstills.end();
   await Promise.all(members.map((member) => member.close()));
   if (plan.handlesOnce) ledger.checkHandledOnce();
   ledger.checkEffectsOnce(effectsOf(world));

@@ -4,6 +4,7 @@ import type { Coverage } from '../coverage.ts';
 import type { Trace } from '../trace.ts';
 import type { SimulatedNetwork } from '../wire/simulated-network.ts';
 import type { SimulatedDatabase } from './database.ts';
+import type { Member } from './member.ts';
 import type { MessageLedger } from './message-ledger.ts';
 import type { ConsumingPlan } from './plan.ts';
 
@@ -24,6 +25,10 @@ export interface ConsumingWorld {
   readonly trace: Trace;
   /** Used where the plan's `effects` are `database`. */
   readonly database: SimulatedDatabase;
+  /** Those that have started, and are neither closed nor killed. */
+  readonly members: Set<Member>;
+  /** Faults of brokers, requests and the database. */
+  readonly disturbances: { ongoing: number; endedAtMs: number };
 }
 
 export function pauseFor({ runtime }: ConsumingWorld, durationMs: number): Promise<void> {

@@ -1,0 +1,148 @@
+import type { ConsumerHealth, PartitionHealth, StandstillCause } from '@sendonce/consumer';
+import type { Member } from './member.ts';
+import type { PartitionLedger } from './partition-ledger.ts';
+import type { ConsumingWorld } from './world.ts';
+
+const pollMs = 1_000;
+const stillMaxMs = 30_000;
+/** How old the end offsets behind a reported lag or cause may be. */
+const freshMs = 25_000;
+/** Timeouts and backoffs make an error outlast the fault by so long. */
+const aftermathMs = 45_000;
+
+/** With the consumer protocol a dead member keeps its partitions for the broker's session timeout, and its successor needs a heartbeat more. */
+const brokerSessionMs = 55_000;
+
+const explained = 'H1 health gives the reason why a partition with available records stands still';
+const truthful = 'H1 the reason that health gives is true';
+
+/** A partition's ends at a poll. */
+interface Seen {
+  readonly atMs: number;
+  readonly highWatermark: number;
+  readonly lastStableOffset: number;
+}
+
+interface Watched {
+  outcomes: number;
+  sinceMs: number;
+  resumingPolls: number;
+  /** The last `freshMs`, oldest first. */
+  seen: Seen[];
+}
+
+/** Checks that no partition with available records stands still for 30 s unless health gives the reason, and that the reason is the real one. */
+export function watchStandstills(world: ConsumingWorld): { end(): void } {
+  const { plan, runtime, cluster, ledger } = world;
+  const watched = new Map<PartitionLedger, Watched>();
+  const poll = (): void => {
+    const nowMs = runtime.monotonicMs();
+    for (const each of ledger.partitionsOf(plan.topics)) {
+      const state = watched.get(each) ?? { outcomes: 0, sinceMs: nowMs, resumingPolls: 0, seen: [] };
+      watched.set(each, state);
+      const { leader, highWatermark, lastStableOffset } = cluster.partition(each.topic, each.partition);
+      const isLed = leader >= 0 && cluster.broker(leader).state !== 'killed';
+      state.seen = state.seen.filter(({ atMs }) => nowMs - atMs <= freshMs);
+      if (isLed) state.seen.push({ atMs: nowMs, highWatermark, lastStableOffset });
+      if (each.outcomes !== state.outcomes || !each.hasOpenRecord) state.sinceMs = nowMs;
+      state.outcomes = each.outcomes;
+      if (nowMs - state.sinceMs >= stillMaxMs) check(world, each, state);
+    }
+    if (ledger.violations.length === 0) timer = runtime.schedule(pollMs, poll);
+  };
+  let timer = runtime.schedule(pollMs, poll);
+  return { end: () => runtime.cancel(timer) };
+}
+
+function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched): void {
+  const { members, ledger, runtime, coverage } = world;
+  const longAgoMs = runtime.monotonicMs() - stillMaxMs;
+  const subscribers = [...members].filter(({ deployment }) => deployment.topics.includes(partition.topic));
+  const owners = subscribers.filter(({ assignedAtMs }) => assignedAtMs.has(partition));
+  for (const member of owners) {
+    if (Math.max(member.assignedAtMs.get(partition)!, member.awakeSinceMs) > longAgoMs) continue;
+    const health = member.health();
+    const own = health.partitions.find((each) => ledger.partition(each) === partition)!;
+    const fail = (property: string): void => ledger.report(property, `${member.name}: ${JSON.stringify(own)}`);
+    const cause = own.standstill?.cause;
+    coverage.add(`standstill: ${cause}`);
+    state.resumingPolls = cause === 'resuming' ? state.resumingPolls + 1 : 0;
+    if (cause === undefined || cause === 'unknown') fail(explained);
+    else if (!isTrue(cause, { world, member, partition, own, health, state })) fail(truthful);
+    // A closing consumer no longer looks up end offsets.
+    if (health.state !== 'closing' && !isLagTrue(world, own, state)) fail('H1 the lag that health gives is true');
+  }
+  // Without an owner, it is for those that wait for the assignment to say so.
+  const isOrphan = owners.length === 0 && partition.releasedAtMs <= longAgoMs;
+  if (!isOrphan || subscribers.length === 0 || subscribers.some(({ awakeSinceMs }) => awakeSinceMs > longAgoMs)) return;
+  const healths = subscribers.map((member) => member.health());
+  coverage.add('standstill: no owner');
+  const mayBeWithDeadMember = runtime.monotonicMs() - partition.releasedAtMs < brokerSessionMs;
+  const isWaiting = ({ standstill, blocked }: ConsumerHealth): boolean =>
+    standstill?.cause === 'joining' ||
+    (standstill?.cause === 'unassigned' && mayBeWithDeadMember) ||
+    blocked.some(({ name }) => name === 'the assignment' || name === 'the group');
+  if (!healths.some(isWaiting)) ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
+}
+
+interface Claim {
+  readonly world: ConsumingWorld;
+  readonly member: Member;
+  readonly partition: PartitionLedger;
+  readonly own: PartitionHealth;
+  readonly health: ConsumerHealth;
+  readonly state: Watched;
+}
+
+function isTrue(cause: StandstillCause, { world, member, partition, own, health, state }: Claim): boolean {
+  const { plan, ledger } = world;
+  const running = member.running.filter((each) => each === partition).length;
+  const isRevoking = !member.isAssigned(partition);
+  const others = health.partitions.filter((each) => each !== own).map((each) => ledger.partition(each));
+  switch (cause) {
+    case 'paused':
+      return member.paused.has(partition);
+    case 'revoking':
+      return isRevoking;
+    case 'handler':
+      // The transaction or the database around a handler counts as part of it.
+      return running > 0 || (plan.effects !== 'none' && isDisturbed(world));
+    case 'handler-limit':
+      return running === 0 && member.running.length >= plan.maxConcurrentHandlers;
+    case 'error':
+      return own.standstill!.reason.startsWith('The message at offset')
+        ? member.isFailing(partition)
+        : running === 0 && isDisturbed(world);
+    case 'open-transaction':
+      return state.seen.some(
+        (each) => each.lastStableOffset <= Number(own.offset) && each.highWatermark > Number(own.offset),
+      );
+    case 'memory-budget':
+      return plan.fetchAheadBytes <= 1_000 && (member.running.length > 0 || others.some((each) => each.hasOpenRecord));
+    case 'membership':
+      return isDisturbed(world) || [...world.members].some((each) => each.running.length > 0);
+    case 'starting':
+    case 'no-response':
+      return running === 0 && isDisturbed(world);
+    case 'commit':
+      return plan.effects === 'transactions' && isDisturbed(world);
+    case 'slow-link':
+      return world.network !== null;
+    case 'resuming':
+      return state.resumingPolls <= 12;
+    default:
+      // No run has a quota or a retry topic.
+      return false;
+  }
+}
+
+function isLagTrue(world: ConsumingWorld, { offset, lag }: PartitionHealth, { seen }: Watched): boolean {
+  if (lag === null) return isDisturbed(world);
+  if (seen.length === 0) return true;
+  const lags = seen.map(({ lastStableOffset }) => Math.max(0, lastStableOffset - Number(offset)));
+  return lag >= Math.min(...lags) && lag <= Math.max(...lags);
+}
+
+function isDisturbed({ runtime, disturbances }: ConsumingWorld): boolean {
+  return disturbances.ongoing > 0 || runtime.monotonicMs() - disturbances.endedAtMs < aftermathMs;
+}
