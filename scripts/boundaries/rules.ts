@@ -48,7 +48,17 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
     ],
   },
 
-  '@sendonce/nestjs': { imports: [] },
+  '@sendonce/nestjs': {
+    imports: [
+      '@sendonce/producer-core',
+      '@sendonce/producer-core/*',
+      '@sendonce/consumer',
+      '@nestjs/common',
+      '@nestjs/microservices',
+      '@nestjs/microservices/*',
+      'rxjs',
+    ],
+  },
 
   '@sendonce/outbox': { imports: ['@sendonce/producer-core', ...contract] },
 

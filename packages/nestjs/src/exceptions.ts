@@ -1,0 +1,51 @@
+import type { ArgumentsHost } from '@nestjs/common';
+import { RpcException } from '@nestjs/microservices';
+import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js';
+import { UnprocessableError } from '@sendonce/consumer';
+
+const exceptionsByContext = new WeakMap<object, unknown[]>();
+let isObserving = false;
+
+/**
+ * Nest's filters replace an exception with "Internal server error" before a transport sees it. An interceptor would miss the exceptions of
+ * guards, and every one in a hybrid application that does not inherit its configuration. So the filters' entry point is observed instead;
+ * it behaves as before, and other transports' exceptions are ignored.
+ */
+function observeFilters(): void {
+  isObserving = true;
+  const { prototype } = RpcExceptionsHandler;
+  const { handle } = prototype;
+  prototype.handle = function (this: RpcExceptionsHandler, ...args: Parameters<typeof handle>) {
+    const [exception, host]: [unknown, ArgumentsHost, ...unknown[]] = args;
+    for (const argument of host.getArgs<object[]>()) exceptionsByContext.get(argument)?.push(exception);
+    return handle.apply(this, args);
+  };
+}
+
+/** Returns a list to which the exceptions of the handlers called with `context` are added, as they were thrown. */
+export function collectExceptions(context: object): readonly unknown[] {
+  if (!isObserving) observeFilters();
+  const exceptions: unknown[] = [];
+  exceptionsByContext.set(context, exceptions);
+  return exceptions;
+}
+
+function unwrapped(exception: unknown): unknown {
+  const inner = exception instanceof RpcException ? exception.getError() : undefined;
+  return inner instanceof Error ? inner : exception;
+}
+
+/**
+ * The error with which an attempt failed, or null. `thrown` is what went into the filters and `rejected` what came out. A filter may turn
+ * an exception into an `UnprocessableError`, but not the reverse. It may recover from one only if `canRecover`.
+ */
+export function failureOf(
+  thrown: readonly unknown[],
+  rejected: readonly unknown[],
+  canRecover: boolean,
+): { readonly error: unknown } | null {
+  const errors = [...thrown, ...rejected].map(unwrapped);
+  const unprocessable = errors.find((error) => error instanceof UnprocessableError);
+  if (unprocessable !== undefined) return { error: unprocessable };
+  return errors.length === 0 || (canRecover && rejected.length === 0) ? null : { error: errors[0] };
+}

@@ -1,0 +1,295 @@
+import { PGlite } from '@electric-sql/pglite';
+import { Controller, type DynamicModule, Inject, Module, Scope, UseFilters, UseGuards } from '@nestjs/common';
+import { NestFactory } from '@nestjs/core';
+import {
+  type AsyncMicroserviceOptions,
+  Ctx,
+  EventPattern,
+  MessagePattern,
+  Payload,
+  RpcException,
+  Transport,
+} from '@nestjs/microservices';
+import { type Consumer, delayThenPark, retryThenPark, UnprocessableError } from '@sendonce/consumer';
+import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
+import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
+import { Producer } from '@sendonce/producer-core';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { concat, EMPTY, of, Subject, throwError } from 'rxjs';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import { type SendonceContext, SendonceModule, SendonceStrategy, type SendonceStrategyOptions } from './index.ts';
+
+const onEvent = EventPattern as (pattern: string | RegExp, transport?: Transport) => MethodDecorator;
+
+type Handler = (payload: unknown, context: SendonceContext<{ client: PGlite }>) => unknown;
+
+/** A controller with one method. Decorators are applied by hand, since Node does not run their syntax. */
+function controller(handle: Handler, decorators: MethodDecorator[] = [onEvent('orders')], scope = Scope.DEFAULT) {
+  class Orders {
+    handle(...args: Parameters<Handler>) {
+      return handle(...args);
+    }
+  }
+  Payload()(Orders.prototype, 'handle', 0);
+  Ctx()(Orders.prototype, 'handle', 1);
+  for (const decorate of decorators)
+    decorate(Orders.prototype, 'handle', Object.getOwnPropertyDescriptor(Orders.prototype, 'handle')!);
+  Controller({ scope })(Orders);
+  return Orders;
+}
+
+function moduleOf(metadata: Omit<DynamicModule, 'module'>) {
+  class App {}
+  Module(metadata)(App);
+  return App;
+}
+
+async function start(
+  controllers: ReturnType<typeof controller>[],
+  optionsOf: (producer: Producer) => Partial<SendonceStrategyOptions> = () => ({}),
+) {
+  const cluster = createMemoryCluster({ topics: { orders: {}, refunds: {}, 'shop.retry': {}, 'shop.dlq': {} } });
+  const imports = [SendonceModule.forRoot({ transport: () => cluster.transport() })];
+  const app = await NestFactory.createMicroservice<AsyncMicroserviceOptions>(moduleOf({ imports, controllers }), {
+    logger: false,
+    abortOnError: false,
+    inject: [Producer],
+    useFactory: (producer: Producer) => ({
+      strategy: new SendonceStrategy({
+        transport: cluster.transport(),
+        groupId: 'shop',
+        commitIntervalMs: 1,
+        onFailure: retryThenPark({ producer, topic: 'shop.dlq', attempts: 3, retryBackoffMs: 1 }),
+        ...optionsOf(producer),
+      }),
+    }),
+  });
+  onTestFinished(() => app.close());
+  await app.listen();
+  const producer = app.get(Producer);
+  async function deliver(...records: Partial<Parameters<Producer['send']>[0]>[]) {
+    await producer.sendBatch(records.map((record) => ({ topic: 'orders', value: '{"id":1}', ...record })));
+    await cluster.untilConsumed('shop', { timeoutMs: 20_000 });
+    return cluster.records('shop.dlq').map(({ headers }) => headers['parked-error']);
+  }
+  return { app, cluster, producer, deliver };
+}
+
+const fail = (error: unknown) => (): never => {
+  throw error;
+};
+const filtered = (result: () => unknown) => [onEvent('orders'), UseFilters({ catch: result })];
+
+describe('SendonceStrategy', () => {
+  test('gives handlers the payload and context that Nest’s Kafka transport does', async () => {
+    const handle = vi.fn<Handler>();
+    const other = vi.fn<Handler>();
+    const { app, deliver } = await start([
+      controller(handle, [onEvent('orders', Transport.KAFKA)]),
+      controller(other, [MessagePattern('orders', Transport.TCP)]),
+    ]);
+    const headers = [
+      ['a', '{"b":1}'],
+      ['hop', 'x'],
+      ['hop', 'y'],
+    ] as const;
+    await deliver({ key: 'k', headers, timestamp: 7 }, { value: 'text' }, { value: null });
+    expect(handle.mock.calls.map(([payload]) => payload)).toEqual([{ id: 1 }, 'text', null]);
+    const context = handle.mock.calls[0]![1];
+    expect(context.getMessage()).toMatchObject({
+      key: 'k',
+      offset: '0',
+      timestamp: '7',
+      headers: { a: { b: 1 }, hop: ['x', 'y'] },
+    });
+    expect([context.getTopic(), context.getPartition(), context.getMetadata()]).toEqual([
+      'orders',
+      0,
+      { a: '{"b":1}' },
+    ]);
+    expect(context.getMessageContext().attempt).toBe(1);
+    await context.getHeartbeat()();
+    expect(() => context.getConsumer()).toThrow('getConsumer() is not supported');
+    expect(() => context.getProducer()).toThrow('Inject Producer');
+    expect(other).not.toHaveBeenCalled();
+    expect(app.unwrap<Consumer>().health().canHandle).toBe(true);
+  });
+
+  test.each<[string, Handler]>([
+    ['a throw', fail(new Error('db down'))],
+    [
+      'a failed Observable',
+      () =>
+        concat(
+          of(1),
+          throwError(() => new Error('db down')),
+        ),
+    ],
+    ['a promise of a failed Observable', async () => throwError(() => new Error('db down'))],
+    ['an RpcException', fail(new RpcException(new Error('db down')))],
+  ])('retries %s, then dead-letters it with its own reason', async (_, handler) => {
+    const handle = vi.fn(handler);
+    const { deliver } = await start([controller(handle)]);
+    expect(await deliver({})).toEqual([expect.stringContaining('db down')]);
+    expect(handle).toHaveBeenCalledTimes(3);
+  });
+
+  const poison = new UnprocessableError('no amount');
+  test.each<[string, Handler, MethodDecorator[]?, Scope?]>([
+    ['the default filter', fail(poison)],
+    ['an Observable', () => throwError(() => poison)],
+    ['an RpcException', fail(new RpcException(poison))],
+    ['a request-scoped controller', fail(poison), [onEvent('orders')], Scope.REQUEST],
+    ['a filter that replaces it', fail(poison), filtered(() => throwError(() => 'hidden'))],
+    ['a filter that swallows it', fail(poison), filtered(() => EMPTY)],
+    ['a filter that makes it', fail(new Error('other')), filtered(() => throwError(() => poison))],
+    ['a guard', () => {}, [onEvent('orders'), UseGuards({ canActivate: fail(poison) })]],
+  ])('dead-letters an UnprocessableError at once, through %s', async (_, handler, decorators, scope) => {
+    const { cluster, deliver } = await start([controller(handler, decorators, scope)]);
+    expect(await deliver({})).toEqual([expect.stringContaining('no amount')]);
+    expect(cluster.records('shop.dlq')[0]!.headers['parked-attempts']).toBe('1');
+  });
+
+  test('lets a filter recover, except with dedup', async () => {
+    const controllers = () => [
+      controller(
+        fail(new Error('half done')),
+        filtered(() => EMPTY),
+      ),
+    ];
+    const record = { headers: { 'idempotency-key': 'o-1' } };
+    expect(await (await start(controllers())).deliver(record)).toEqual([]);
+    const dedup = createDeduplicator({ store: memoryStore(), namespace: 'shop' });
+    expect(await (await start(controllers(), () => ({ dedup }))).deliver(record)).toEqual([
+      expect.stringContaining('half done'),
+    ]);
+  });
+
+  test('applies an effect once, in the deduplicator’s transaction', async () => {
+    const db = new PGlite();
+    onTestFinished(() => db.close());
+    await db.exec('create table booked (attempt int)');
+    const store = pgliteStore({ db });
+    await store.ensureSchema();
+    const dedup = createDeduplicator({ store, namespace: 'shop' });
+    const handle: Handler = async (_, context) => {
+      const { client, attempt } = context.getMessageContext();
+      await client.query('insert into booked values ($1)', [attempt]);
+      return attempt === 1 ? throwError(() => new Error('later step failed')) : EMPTY;
+    };
+    const { deliver } = await start([controller(handle)], () => ({ dedup }));
+    const record = { headers: { 'idempotency-key': 'o-1' } };
+    expect(await deliver(record, record)).toEqual([]);
+    expect((await db.query('select * from booked')).rows).toEqual([{ attempt: 2 }]);
+  });
+
+  test('routes a message from a retry topic to its own handler, also by a regular expression', async () => {
+    const seen: string[] = [];
+    const handler =
+      (name: string): Handler =>
+      (_, context) => {
+        if (context.getMessageContext().attempt === 1) throw new Error('not yet');
+        seen.push(`${name} ${context.getTopic()}`);
+      };
+    const { deliver } = await start(
+      [controller(handler('one')), controller(handler('two'), [onEvent(/^ref/g)])],
+      (producer) => ({
+        onFailure: delayThenPark({ producer, topic: 'shop.dlq', delays: [{ topic: 'shop.retry', afterMs: 1 }] }),
+      }),
+    );
+    expect(await deliver({}, { topic: 'refunds' })).toEqual([]);
+    expect(seen.toSorted()).toEqual(['one orders', 'two refunds']);
+  });
+
+  test('fails if one of several handlers of a topic does', async () => {
+    const { deliver } = await start([controller(() => EMPTY), controller(fail(poison))]);
+    expect(await deliver({})).toEqual([expect.stringContaining('no amount')]);
+  });
+
+  test.each<[string, Partial<SendonceStrategyOptions>, unknown]>([
+    ['decode', { decode: (bytes) => `{"length":${bytes!.length}}` }, '{"length":8}'],
+    ['parser', { parser: { keepBinary: true } }, Buffer.from('{"id":1}')],
+    [
+      'deserializer',
+      { deserializer: { deserialize: async ({ value }) => ({ pattern: 'orders', data: value.id }) } },
+      1,
+    ],
+  ])('the payload follows the option %s', async (_, options, payload) => {
+    const handle = vi.fn<Handler>();
+    await (await start([controller(handle)], () => options)).deliver({});
+    expect(handle.mock.calls[0]![0]).toEqual(payload);
+  });
+
+  test.each<[string, Partial<SendonceStrategyOptions>]>([
+    [
+      'No @EventPattern handler matches "gone"',
+      { deserializer: { deserialize: () => ({ pattern: 'gone', data: 1 }) } },
+    ],
+    ['maxMessageSize', { parser: { maxMessageSize: 1 } }],
+  ])('dead-letters what Nest would drop: %s', async (reason, options) => {
+    const { deliver } = await start([controller(() => {})], () => options);
+    expect(await deliver({})).toEqual([expect.stringContaining(reason)]);
+  });
+
+  test.each<[string, MethodDecorator[], object]>([
+    ['@MessagePattern (orders)', [MessagePattern('orders')], {}],
+    ['No controller has an @EventPattern', [], {}],
+    ['"subscribe"', [onEvent('orders')], { subscribe: { fromBeginning: true } }],
+  ])('refuses to listen, naming %s', async (message, decorators, options) => {
+    await expect(start([controller(() => {}, decorators)], () => options)).rejects.toThrow(message);
+  });
+
+  test('refuses the options that controllers replace', () => {
+    const options = { transport: createMemoryCluster().transport(), groupId: 'shop', topics: ['orders'] };
+    expect(() => new SendonceStrategy(options)).toThrow('no option "topics"');
+  });
+});
+
+describe('SendonceModule', () => {
+  test('at shutdown, a running handler finishes and can still send; then the producer closes', async () => {
+    const [started, finish] = [Promise.withResolvers<AbortSignal>(), new Subject<void>()];
+    const { app, cluster, producer } = await start([
+      controller((_, context) => {
+        started.resolve(context.getMessageContext().signal);
+        return finish;
+      }),
+    ]);
+    await producer.send({ topic: 'orders', value: 'o-1' });
+    const signal = await started.promise;
+    const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve));
+    const closed = app.close();
+    await aborted;
+    await producer.send({ topic: 'refunds', value: 'r-1' });
+    producer.enqueue({ topic: 'refunds', value: 'r-2' });
+    finish.complete();
+    await closed;
+    expect(cluster.committedOffset('shop', 'orders', 0)).toBe(1);
+    expect(cluster.records('refunds')).toHaveLength(2);
+    expect(producer.state).toBe('closed');
+  });
+
+  test('takes its options from other providers, and provides the producer to every module', async () => {
+    const cluster = createMemoryCluster({ topics: { orders: {} } });
+    class Checkout {
+      readonly producer: Producer;
+      constructor(producer: Producer) {
+        this.producer = producer;
+      }
+    }
+    Inject(Producer)(Checkout, undefined, 0);
+    const config = moduleOf({ providers: [{ provide: 'cluster', useValue: cluster }], exports: ['cluster'] });
+    const sendonce = SendonceModule.forRootAsync({
+      imports: [config],
+      inject: ['cluster'],
+      useFactory: async (given: typeof cluster) => ({ transport: given.transport() }),
+    });
+    const app = await NestFactory.createApplicationContext(
+      moduleOf({ imports: [sendonce, moduleOf({ providers: [Checkout] })] }),
+      { logger: false, abortOnError: false },
+    );
+    app.get(Checkout).producer.enqueue({ topic: 'orders', value: 'o-1' });
+    await app.close();
+    expect(cluster.records('orders')).toMatchObject([{ value: 'o-1' }]);
+    expect(() => SendonceModule.forRootAsync({ useClass: Checkout } as never)).toThrow('"useClass"');
+  });
+});

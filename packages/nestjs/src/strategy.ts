@@ -1,0 +1,187 @@
+import { Logger } from '@nestjs/common';
+import {
+  type ConsumerDeserializer,
+  type CustomTransportStrategy,
+  KafkaParser,
+  type MessageHandler,
+  Server,
+  Transport,
+} from '@nestjs/microservices';
+import {
+  type Consumer,
+  type ConsumerMessage,
+  type ConsumerOptions,
+  createConsumer,
+  type MessageContext,
+  type OffsetTransaction,
+  UnprocessableError,
+} from '@sendonce/consumer';
+import { ConfigError } from '@sendonce/producer-core';
+import { checkFields, optional, withMethods } from '@sendonce/producer-core/option-reader';
+import { isObservable, lastValueFrom } from 'rxjs';
+import { type ParsedMessage, SendonceContext } from './context.ts';
+import { collectExceptions, failureOf } from './exceptions.ts';
+import { asKafkajsMessage, metadataOf } from './kafkajs-message.ts';
+
+type AnyConsumerOptions = ConsumerOptions<unknown, unknown, OffsetTransaction, unknown>;
+
+/** The options of `createConsumer`, without the topics and the handler, which the controllers give. The logger defaults to Nest's. */
+export interface SendonceStrategyOptions extends Omit<AnyConsumerOptions, 'topics' | 'handle' | 'handleBatch'> {
+  /**
+   * As in Nest's Kafka transport: with `keepBinary`, payloads stay bytes.
+   * @defaultValue payloads are text, or parsed if they are JSON objects or arrays
+   */
+  readonly parser?: { readonly keepBinary?: boolean; readonly maxMessageSize?: number } | undefined;
+  /**
+   * As in Nest's Kafka transport: turns a parsed message into a pattern and a payload.
+   * @defaultValue the topic and the value
+   */
+  readonly deserializer?: ConsumerDeserializer | undefined;
+}
+
+/** A Nest transport strategy that runs `@EventPattern` handlers on a sendonce consumer, in place of `Transport.KAFKA`. */
+export class SendonceStrategy extends Server implements CustomTransportStrategy {
+  /** So it gets the handlers that Nest's Kafka transport would. Use `setTransportId` to run beside that one. */
+  override transportId: Transport | symbol = Transport.KAFKA;
+  override readonly propagatesEventHandlerErrors: boolean = true;
+  readonly #options: Omit<SendonceStrategyOptions, 'parser' | 'deserializer'>;
+  readonly #parser: KafkaParser;
+  readonly #deserializer: ConsumerDeserializer | undefined;
+  /** The patterns that are regular expressions, by their key in `messageHandlers`. */
+  readonly #expressions = new Map<string, RegExp>();
+  readonly #requestPatterns: string[] = [];
+  #starting: Promise<void> | undefined;
+  #consumer: Consumer | undefined;
+
+  /** @throws {ConfigError} naming the invalid option. The consumer's options are checked by `listen`. */
+  constructor({ parser = {}, deserializer, ...options }: SendonceStrategyOptions) {
+    super();
+    const given = ['topics', 'handle', 'handleBatch'].find((name) => name in options);
+    if (given !== undefined) {
+      throw new ConfigError(
+        `SendonceStrategy has no option "${given}". It runs the @EventPattern handlers of your controllers.`,
+        [given],
+      );
+    }
+    checkFields('parser', parser, ['keepBinary', 'maxMessageSize']);
+    this.#options = options;
+    this.#parser = new KafkaParser(options.decode === undefined ? parser : { ...parser, keepBinary: true });
+    this.#deserializer = optional(withMethods<ConsumerDeserializer>('deserialize'))(deserializer, 'deserializer');
+  }
+
+  override addHandler(
+    pattern: unknown,
+    handler: MessageHandler,
+    isEventHandler?: boolean,
+    extras?: Record<string, unknown>,
+  ): void {
+    if (pattern instanceof RegExp) this.#expressions.set(String(pattern), pattern);
+    if (!isEventHandler) this.#requestPatterns.push(String(pattern));
+    super.addHandler(pattern instanceof RegExp ? String(pattern) : pattern, handler, isEventHandler, extras);
+  }
+
+  /** Connects. Nest calls it. */
+  async listen(callback: (error?: unknown) => void): Promise<void> {
+    this.#starting ??= this.#start();
+    await this.#starting.then(() => callback(), callback);
+  }
+
+  /** Lets running handlers finish, commits and leaves the group. Nest calls it. */
+  async close(): Promise<void> {
+    await Promise.allSettled([this.#starting]);
+    await this.#consumer?.close();
+    this._status$.next('disconnected');
+  }
+
+  /**
+   * The consumer, for `health()`, `pause()` and the like.
+   * @throws {ConfigError} before the microservice listens.
+   */
+  unwrap<T = Consumer>(): T {
+    if (this.#consumer !== undefined) return this.#consumer as T;
+    throw new ConfigError('There is no consumer yet. Await listen() or startAllMicroservices() before unwrap().', [
+      'unwrap',
+    ]);
+  }
+
+  /** @throws {ConfigError} always. */
+  on(): never {
+    throw new ConfigError('on() is not supported. Pass hooks: { onEvent } to SendonceStrategy.', ['on']);
+  }
+
+  async #start(): Promise<void> {
+    if (this.#requestPatterns.length > 0) {
+      throw new ConfigError(
+        `@MessagePattern (${this.#requestPatterns.join(', ')}) is not supported: SendonceStrategy sends no replies. Use @EventPattern, ` +
+          'or keep those handlers on Transport.KAFKA and give this strategy its own ID with setTransportId().',
+        ['@MessagePattern'],
+      );
+    }
+    const topics = Array.from(this.messageHandlers.keys(), (key) => this.#expressions.get(key) ?? key);
+    if (topics.length === 0)
+      throw new ConfigError('No controller has an @EventPattern handler for SendonceStrategy.', ['@EventPattern']);
+    const { logger = new Logger('SendonceConsumer'), ...options } = this.#options;
+    this.#consumer = await createConsumer<unknown, unknown, OffsetTransaction, unknown>({
+      ...options,
+      logger,
+      topics,
+      handle: (message, context) => this.#handle(message, context),
+    });
+    this._status$.next('connected');
+  }
+
+  async #handle(message: ConsumerMessage<unknown>, messageContext: MessageContext): Promise<void> {
+    const isRetry = this.#options.onFailure?.delays?.some(({ topic }) => topic === message.topic) === true;
+    const topic = isRetry ? String(message.headers.get('delayed-topic')) : message.topic;
+    const raw = asKafkajsMessage(message, topic);
+    const parsed = this.#parse(raw);
+    const { pattern, data } = (await this.#deserializer?.deserialize(parsed, { channel: topic })) ?? {
+      pattern: topic,
+      data: parsed.value,
+    };
+    const handler = this.#handlerOf(typeof pattern === 'string' ? pattern : this.normalizePattern(pattern));
+    const context = new SendonceContext(parsed, topic, message.partition, messageContext, metadataOf(raw.headers));
+    const thrown = collectExceptions(context);
+    const rejected = await new Promise<unknown[]>((resolve) => {
+      this.onProcessingStartHook(this.transportId, context, () =>
+        rejectionsOf(() => handler(data, context)).then(resolve),
+      );
+    });
+    this.onProcessingEndHook?.(this.transportId, context);
+    // Recovering would commit the half of an effect that preceded the throw, and record the event as done.
+    const canRecover = this.#options.dedup === undefined && this.#options.transactions === undefined;
+    const failure = failureOf(thrown, rejected, canRecover);
+    if (failure !== null) throw failure.error;
+  }
+
+  #parse(raw: object): ParsedMessage {
+    try {
+      return this.#parser.parse(raw);
+    } catch (cause) {
+      throw new UnprocessableError(
+        'Nest’s parser refused the message. If it is too large, raise parser.maxMessageSize.',
+        { cause },
+      );
+    }
+  }
+
+  #handlerOf(pattern: string): MessageHandler {
+    const [key = pattern] = [...this.#expressions].find(([, expression]) => pattern.search(expression) >= 0) ?? [];
+    const handler = this.getHandlerByPattern(pattern) ?? this.getHandlerByPattern(key);
+    if (handler) return handler;
+    throw new UnprocessableError(
+      `No @EventPattern handler matches ${JSON.stringify(pattern)}. Add one, then replay the message.`,
+    );
+  }
+}
+
+/** Waits for the handler and for the end of an Observable that it returns. The list has its error, if any. */
+async function rejectionsOf(callHandler: () => unknown): Promise<unknown[]> {
+  try {
+    const result = await callHandler();
+    if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined });
+    return [];
+  } catch (error) {
+    return [error];
+  }
+}
