@@ -18,7 +18,8 @@ export interface Candidate {
   readonly unreadBytes: number;
   /** The likely size of its next batch; 0 if unknown. */
   readonly batchBytes: number;
-  readonly isBatchSizeExact: boolean;
+  /** Whether to try a small fetch if there is no memory for `batchBytes`. A large batch then arrives in vain. */
+  readonly mayProbe: boolean;
   readonly account: MemoryAccount;
 }
 
@@ -165,7 +166,7 @@ function planBacklog<C extends Candidate>(
 
 /** A multiple of the batch size, since the broker fills the rest with a partial batch, which is wasted. */
 function bytesFor(
-  { account, batchBytes, isBatchSizeExact }: Candidate,
+  { account, batchBytes, mayProbe }: Candidate,
   wantedBytes: number,
   budget: MemoryBudget,
 ): number {
@@ -174,7 +175,7 @@ function bytesFor(
   const batches = Math.floor(Math.min(Math.max(wantedBytes, unitBytes), roomBytes) / unitBytes);
   if (batches > 0 || !holdsNothing(account)) return batches * unitBytes;
   if (budget.canFetchBatch) return unitBytes;
-  return isBatchSizeExact ? 0 : roomBytes;
+  return mayProbe ? roomBytes : 0;
 }
 
 /** How many of the batches that arrived, by size, the partition may keep. Its reservation must have been given back. */

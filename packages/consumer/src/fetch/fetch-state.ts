@@ -28,6 +28,8 @@ export class FetchState implements Candidate {
   replica: { readonly brokerId: number; readonly untilMs: number } | null = null;
   servedAt = 0;
   batchBytes = 0;
+  /** The memory pool has been exhausted for a while, so waiting for it may not help. */
+  isPoolStuck = false;
   #attempt: Attempt | null = null;
   /** The offset of a batch of `batchBytes` that arrived when there was no memory for it. */
   #refusedAt = -1;
@@ -59,7 +61,11 @@ export class FetchState implements Candidate {
     return this.partition.bufferedBytes;
   }
 
-  get isBatchSizeExact(): boolean {
+  get mayProbe(): boolean {
+    return this.isPoolStuck && !this.#isBatchSizeExact;
+  }
+
+  get #isBatchSizeExact(): boolean {
     return this.#refusedAt === this.partition.fetchOffset;
   }
 
@@ -124,7 +130,7 @@ export class FetchState implements Candidate {
 
   /** Other partitions got records and this one none, although it has some: its next batch is larger than `maxBytes`. */
   passedOver(maxBytes: number): void {
-    if (!this.isBatchSizeExact) this.batchBytes = Math.max(this.batchBytes, Math.min(largestGuessBytes, 2 * maxBytes));
+    if (!this.#isBatchSizeExact) this.batchBytes = Math.max(this.batchBytes, Math.min(largestGuessBytes, 2 * maxBytes));
   }
 
   /** No partition of the request got records. */

@@ -13,6 +13,7 @@ export interface FetcherOptions extends ExchangeOptions, PlanOptions, MemoryLimi
 
 /** Under a steady quota, requests succeed between throttle times. The partitions count as throttled throughout. */
 const throttleLingersMs = 5_000;
+const poolStuckAfterMs = 2_000;
 
 /** Finds the partitions that can be fetched, has the scheduler plan their requests, and sends those (rule H7). */
 export class Fetcher {
@@ -28,6 +29,7 @@ export class Fetcher {
   /** By partition name. Includes revoked partitions, since deleting a topic revokes them. */
   readonly #topicIds = new Map<string, string>();
   #timer: TimerHandle | null = null;
+  #poolExhaustedAtMs: number | null = null;
   #isScheduled = false;
   #isClosed = false;
 
@@ -87,12 +89,15 @@ export class Fetcher {
   #survey(nowMs: number): { readonly candidates: FetchState[]; readonly unvalidated: FetchState[] } {
     const candidates: FetchState[] = [];
     const unvalidated: FetchState[] = [];
-    let nextInMs = Number.POSITIVE_INFINITY;
+    this.#poolExhaustedAtMs = this.budget.canFetchBatch ? null : (this.#poolExhaustedAtMs ?? nowMs);
+    const stuckInMs = (this.#poolExhaustedAtMs ?? Number.POSITIVE_INFINITY) + poolStuckAfterMs - nowMs;
+    let nextInMs = stuckInMs > 0 ? stuckInMs : Number.POSITIVE_INFINITY;
     for (const partition of this.#partitions.values()) {
       this.#compareTopic(partition);
       partition.isWaitingToFetch = false;
       if (partition.state !== 'running' || partition.isPaused || this.#recovery.isPostponed(partition)) continue;
       const state = this.#stateOf(partition);
+      state.isPoolStuck = stuckInMs <= 0;
       state.route(this.#cluster.leaderAndEpochOf(partition), nowMs);
       if (state.brokerId < 0) {
         if (!state.isInFlight) this.#recovery.hasNoLeader(partition);

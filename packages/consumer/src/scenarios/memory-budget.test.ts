@@ -1,0 +1,148 @@
+import { gzipSync } from 'node:zlib';
+import { createProducer } from '@sendonce/producer-core';
+import { loadCodec } from '@sendonce/producer-core/record-batch';
+import { expect, test } from 'vitest';
+import { type ConsumerMessage, delayThenPark } from '../index.ts';
+import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+import { fetchLog } from '../testkit/tap-fetches.testkit.ts';
+
+const gzip = await loadCodec('gzip');
+const partitions = 30;
+const valueBytes = 100_000;
+const limits = { fetchAheadBytes: 1_000_000, maxDecompressedBytes: 1_000_000, codecs: [gzip] };
+const cluster = { brokers: 1, codecs: [gzip], topics: { payments: { partitions } } };
+
+async function fill(group: SimulatedGroup, count: number, compression: 'none' | 'gzip', topic = 'payments') {
+  const { runtime } = group;
+  await using producer = await createProducer({
+    transport: group.cluster.transport(),
+    runtime,
+    compression: compression === 'gzip' ? { ...gzip, compress: (bytes) => gzipSync(bytes) } : 'none',
+  });
+  const value = Buffer.alloc(valueBytes, 'x');
+  for (const _ of numbers(count))
+    await Promise.all(numbers(partitions).map((_, partition) => producer.send({ topic, partition, value })));
+}
+
+test.each([
+  ['none', 'handle', 1],
+  ['gzip', 'handle', 1],
+  ['gzip', 'handle', 8],
+  ['gzip', 'handleBatch', 1],
+] as const)(
+  'H7: slow handlers hold no more than the budget, and every partition gets its turn (%s, %s, concurrency %i)',
+  async (compression, form, concurrency) => {
+    const group = new SimulatedGroup(partitions, cluster);
+    const { log, transport } = fetchLog(group.cluster.transport());
+    const order: number[] = [];
+    let running = 0;
+    let mostRunning = 0;
+    const work = async (messages: readonly ConsumerMessage[]) => {
+      running += messages.length;
+      mostRunning = Math.max(mostRunning, running);
+      await group.pause(1_000);
+      running -= messages.length;
+      order.push(...messages.map(({ partition }) => partition));
+    };
+    await group.play(async () => {
+      await fill(group, 4, compression);
+      const handler = form === 'handle' ? { handle: (one: ConsumerMessage) => work([one]) } : { handleBatch: work };
+      await group.consume({ ...limits, ...handler, transport, concurrency });
+      while (order.length < 4 * partitions) await group.pause(1_000);
+    });
+    expect(mostRunning).toBeGreaterThan(3);
+    expect(mostRunning * valueBytes).toBeLessThanOrEqual(limits.fetchAheadBytes);
+    // A partition's first batch may arrive in vain, since its size is not known yet.
+    const fetchedBytes = log.reduce((sum, { recordBytes }) => sum + recordBytes, 0);
+    expect(fetchedBytes).toBeLessThan((4 + 1.1) * partitions * valueBytes);
+    expect(new Set(order.slice(0, 2 * partitions)).size).toBe(partitions);
+  },
+);
+
+test.each(['none', 'gzip'] as const)(
+  'H7: small records flow while blocked partitions hold the whole pool (%s)',
+  async (compression) => {
+    const group = new SimulatedGroup(0, { ...cluster, topics: { ...cluster.topics, refunds: {} } });
+    let refunds = 0;
+    await group.play(async () => {
+      await fill(group, 1, compression);
+      await group.consume({
+        ...limits,
+        topics: ['payments', 'refunds'],
+        handle: ({ topic }) => (topic === 'refunds' ? refunds++ : new Promise(() => {})),
+      });
+      await group.pause(5_000);
+      await using producer = await createProducer({
+        transport: group.cluster.transport(),
+        runtime: group.runtime,
+        compression: compression === 'gzip' ? gzip : 'none',
+      });
+      await producer.send({ topic: 'refunds', value: 'small'.repeat(100) });
+      await group.pause(1_000);
+    });
+    expect(refunds).toBe(1);
+  },
+);
+
+test('H7: a partition whose records have become small does not wait for a pool that blocked partitions hold', async () => {
+  const group = new SimulatedGroup(0, { ...cluster, topics: { ...cluster.topics, refunds: {} } });
+  let refunds = 0;
+  await group.play(async () => {
+    await group.consume({
+      ...limits,
+      topics: ['payments', 'refunds'],
+      handle: ({ topic }) => (topic === 'refunds' ? refunds++ : new Promise(() => {})),
+    });
+    await group.send(['x'.repeat(valueBytes)], 0, { topic: 'refunds' });
+    await group.until(() => refunds === 1);
+    await fill(group, 1, 'none');
+    await group.pause(100);
+    const consumer = group.consumers[0]!;
+    consumer.pause([{ topic: 'refunds', partition: 0 }]);
+    await group.pause(600);
+    for (const _ of numbers(20)) await group.send(['x'.repeat(1_000)], 0, { topic: 'refunds' });
+    consumer.resume();
+    await group.pause(3_000);
+  });
+  expect(refunds).toBe(21);
+});
+
+test('H7: records that wait in a retry topic give their memory to those that can be handled', async () => {
+  const topics = { payments: {}, later: { partitions }, failed: {} };
+  const group = new SimulatedGroup(0, { ...cluster, topics });
+  const seen = new Set<string>();
+  let retried = 0;
+  await group.play(async () => {
+    const producer = await group.producer();
+    await group.consume({
+      ...limits,
+      onFailure: delayThenPark({ producer, topic: 'failed', delays: [{ topic: 'later', afterMs: 60_000 }] }),
+      handle: ({ key }, { attempt }) => {
+        seen.add(String(key));
+        if (attempt === 1) throw new Error('busy');
+        retried++;
+      },
+    });
+    for (const key of numbers(40)) await group.send(['x'.repeat(valueBytes)], 0, { key });
+    await group.pause(10_000);
+    expect([seen.size, retried]).toEqual([40, 0]);
+    await group.pause(60_000);
+    expect(retried).toBe(40);
+  });
+});
+
+test('H7: a small message does not keep the response with other partitions’ records alive', async () => {
+  const group = new SimulatedGroup(partitions, cluster);
+  let pinnedBytes = 0;
+  await group.play(async () => {
+    await group.send(['small']);
+    for (const partition of [1, 2, 3]) await group.send(['x'.repeat(valueBytes)], partition);
+    await group.consume({
+      handle: ({ partition, value }) => {
+        if (partition === 0) pinnedBytes = value!.buffer.byteLength;
+      },
+    });
+    await group.until(() => pinnedBytes > 0);
+  });
+  expect(pinnedBytes).toBeLessThan(200);
+});
