@@ -4,10 +4,12 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { PartitionProgress } from './partition-progress.ts';
 
-/** A request takes 17 bytes per partition: 3.4 kB/s for 2,000 idle ones. */
+/** For 2,000 idle partitions that is 2.4 kB/s of requests and 4.4 kB/s of responses. */
 const lookUpEveryMs = 10_000;
 const timeoutMs = 9_000;
 const latest = -1n;
+/** The smallest per partition that have an isolation level. */
+const versions = { min: 2, max: 3 };
 
 export interface Tracked extends TopicPartition {
   readonly progress: PartitionProgress;
@@ -82,7 +84,7 @@ export class EndOffsets {
     try {
       const request = { replicaId: -1, isolationLevel: isStable ? 1 : 0, timeoutMs, topics };
       // Its own connection, so that a timeout here fails no seek or start offset lookup.
-      const { body } = await this.#transport.request(brokerId, listOffsets, request, { timeoutMs, connection: 'ends' });
+      const { body } = await this.#transport.request(brokerId, listOffsets, request, { timeoutMs, connection: 'ends', versions });
       for (const { name: topic, partitions: members } of body.topics)
         for (const { partitionIndex: partition, errorCode, offset } of members)
           if (errorCode === protocolErrorCodes.NONE && offset >= 0n)
