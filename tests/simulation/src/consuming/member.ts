@@ -251,7 +251,7 @@ export class Member {
       this.#failing.delete(String(message.value));
     }
     trace.note(this.name, () => {
-      const handled = messages.map(({ offset, value }) => `${offset} (record ${value})`);
+      const handled = messages.map(({ offset, value }) => `${offset} (record ${String(value).trim()})`);
       return `handled ${first.topic}-${first.partition}:${handled.join(', ')}`;
     });
   }

@@ -83,6 +83,8 @@ export interface ConsumingPlan {
   readonly fetchAheadBytes: number;
   /** With `fetchAheadBytes`, it sets the memory budget. */
   readonly maxDecompressedBytes: number;
+  /** Values are padded to this size, and then sent one to a batch. */
+  readonly valueBytes: number;
   readonly maxConcurrentHandlers: number;
   /** Mean time between faults of each kind; those that are missing don't happen. */
   readonly faultGapsMs: Partial<Record<ConsumingFault, number>>;
@@ -132,6 +134,7 @@ function planGroup(seed: number, mode: 'calm' | 'rough', dice: Dice): ConsumingP
     commitIntervalMs: dice.pick([0, 100, 1_000, 5_000]),
     fetchAheadBytes: dice.pick([1, 1_000, 64_000_000]),
     maxDecompressedBytes: 64_000_000,
+    valueBytes: 0,
     maxConcurrentHandlers: Number.POSITIVE_INFINITY,
     faultGapsMs: Object.fromEntries(kinds.map((kind) => [kind, dice.scale(300, 20_000)])),
   };
@@ -154,7 +157,7 @@ function planStalls(seed: number, dice: Dice): ConsumingPlan {
     handlingMaxMs: Math.min(base.handlingMaxMs, 500),
     heartbeatIntervalMs: Math.max(base.heartbeatIntervalMs, 1_000),
     drainTimeoutMs: dice.pick([15_000, 120_000]),
-    maxDecompressedBytes: 200,
+    ...(dice.chance(0.4) && { fetchAheadBytes: 1_000, maxDecompressedBytes: 16_384, valueBytes: 9_000 }),
     maxConcurrentHandlers: dice.pick([1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]),
     faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, dice.scale(5_000, 30_000)])) },
   };

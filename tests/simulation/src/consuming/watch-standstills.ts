@@ -118,7 +118,7 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
         (each) => each.lastStableOffset <= Number(own.offset) && each.highWatermark > Number(own.offset),
       );
     case 'memory-budget':
-      return plan.fetchAheadBytes <= 1_000 && (member.running.length > 0 || others.some((each) => each.hasOpenRecord));
+      return plan.valueBytes > 0 && (member.running.length > 0 || others.some((each) => each.hasOpenRecord));
     case 'membership':
       return isDisturbed(world) || [...world.members].some((each) => each.running.length > 0);
     case 'starting':

@@ -23,6 +23,7 @@ export class Workload {
       runtime,
       // It has to see that topics grow.
       metadataMaxAgeMs: 1_000,
+      batchSize: world.plan.valueBytes || undefined,
       logger: quiet,
     });
     const workload = new Workload(world, producer, new Dice(() => runtime.random()));
@@ -61,7 +62,7 @@ export class Workload {
 
   #record(topic: string, key: string | null): ProducerRecord {
     const { ledger, coverage, plan } = this.#world;
-    const value = ledger.produces(key);
+    const value = ledger.produces(key).padEnd(plan.valueBytes);
     coverage.add('messages sent');
     return { topic, key, value, ...(plan.effects === 'database' && { headers: { [idempotencyKeyHeader]: value } }) };
   }
