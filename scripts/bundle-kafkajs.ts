@@ -15,7 +15,7 @@ function write(file: string, lines: readonly string[]): void {
 
 rmSync(dist, { recursive: true, force: true });
 const built = await rolldown({
-  input: 'src/kafka.ts',
+  input: 'src/index.ts',
   platform: 'node',
   resolve: { conditionNames: ['@sendonce/source', 'node', 'default'] },
   transform: { target: 'node22.12' },

@@ -3,6 +3,7 @@ import {
   callback,
   duration,
   type FieldReader,
+  fail,
   flag,
   limit,
   longestTimerMs,
@@ -72,6 +73,7 @@ export function readConfig(client: KafkaConfig, producer: ProducerConfig = {}): 
 
 function translate(client: KafkaConfig, producer: ProducerConfig): Config {
   const idempotent = read(withDefault(false, flag), producer.idempotent, 'idempotent');
+  for (const { retry } of [client, producer]) if (typeof (retry ?? {}) !== 'object') fail('retry', 'an object', retry);
   const { retries, retryTimeMs, backoff } = readRetry({ ...client.retry, ...producer.retry });
   if (idempotent && retries < 1) {
     throw nonRetriable('Idempotent producer must allow retries to protect against transient errors');

@@ -1,4 +1,3 @@
-/** kafkajs with the sendonce producer. The package's entry point is generated from `kafka.ts` by `scripts/bundle-kafkajs.ts`. */
+/** kafkajs with the sendonce producer. `scripts/bundle-kafkajs.ts` adds every other export of kafkajs to the built package. */
 
-export * from 'kafkajs-original';
 export { Kafka } from './kafka.ts';

@@ -3,6 +3,7 @@ import { unknownOptionCheck } from './unknown-options.ts';
 
 const checkSend = unknownOptionCheck('send()', ['topic', 'messages', 'acks', 'timeout', 'compression']);
 const checkSendBatch = unknownOptionCheck('sendBatch()', ['topicMessages', 'acks', 'timeout', 'compression']);
+const checkTopicMessages = unknownOptionCheck('An entry of topicMessages', ['topic', 'messages']);
 
 /** `send` and `sendBatch` of a producer or a transaction. Neither calls the other, since tracers wrap both. */
 export function senderOf(
@@ -19,6 +20,7 @@ export function senderOf(
     async sendBatch(batch: ProducerBatch) {
       checkUsable();
       checkSendBatch(batch);
+      if (Array.isArray(batch.topicMessages)) batch.topicMessages.forEach(checkTopicMessages);
       return await send(batch);
     },
   };

@@ -136,6 +136,7 @@ describe('nothing is ignored silently', () => {
   test.each<[string, object, object]>([
     ['enforceRequestTimeout', { enforceRequestTimeout: false }, {}],
     ['requestTimeout', { requestTimeout: Number.NaN }, {}],
+    ['retry', {}, { retry: 3 }],
     ['retry.retries', { retry: { retries: -1 } }, {}],
     ['maxInFlightRequests', {}, { maxInFlightRequests: 1.5 }],
     ['createPartitioner', {}, { createPartitioner: 'legacy' }],
@@ -182,9 +183,11 @@ describe('nothing is ignored silently', () => {
     onTestFinished(() => warn.mockRestore());
     const producer = await connect({ lingerMs: 1 } as ProducerConfig);
     for (const value of numbers(2)) await producer.send({ ...message(value), key: 'k' } as ProducerRecord);
+    await producer.sendBatch({ topicMessages: [{ ...message('a'), acks: 1 } as ProducerRecord] });
     expect(warn.mock.calls.map(([text]) => String(text).split(',')[0])).toEqual([
       'producer() has no option "lingerMs"',
       'send() has no option "key"',
+      'An entry of topicMessages has no option "acks"',
     ]);
   });
 });
