@@ -203,6 +203,7 @@ export class Consumer implements AsyncDisposable {
       errors: this.#errors,
       partitions,
       endOffsets: new EndOffsets(transport, cluster, runtime, options.isolation === 'read_committed'),
+      fetchWaitMs: options.fetchMinBytes > 1 ? options.fetchMaxWaitMs : 0,
       assignmentWait: new AssignmentWait(this.#member, coordinator),
     });
     options.hooks.started({ groupId, health: () => this.health() });

@@ -28,6 +28,7 @@ export class PartitionProgress {
   ends = noEnds;
   endsAtMs = Number.NEGATIVE_INFINITY;
   movedAtMs = Number.NEGATIVE_INFINITY;
+  readonly #fetchWaitMs: number;
   #fetched = noEnds;
   #position = -1;
   /** Since when it has not moved although it has records, or may have; `null` while it is caught up. */
@@ -37,7 +38,8 @@ export class PartitionProgress {
   #last: { readonly cause: Explanation['cause']; readonly sinceMs: number } | null = null;
   #explainedAtMs = Number.NEGATIVE_INFINITY;
 
-  constructor(nowMs: number) {
+  constructor(nowMs: number, fetchWaitMs: number) {
+    this.#fetchWaitMs = fetchWaitMs;
     this.#fineAtMs = nowMs;
   }
 
@@ -85,7 +87,8 @@ export class PartitionProgress {
   }
 
   #explain(facts: PartitionFacts, nowMs: number): Explanation {
-    const explanation = explain(facts);
+    const mayBeHeldBack = facts.inFlightBroker !== null && nowMs - this.#sinceMs! < this.#fetchWaitMs;
+    const explanation = explain(facts, mayBeHeldBack);
     if (explanation.cause !== 'unknown') this.#explainedAtMs = nowMs;
     else if (nowMs - this.#explainedAtMs <= resumeMs)
       return { cause: 'resuming', reason: 'What held up the partition has just ended, and it is being fetched.' };

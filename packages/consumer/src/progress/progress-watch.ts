@@ -31,6 +31,8 @@ export interface ProgressDependencies {
   readonly partitions: ReadonlyMap<string, Partition>;
   readonly endOffsets: EndOffsets;
   readonly assignmentWait: AssignmentWait;
+  /** How long a broker may hold back available records to reach `fetchMinBytes`. */
+  readonly fetchWaitMs: number;
 }
 
 /**
@@ -127,7 +129,7 @@ export class ProgressWatch {
 
   #sampleOf(partition: Partition, nowMs: number): PartitionSample {
     const { errors } = this.#dependencies;
-    const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs);
+    const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, this.#dependencies.fetchWaitMs);
     this.#progress.set(partition.name, progress);
     progress.noteFetched(partition, nowMs);
     const { state, handledTo: position } = partition;

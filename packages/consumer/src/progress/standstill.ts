@@ -18,6 +18,7 @@
  * - `throttled`: a broker enforces a quota.
  * - `slow-link`: a fetch response is still arriving.
  * - `no-response`: the broker has not responded to a fetch in time.
+ * - `fetch-wait`: the broker waits for `fetchMinBytes`.
  * - `resuming`: another cause has only just ended.
  * - `unknown`: none of these.
  */
@@ -38,6 +39,7 @@ export type StandstillCause =
   | 'throttled'
   | 'slow-link'
   | 'no-response'
+  | 'fetch-wait'
   | 'resuming'
   | 'unknown';
 
@@ -81,7 +83,7 @@ export const quotaReason =
   'A broker throttles this consumer to enforce a quota. Raise consumer_byte_rate or request_percentage for its user or client ID, or consume less.';
 
 /** Why a partition does not advance. What holds up its next message comes before what holds up later ones. */
-export function explain(facts: PartitionFacts): Explanation {
+export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanation {
   const because = (cause: StandstillCause, reason: string): Explanation => ({ cause, reason });
   const { state, position, messageError, fetchError, startError, lag, behindTransaction, dueInMs } = facts;
   if (state === 'ending' || state === 'gone')
@@ -118,6 +120,7 @@ export function explain(facts: PartitionFacts): Explanation {
   if (facts.isReceiving) return because('slow-link', 'A fetch response is still arriving: the link is slow.');
   if (facts.isOverdue && facts.inFlightBroker !== null)
     return because('no-response', `Broker ${facts.inFlightBroker} has not responded to a fetch.`);
+  if (mayBeHeldBack) return because('fetch-wait', 'The broker waits for fetchMinBytes, for up to fetchMaxWaitMs.');
   const available = lag === null ? 'The end of the partition is unknown' : `${lag} offsets are available`;
   const fetch = facts.inFlightBroker === null ? 'No fetch is' : `A fetch from broker ${facts.inFlightBroker} is`;
   return because('unknown', `${available}, and nothing is being handled, for no known cause. ${fetch} in flight.`);

@@ -298,6 +298,19 @@ describe('H1: health names the cause of a standstill:', () => {
     });
   });
 
+  test('a broker that waits for fetchMinBytes, which is no problem', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const consumer = await group.consume({ fetchMinBytes: 100_000, fetchMaxWaitMs: 60_000, handle: () => {} });
+      await group.pause(62_000);
+      await group.send(['small']);
+      await group.pause(50_000);
+      expect(consumer.health()).toMatchObject({ canHandle: true, lag: 1, standstill: { cause: 'fetch-wait' } });
+      await group.until(() => group.committed() === 1);
+      expect(group.warnings).toEqual([]);
+    });
+  });
+
   test('a start offset that cannot be found, which fails readiness', async () => {
     const group = new SimulatedGroup(1);
     await group.play(async () => {
