@@ -67,6 +67,7 @@ export class Subscription implements SubscribedTopics {
     this.#observer.warn(
       `Topic "${topic}" matches a pattern, but holds dead letters of this group, so it is not read. Set the deadLetterTopic property of onFailure, or narrow the pattern. To read it all the same, name it in topics.`,
       'SENDONCE_DEAD_LETTERS_MATCHED',
+      { topic },
     );
   }
 
