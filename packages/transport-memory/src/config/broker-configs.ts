@@ -25,8 +25,6 @@ export const dynamicBrokerConfigs: ReadonlyMap<string, ConfigDefinition> = new M
   ),
   ...Object.entries({
     'background.threads': int(10, 1),
-    'follower.replication.throttled.rate': long(longMax, 0),
-    'leader.replication.throttled.rate': long(longMax, 0),
     'log.cleaner.backoff.ms': long(15_000, 0),
     'log.cleaner.dedupe.buffer.size': long(134_217_728),
     'log.cleaner.io.buffer.load.factor': double(0.9),
@@ -40,10 +38,19 @@ export const dynamicBrokerConfigs: ReadonlyMap<string, ConfigDefinition> = new M
     'num.recovery.threads.per.data.dir': int(2, 1),
     'num.replica.fetchers': int(1),
     'producer.id.expiration.ms': int(86_400_000, 1),
-    'replica.alter.log.dirs.io.max.bytes.per.second': long(longMax, 0),
     'transaction.partition.verification.enable': boolean(true),
   }),
 ]);
+
+/** Also dynamic, but Kafka describes them like unknown configs. */
+const throttles = [
+  'follower.replication.throttled.rate',
+  'leader.replication.throttled.rate',
+  'replica.alter.log.dirs.io.max.bytes.per.second',
+];
+
+const dynamicDefinition = (name: string): ConfigDefinition | undefined =>
+  throttles.includes(name) ? long(longMax, 0) : dynamicBrokerConfigs.get(name);
 
 /** The interval between checks of `retention.ms`. */
 export const retentionCheckMs = 300_000;
@@ -110,11 +117,11 @@ export function staticBrokerConfigs(settings: ClusterSettings, brokerId: number)
 /** Validates dynamic broker configs; returns Kafka's error message or null. Like Kafka, it accepts unknown names. */
 export function findBrokerConfigError(configs: Configs): string | null {
   const readOnly = [...configs.keys()].filter(
-    (name) => !dynamicBrokerConfigs.has(name) && (readOnlyBrokerConfigs.has(name) || otherReadOnly.test(name)),
+    (name) => dynamicDefinition(name) === undefined && (readOnlyBrokerConfigs.has(name) || otherReadOnly.test(name)),
   );
   if (readOnly.length > 0) return `Cannot update these configs dynamically: Set(${readOnly.join(', ')})`;
   for (const [name, value] of configs) {
-    const definition = dynamicBrokerConfigs.get(name);
+    const definition = dynamicDefinition(name);
     const error = definition === undefined ? null : findValueError(name, definition, value);
     if (error !== null) return error;
   }

@@ -8,6 +8,8 @@ export interface TestBatch {
   readonly count?: number;
   readonly timestampMs?: number;
   readonly value?: string;
+  /** Instead of `count` and `value`. */
+  readonly records?: readonly { readonly key: string | null; readonly value: string | null }[] | undefined;
   readonly isTransactional?: boolean;
 }
 
@@ -21,11 +23,12 @@ export function batchOf({
   count = 1,
   timestampMs = Date.UTC(2026, 0, 1),
   value = 'x',
+  records = Array.from({ length: count }, () => ({ key: null, value })),
   isTransactional = false,
 }: TestBatch): Buffer {
-  const buffer = Buffer.alloc(128 + count * (value.length + 32));
+  const buffer = Buffer.alloc(records.reduce((size, each) => size + `${each.key}${each.value}`.length + 32, 128));
   const writer = new RecordBatchWriter(buffer, timestampMs);
-  for (let index = 0; index < count; index++) writer.tryAppend(null, value, undefined, timestampMs, buffer.length);
+  for (const each of records) writer.tryAppend(each.key, each.value, undefined, timestampMs, buffer.length);
   const bytes = writer.finish();
   if (isTransactional) bytes.writeInt16BE(transactionalBit, headerAt.attributes);
   stampBatch(bytes, bytes.length, { producerId: BigInt(producerId), epoch, baseSequence });

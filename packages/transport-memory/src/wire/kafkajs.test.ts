@@ -1,6 +1,8 @@
-import { CompressionTypes, Kafka, logLevel } from 'kafkajs';
+import { CompressionTypes, ConfigResourceTypes, Kafka, logLevel } from 'kafkajs';
 import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../index.ts';
+import { produceOne } from '../testkit/batches.testkit.ts';
+import { compactedRecords, writeCompactedLog } from '../testkit/compacted-log.testkit.ts';
 
 async function start(requestTimeout = 20_000) {
   const cluster = createMemoryCluster({ brokers: 3, topics: { payments: { partitions: 3 } } });
@@ -143,4 +145,32 @@ it('three kafkajs consumers share a group: each payment is processed once, and w
   expect(processed.toSorted()).toEqual(['first 0', 'first 1', 'first 2', 'second 0', 'second 1', 'second 2']);
   await Promise.all([producer, members[1]!, members[2]!].map((client) => client.disconnect()));
   expect([0, 1, 2].map((partition) => cluster.committedOffset('billing', 'payments', partition))).toEqual([2, 2, 2]);
+});
+
+it('kafkajs describes and alters configs, adds partitions and deletes records', async () => {
+  await using running = await start();
+  const { cluster, kafka } = running;
+  const admin = kafka.admin();
+  const resource = { type: ConfigResourceTypes.TOPIC, name: 'payments' };
+  const configEntries = [{ name: 'retention.ms', value: '60000' }];
+  await admin.alterConfigs({ validateOnly: false, resources: [{ ...resource, configEntries }] });
+  const { resources } = await admin.describeConfigs({ includeSynonyms: false, resources: [resource] });
+  expect(resources[0]!.configEntries.filter(({ isDefault }) => !isDefault)).toMatchObject([{ configName: 'retention.ms', configValue: '60000' }]);
+  await admin.createPartitions({ topicPartitions: [{ topic: 'payments', count: 4 }] });
+  await produceOne(cluster.transport(), { count: 3 });
+  await admin.deleteTopicRecords({ topic: 'payments', partitions: [{ partition: 0, offset: '2' }] });
+  expect([0, 3].map((partition) => cluster.partition('payments', partition).logStartOffset)).toEqual([2, 0]);
+  await admin.disconnect();
+});
+
+it('kafkajs reads a compacted log', async () => {
+  await using running = await start();
+  await writeCompactedLog(running.cluster);
+  const consumer = running.kafka.consumer({ groupId: 'ledger', maxWaitTimeInMs: 10 });
+  await consumer.subscribe({ topic: 'balances', fromBeginning: true });
+  const read: string[] = [];
+  await consumer.run({ eachMessage: async ({ message }) => void read.push(`${message.offset} ${message.key} ${message.value}`) });
+  await running.cluster.untilConsumed('ledger');
+  await consumer.disconnect();
+  expect(read).toEqual(compactedRecords);
 });

@@ -1,4 +1,6 @@
 import * as kafka from '@sendonce/kafka-protocol';
+import { dynamicBrokerConfigs } from '../../src/config/broker-configs.ts';
+import { topicConfigs } from '../../src/config/topic-configs.ts';
 import { invalid } from './invalid-request.testkit.ts';
 
 const [topic, broker, logger, clientMetrics, group] = [2, 4, 8, 16, 32];
@@ -74,6 +76,10 @@ const invalidInBoth = {
   'no resources': {},
 };
 
+/** Configs that the real broker of the tests sets, or whose default is lower in memory. */
+const notByDefault = /segment\.bytes$|^min\.insync|dedupe/;
+const namesIn = (configs: ReadonlyMap<string, unknown>): string[] => ['nothing', ...configs.keys()].filter((name) => !notByDefault.test(name));
+
 export const configRequests = [
   ...invalid(
     kafka.createTopics,
@@ -85,18 +91,8 @@ export const configRequests = [
     'a missing topic': describe(topic, 'absent'),
     'an illegal topic name': describe(topic, 'a b'),
     'an empty topic name': describe(topic, ''),
-    'an unknown topic config among known ones': describe(topic, 'compacted', [
-      'nothing',
-      'cleanup.policy',
-      'preallocate',
-      'remote.storage.enable',
-    ]),
-    'an unknown broker config among known ones': describe(broker, '1', [
-      'nothing',
-      'message.max.bytes',
-      'log.flush.interval.ms',
-      'transaction.max.timeout.ms',
-    ]),
+    'an unknown topic config among all others': describe(topic, 'compacted', namesIn(topicConfigs)),
+    'an unknown broker config among all dynamic ones': describe(broker, '1', [...namesIn(dynamicBrokerConfigs), 'transaction.max.timeout.ms']),
     'an unknown config of all brokers': describe(broker, '', ['nothing']),
     'another broker': describe(broker, '2'),
     'a broker name that is no number': describe(broker, 'one'),
