@@ -23,7 +23,12 @@ test('a compacted log is read across gaps, empty batches and markers, and commit
     await group.consume({ handle: ({ offset, key, value }) => handled.push(`${offset} ${key} ${value}`) });
     await group.until(() => group.committed() === partition.logEndOffset);
   });
-  expect(partition.log().map(({ baseOffset, count }) => [baseOffset, count])).toEqual([[1, 1], [5, 1], [6, 1], [7, 0]]);
+  expect(partition.log().map(({ baseOffset, count }) => [baseOffset, count])).toEqual([
+    [1, 1],
+    [5, 1],
+    [6, 1],
+    [7, 0],
+  ]);
   expect(handled).toEqual(['2 b 2', '5 c 1']);
   expect(group.eventsOf('messages-missed')).toEqual([]);
 });

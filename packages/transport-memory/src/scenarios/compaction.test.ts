@@ -25,8 +25,17 @@ function scene(configs: TopicOptions['configs'] = {}, options: MemoryClusterOpti
     partition,
     client,
     write: (text: string, batch: TestBatch = {}) =>
-      simulated.produce({ records: recordsOf(text), timestampMs: runtime.wallClockMs(), broker: partition.leader, ...batch }),
-    read: () => cluster.records('payments').map(({ offset, key, value }) => `${offset}:${key}${value ? `=${value}` : ''}`).join(' '),
+      simulated.produce({
+        records: recordsOf(text),
+        timestampMs: runtime.wallClockMs(),
+        broker: partition.leader,
+        ...batch,
+      }),
+    read: () =>
+      cluster
+        .records('payments')
+        .map(({ offset, key, value }) => `${offset}:${key}${value ? `=${value}` : ''}`)
+        .join(' '),
     markers: () => partition.log().flatMap(({ endTxnMarker }) => endTxnMarker ?? []),
     /** Writes in a new transaction, and returns the function that ends it. */
     async begin(transactionalId: string, text: string) {
@@ -79,7 +88,12 @@ it('leaves records younger than min.compaction.lag.ms', async () => {
 
 it('rejects a whole batch in which a record has no key', async () => {
   const { produce, partition } = scene();
-  const result = await produce({ records: [{ key: 'a', value: '1' }, { key: null, value: '2' }] });
+  const result = await produce({
+    records: [
+      { key: 'a', value: '1' },
+      { key: null, value: '2' },
+    ],
+  });
   expect(result).toMatchObject({ errorCode: 87, recordErrors: [{ batchIndex: 1 }] });
   expect(partition.logEndOffset).toBe(0);
 });
@@ -121,7 +135,8 @@ describe('with transactions', () => {
     await (await begin('one', 'c=1'))(true);
     const aborted = async () => {
       const topics = [{ topic: 'payments', partitions: [{ partitionMaxBytes: 10_000 }] }];
-      return (await client.ask(fetch, 12, { isolationLevel: 1, topics })).responses[0]!.partitions[0]!.abortedTransactions;
+      return (await client.ask(fetch, 12, { isolationLevel: 1, topics })).responses[0]!.partitions[0]!
+        .abortedTransactions;
     };
     partition.compact();
     partition.compact();

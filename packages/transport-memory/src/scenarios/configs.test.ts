@@ -16,13 +16,20 @@ function scene(options: MemoryClusterOptions = {}) {
     ...simulated,
     client,
     partition: simulated.cluster.partition('payments', 0),
-    async alter(resource: typeof payments, name: string, value: string | null, configOperation = set, validateOnly = false) {
+    async alter(
+      resource: typeof payments,
+      name: string,
+      value: string | null,
+      configOperation = set,
+      validateOnly = false,
+    ) {
       const resources = [{ ...resource, configs: [{ name, value, configOperation }] }];
       return (await client.ask(kafka.incrementalAlterConfigs, 1, { resources, validateOnly })).responses[0]!.errorCode;
     },
     async config(resource: typeof payments, name: string, brokerId = 1) {
       const resources = [{ ...resource, configurationKeys: [name] }];
-      return (await client.ask(kafka.describeConfigs, 4, { resources, includeSynonyms: true }, brokerId)).results[0]!.configs[0];
+      return (await client.ask(kafka.describeConfigs, 4, { resources, includeSynonyms: true }, brokerId)).results[0]!
+        .configs[0];
     },
   };
 }
@@ -36,7 +43,13 @@ it('takes a config from the topic, the broker, all brokers, the options or the d
   await alter(payments, 'max.message.bytes', '200');
   expect((await produce({})).errorCode).toBe(0);
   const { synonyms } = (await config(payments, 'max.message.bytes'))!;
-  expect(synonyms.map(({ source, value }) => `${source} ${value}`)).toEqual(['1 200', '2 10', '3 400', '4 500', '5 1048588']);
+  expect(synonyms.map(({ source, value }) => `${source} ${value}`)).toEqual([
+    '1 200',
+    '2 10',
+    '3 400',
+    '4 500',
+    '5 1048588',
+  ]);
   await alter(payments, 'max.message.bytes', null, remove);
   expect((await produce({})).errorCode).toBe(10);
 });
@@ -54,7 +67,9 @@ it('keeps the options of a topic in IncrementalAlterConfigs, and replaces them i
   const { alter, config, client } = scene({ topics: { payments: { segmentBytes: 100 } } });
   expect(await alter(payments, 'retention.ms', '5')).toBe(0);
   expect(await config(payments, 'segment.bytes')).toMatchObject({ value: '100', configSource: 1 });
-  await client.ask(kafka.alterConfigs, 2, { resources: [{ ...payments, configs: [{ name: 'preallocate', value: 'TRUE' }] }] });
+  await client.ask(kafka.alterConfigs, 2, {
+    resources: [{ ...payments, configs: [{ name: 'preallocate', value: 'TRUE' }] }],
+  });
   expect(await config(payments, 'segment.bytes')).toMatchObject({ value: '16777216', configSource: 5 });
   expect(await config(payments, 'preallocate')).toMatchObject({ value: 'true', configSource: 1 });
 });
@@ -62,7 +77,11 @@ it('keeps the options of a topic in IncrementalAlterConfigs, and replaces them i
 it('stores an unknown broker config and hides its value, as Kafka does', async () => {
   const { alter, config } = scene();
   expect(await alter(broker('1'), 'plugin.password', 'secret')).toBe(0);
-  expect(await config(broker('1'), 'plugin.password')).toMatchObject({ value: null, isSensitive: true, synonyms: [{ value: null }] });
+  expect(await config(broker('1'), 'plugin.password')).toMatchObject({
+    value: null,
+    isSensitive: true,
+    synonyms: [{ value: null }],
+  });
   expect(await alter(broker('1'), 'log.retention.hours', '1')).toBe(42);
   expect(await alter(broker('1'), 'group.max.size', '1')).toBe(42);
 });
@@ -73,14 +92,22 @@ describe('a changed config takes effect:', () => {
     await produce({ count: 3 });
     await alter(payments, 'retention.ms', '1000');
     await runtime.advance(300_000);
-    const { topics } = await client.ask(kafka.listOffsets, 7, { topics: [{ name: 'payments', partitions: [{ timestamp: -2n }] }] });
+    const { topics } = await client.ask(kafka.listOffsets, 7, {
+      topics: [{ name: 'payments', partitions: [{ timestamp: -2n }] }],
+    });
     expect(topics[0]!.partitions[0]!.offset).toBe(3n);
     expect((await produce({})).baseOffset).toBe(3n);
   });
 
   it('cleanup.policy, on earlier records too', async () => {
     const { alter, produce, partition } = scene();
-    await produce({ records: [{ key: null, value: '1' }, { key: 'a', value: '1' }, { key: 'a', value: '2' }] });
+    await produce({
+      records: [
+        { key: null, value: '1' },
+        { key: 'a', value: '1' },
+        { key: 'a', value: '2' },
+      ],
+    });
     await alter(payments, 'cleanup.policy', 'compact');
     expect(partition.compact()).toBe(2);
     expect((await produce({})).errorCode).toBe(87);
@@ -129,7 +156,10 @@ it("gives Kafka's retention only to the topics that Kafka clients create", async
 });
 
 it('adds partitions on the given brokers, with the configs of the topic', async () => {
-  const { client, cluster, produce } = scene({ brokers: 3, topics: { payments: { replicationFactor: 2, maxMessageBytes: 10 } } });
+  const { client, cluster, produce } = scene({
+    brokers: 3,
+    topics: { payments: { replicationFactor: 2, maxMessageBytes: 10 } },
+  });
   const topics = [{ name: 'payments', count: 2, assignments: [{ brokerIds: [3, 1] }] }];
   await client.ask(kafka.createPartitions, 3, { topics, validateOnly: true });
   expect(() => cluster.partition('payments', 1)).toThrow();
@@ -142,9 +172,14 @@ it('deletes records on the leader only, and never moves the log start back', asy
   const { client, produce } = scene({ brokers: 2 });
   await produce({ count: 5 });
   const deleteBefore = async (offset: bigint, brokerId = 1) =>
-    (await client.ask(kafka.deleteRecords, 2, { topics: [{ name: 'payments', partitions: [{ offset }] }] }, brokerId)).topics[0]!.partitions[0];
+    (await client.ask(kafka.deleteRecords, 2, { topics: [{ name: 'payments', partitions: [{ offset }] }] }, brokerId))
+      .topics[0]!.partitions[0];
   expect(await deleteBefore(2n, 2)).toMatchObject({ errorCode: 6, lowWatermark: -1n });
-  for (const [offset, lowWatermark] of [[2n, 2n], [1n, 2n], [-1n, 5n]] as const)
+  for (const [offset, lowWatermark] of [
+    [2n, 2n],
+    [1n, 2n],
+    [-1n, 5n],
+  ] as const)
     expect(await deleteBefore(offset)).toMatchObject({ errorCode: 0, lowWatermark });
 });
 

@@ -22,6 +22,11 @@ export async function writeCompactedLog(cluster: MemoryCluster): Promise<void> {
   });
   await aborted.catch(() => {});
   await transactional.transaction((tx) => tx.send({ topic, key: 'a', value: '3' }));
-  for (const [key, value] of [['e', '2'], ['e', null], ['f', '1']] as const) await first.send({ topic, key, value });
+  for (const [key, value] of [
+    ['e', '2'],
+    ['e', null],
+    ['f', '1'],
+  ] as const)
+    await first.send({ topic, key, value });
   cluster.partition(topic, 0).compact();
 }

@@ -155,7 +155,9 @@ it('kafkajs describes and alters configs, adds partitions and deletes records', 
   const configEntries = [{ name: 'retention.ms', value: '60000' }];
   await admin.alterConfigs({ validateOnly: false, resources: [{ ...resource, configEntries }] });
   const { resources } = await admin.describeConfigs({ includeSynonyms: false, resources: [resource] });
-  expect(resources[0]!.configEntries.filter(({ isDefault }) => !isDefault)).toMatchObject([{ configName: 'retention.ms', configValue: '60000' }]);
+  expect(resources[0]!.configEntries.filter(({ isDefault }) => !isDefault)).toMatchObject([
+    { configName: 'retention.ms', configValue: '60000' },
+  ]);
   await admin.createPartitions({ topicPartitions: [{ topic: 'payments', count: 4 }] });
   await produceOne(cluster.transport(), { count: 3 });
   await admin.deleteTopicRecords({ topic: 'payments', partitions: [{ partition: 0, offset: '2' }] });
@@ -169,7 +171,9 @@ it('kafkajs reads a compacted log', async () => {
   const consumer = running.kafka.consumer({ groupId: 'ledger', maxWaitTimeInMs: 10 });
   await consumer.subscribe({ topic: 'balances', fromBeginning: true });
   const read: string[] = [];
-  await consumer.run({ eachMessage: async ({ message }) => void read.push(`${message.offset} ${message.key} ${message.value}`) });
+  await consumer.run({
+    eachMessage: async ({ message }) => void read.push(`${message.offset} ${message.key} ${message.value}`),
+  });
   await running.cluster.untilConsumed('ledger');
   await consumer.disconnect();
   expect(read).toEqual(compactedRecords);
