@@ -54,6 +54,8 @@ async function fill(topic: string, partitions: number, valueBytes: number): Prom
 interface Figures {
   readonly messagesPerSecond: number;
   readonly cpuNsPerMessage: number;
+  /** The process's peak resident memory. */
+  readonly rssMiB: number;
 }
 
 /** `null`: it failed, and has said why. */
@@ -86,7 +88,7 @@ async function byTurns(topic: string): Promise<Map<string, Figures>> {
 const cellOf = (figures: Figures | null): string =>
   figures === null
     ? 'failed'
-    : `${count.format(figures.messagesPerSecond)} (${count.format(figures.cpuNsPerMessage)} ns)`;
+    : `${count.format(figures.messagesPerSecond)} (${count.format(figures.cpuNsPerMessage)} ns, ${count.format(figures.rssMiB)} MiB)`;
 
 const cases: string[] = [];
 const rows = new Map<string, string[]>(names.map((name) => [name, []]));
@@ -100,6 +102,6 @@ for (const valueBytes of numbersOf(values['value-bytes'])) {
     for (const [name, cells] of rows) cells.push(cellOf(best.get(name) ?? null));
   }
 }
-console.log(`Node ${process.version}. Messages a second, and the client's processor time for one:\n`);
+console.log(`Node ${process.version}. Messages per second (processor time per message, peak memory of the process):\n`);
 console.log(`| client | ${cases.join(' | ')} |\n| --- |${' ---: |'.repeat(cases.length)}`);
 for (const [name, cells] of rows) console.log(`| ${name} | ${cells.join(' | ')} |`);

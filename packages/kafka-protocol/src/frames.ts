@@ -53,6 +53,14 @@ export class FrameSplitter {
     return this.#bufferedBytes > 0 || this.#sizeBytesRead > 0;
   }
 
+  /**
+   * Where the next bytes of an incomplete frame belong; empty if there is no such place yet. A caller may receive them there and
+   * push that view, which saves copying them.
+   */
+  get space(): Buffer {
+    return this.#chunks.length === 0 ? this.#partial.subarray(this.#partialBytes) : empty;
+  }
+
   push(chunk: Buffer): void {
     if (chunk.length === 0) return;
     this.#chunks.push(chunk);
@@ -98,7 +106,9 @@ export class FrameSplitter {
         this.#partial.copy(grown, 0, 0, this.#partialBytes);
         this.#partial = grown;
       }
-      this.#partialBytes += piece.copy(this.#partial, this.#partialBytes);
+      const isInPlace =
+        piece.buffer === this.#partial.buffer && piece.byteOffset === this.#partial.byteOffset + this.#partialBytes;
+      this.#partialBytes += isInPlace ? piece.length : piece.copy(this.#partial, this.#partialBytes);
     }
     const frame = this.#partial;
     this.#partial = empty;

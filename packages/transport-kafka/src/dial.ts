@@ -67,8 +67,10 @@ function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOpti
     return { socket, tcpSocket: socket, onData: (listener) => socket.on('data', listener) };
   }
   let onData: (chunk: Buffer) => void = () => {};
+  let nextSpace = (): Buffer | null => null;
+  const readBuffer = Buffer.allocUnsafeSlow(readBufferBytes);
   const onread = {
-    buffer: Buffer.allocUnsafeSlow(readBufferBytes),
+    buffer: () => nextSpace() ?? readBuffer,
     callback: (bytes: number, buffer: Uint8Array) => {
       onData((buffer as Buffer).subarray(0, bytes));
       return true;
@@ -80,6 +82,9 @@ function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOpti
     tcpSocket: socket,
     onData: (listener) => {
       onData = listener;
+    },
+    readInto: (given) => {
+      nextSpace = given;
     },
   };
 }

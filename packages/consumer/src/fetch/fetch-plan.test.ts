@@ -13,7 +13,7 @@ const idle: Connections = {
 
 function candidateIn(budget: MemoryBudget, brokerId = 1) {
   const account = budget.open(() => {});
-  const sizes = { unreadBytes: 0, batchBytes: 0, mayProbe: false };
+  const sizes = { unreadBytes: 0, backlogBytes: 1e9, batchBytes: 0, mayProbe: false };
   return { brokerId, isInFlight: false, hasBacklog: true, servedAt: 0, account, ...sizes };
 }
 
@@ -57,13 +57,14 @@ test('a backlog request lists only what its response can hold, the longest unser
   const budget = new MemoryBudget({ fetchAheadBytes: 64_000_000, maxDecompressedBytes: 1 });
   const all = Array.from({ length: 10_000 }, (_, index) => ({
     ...candidateIn(budget),
-    batchBytes: 25_000,
+    backlogBytes: 15_000,
+    batchBytes: 15_000,
     servedAt: -index,
   }));
   const { fetches } = planFetches(all, () => idle, budget, options);
   expect(fetches.map(({ partitions }) => partitions.map(({ candidate }) => -candidate.servedAt))).toEqual([
-    [9_999, 9_998, 9_997, 9_996],
-    [9_995, 9_994, 9_993, 9_992],
+    [9_999, 9_998],
+    [9_997, 9_996],
   ]);
 });
 

@@ -16,6 +16,8 @@ export interface Candidate {
   /** Orders partitions by when they last received records. */
   readonly servedAt: number;
   readonly unreadBytes: number;
+  /** An estimate from the size of its last records; `null` before the first. */
+  readonly backlogBytes: number | null;
   /** The likely size of its next batch; 0 if unknown. */
   readonly batchBytes: number;
   /** Whether to try a small fetch if there is no memory for `batchBytes`. A large batch then arrives in vain. */
@@ -66,7 +68,9 @@ export const shortWaitMs = 50;
 /** The prefetch limit per partition. More does not raise throughput. */
 const aheadBytesMax = 8 * 1024 * 1024;
 /** Kafka's default `max.partition.fetch.bytes`. */
-const polledBytesMax = 1024 * 1024;
+const partitionBytes = 1024 * 1024;
+/** For records that were written since the backlog was measured. */
+const backlogSlackBytes = 16 * 1024;
 
 /** Reserves the memory for its backlog requests in `budget`, and has no other effect. */
 export function planFetches<C extends Candidate>(
@@ -95,7 +99,7 @@ export function planFetches<C extends Candidate>(
     if (kind === null) continue;
     // Polls are not reserved for, since most return nothing. What does not fit on arrival is fetched again.
     const maxBytes = Math.ceil((1 + budget.prefetchBytes) / (3 * caughtUp.size));
-    const partitionBytes = Math.min(polledBytesMax, Math.ceil((1 + budget.prefetchBytes) / 6));
+    const polledBytes = Math.min(partitionBytes, Math.ceil((1 + budget.prefetchBytes) / 6));
     const isShort = kind === 'handover' || connections.isHandingOver;
     fetches.push({
       brokerId,
@@ -103,7 +107,7 @@ export function planFetches<C extends Candidate>(
       maxWaitMs: isShort ? Math.min(shortWaitMs, options.fetchMaxWaitMs) : options.fetchMaxWaitMs,
       minBytes: options.fetchMinBytes,
       maxBytes: Math.max(options.fetchMinBytes, Math.min(connections.responseBytes, maxBytes)),
-      partitions: members.map((candidate) => ({ candidate, maxBytes: partitionBytes, reservedBytes: 0 })),
+      partitions: members.map((candidate) => ({ candidate, maxBytes: polledBytes, reservedBytes: 0 })),
     });
   }
   return { fetches, waitingForMemory };
@@ -139,10 +143,10 @@ function planBacklog<C extends Candidate>(
   const full = new Set<number>();
   const servable = backlog.filter(({ brokerId }) => connectionsOf(brokerId).freeBacklogConnections > 0);
   for (const candidate of servable.sort((one, other) => one.servedAt - other.servedAt)) {
-    const { brokerId, account, unreadBytes } = candidate;
+    const { brokerId, account } = candidate;
     if (full.has(brokerId)) continue;
     const { responseBytes, freeBacklogConnections } = connectionsOf(brokerId);
-    const bytes = bytesFor(candidate, Math.min(aheadBytes - unreadBytes, aheadBytesMax / 2, responseBytes), budget);
+    const bytes = bytesFor(candidate, Math.min(responseBytes, wantedBytes(candidate, aheadBytes, budget)), budget);
     if (bytes === 0) {
       if (holdsNothing(account)) waitingForMemory.push(candidate);
       continue;
@@ -164,15 +168,23 @@ function planBacklog<C extends Candidate>(
   return { requests, waitingForMemory };
 }
 
-/** A multiple of the batch size, since the broker fills the rest with a partial batch, which is wasted. */
-function bytesFor(
-  { account, batchBytes, mayProbe }: Candidate,
-  wantedBytes: number,
+function wantedBytes(
+  { account, unreadBytes, backlogBytes }: Candidate,
+  aheadBytes: number,
   budget: MemoryBudget,
 ): number {
+  const fairBytes = aheadBytes - unreadBytes;
+  if (backlogBytes === null) return Math.min(fairBytes, partitionBytes);
+  // While memory is plentiful, a partition may fill a whole response, which then need not be copied.
+  const plentyBytes = budget.prefetchRoomOf(account) - budget.prefetchBytes / 2;
+  return Math.min(Math.max(fairBytes, plentyBytes), 2 * backlogBytes + backlogSlackBytes);
+}
+
+/** A multiple of the batch size, since the broker fills the rest with a partial batch, which is wasted. */
+function bytesFor({ account, batchBytes, mayProbe }: Candidate, bytes: number, budget: MemoryBudget): number {
   const unitBytes = Math.max(1, batchBytes);
   const roomBytes = budget.prefetchRoomOf(account);
-  const batches = Math.floor(Math.min(Math.max(wantedBytes, unitBytes), roomBytes) / unitBytes);
+  const batches = Math.floor(Math.min(Math.max(bytes, unitBytes), roomBytes) / unitBytes);
   if (batches > 0 || !holdsNothing(account)) return batches * unitBytes;
   if (budget.canFetchBatch) return unitBytes;
   return mayProbe ? roomBytes : 0;

@@ -30,6 +30,7 @@ export class FetchState implements Candidate {
   batchBytes = 0;
   /** The memory pool has been exhausted for a while, so waiting for it may not help. */
   isPoolStuck = false;
+  #bytesPerOffset: number | null = null;
   #attempt: Attempt | null = null;
   /** The offset of a batch of `batchBytes` that arrived when there was no memory for it. */
   #refusedAt = -1;
@@ -55,6 +56,11 @@ export class FetchState implements Candidate {
   get hasBacklog(): boolean {
     const { fetchOffset, readableTo } = this.partition;
     return readableTo > fetchOffset && readableTo !== this.#emptyTo;
+  }
+
+  get backlogBytes(): number | null {
+    const { fetchOffset, readableTo } = this.partition;
+    return this.#bytesPerOffset === null ? null : (readableTo - fetchOffset) * this.#bytesPerOffset;
   }
 
   get unreadBytes(): number {
@@ -120,6 +126,8 @@ export class FetchState implements Candidate {
     const count = admittedCount(sizes, this.account, reservedBytes, partition.buffer.budget);
     partition.add(withoutResponse(batches.slice(0, count)));
     this.#emptyTo = -1;
+    const offsets = Math.max(1, batches.at(-1)!.nextOffset - batches[0]!.baseOffset);
+    this.#bytesPerOffset = sizes.reduce((sum, bytes) => sum + bytes) / offsets;
     this.#refusedAt = count === 0 ? partition.fetchOffset : -1;
     this.batchBytes =
       count === 0

@@ -1,7 +1,7 @@
 const smallestBytes = 64 * 1024;
 const initialBytes = 1024 * 1024;
 /** A larger response has left the CPU cache by the time it is decoded. */
-const largestBytes = 8 * 1024 * 1024;
+const largestBytes = 2 * 1024 * 1024;
 /** A response should take about this long to arrive: records wait for its end, and heartbeats may share the link. */
 const transferMs = 1_000;
 /** A longer throttle time means that responses are large for the quota, so that records would come in rare bursts. */

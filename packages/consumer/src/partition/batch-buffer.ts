@@ -60,7 +60,8 @@ export class BatchBuffer {
     let bytes = 0;
     for (const batch of batches) bytes += batch.bytes.length;
     this.#unreadBytes += bytes;
-    bytes += (batches.length - 1) * batchOverheadBytes;
+    // The allocation may also hold a partial batch.
+    bytes = Math.max(bytes, last.bytes.buffer.byteLength) + (batches.length - 1) * batchOverheadBytes;
     this.#fetched.push({ nextOffset: last.nextOffset, bytes });
     this.budget.change(this.account, bytes);
   }

@@ -12,7 +12,7 @@ export interface FetchedBatch {
 
 /** Copies bytes that are a view of a much larger allocation, which a waiting message would otherwise keep alive. */
 export function withOwnMemory(bytes: Uint8Array): Buffer {
-  if (bytes.buffer.byteLength <= 1.125 * bytes.length) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
+  if (bytes.buffer.byteLength <= 2 * bytes.length) return Buffer.from(bytes.buffer, bytes.byteOffset, bytes.length);
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;

@@ -93,7 +93,7 @@ export class BatchReader {
       compress: codec.compress,
       decompress: (section, maxBytes) => {
         const records = withOwnMemory(codec.decompress(section, Math.min(maxBytes, roomBytes)));
-        decompressedBytes = records.length;
+        decompressedBytes = records.buffer.byteLength;
         return records;
       },
     });

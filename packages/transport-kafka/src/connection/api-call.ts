@@ -11,6 +11,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   readonly mayWait: boolean;
   readonly maxResponseBytes: number;
   version = 0;
+  readonly borrowsBytes: boolean | undefined;
   readonly onProgress: (() => void) | undefined;
   timeoutMs = 0;
   deadlineMs = 0;
@@ -24,6 +25,7 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
     this.expectsResponse = spec.withoutResponse === undefined;
     this.mayWait = spec.mayWait ?? false;
     this.maxResponseBytes = spec.maxResponseBytes ?? maxFrameBytes;
+    this.borrowsBytes = spec.borrowsBytes;
     this.onProgress = spec.onProgress;
     this.#spec = spec;
     this.#resolve = resolve;

@@ -20,6 +20,8 @@ export interface Call {
   readonly mayWait: boolean;
   /** Larger responses are rejected as malformed. */
   readonly maxResponseBytes: number;
+  /** Whether `onResponse` keeps nothing of the frame. */
+  readonly borrowsBytes?: boolean | undefined;
   /** If set, each part of the response that arrives is reported, and moves the deadline to `timeoutMs` later. */
   readonly onProgress?: (() => void) | undefined;
   /** Set by the link. */

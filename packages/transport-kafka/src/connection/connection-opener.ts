@@ -22,6 +22,8 @@ export interface OpenConnection {
    * A chunk may be overwritten after the listener returns.
    */
   onData(listener: (chunk: Buffer) => void): void;
+  /** If the socket can read into given memory: `nextSpace` is called after each chunk, and the next is read there unless it returns `null`. */
+  readonly readInto?: ((nextSpace: () => Buffer | null) => void) | undefined;
   /** The SASL session lifetime reported by the broker (KIP-368), in milliseconds; 0 if the session does not expire. */
   readonly sessionLifetimeMs: number;
 }

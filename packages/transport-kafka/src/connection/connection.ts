@@ -37,6 +37,7 @@ export class Connection {
   readonly #frames = new FrameReader(
     (frame, ownsBytes) => this.#onFrame(frame, ownsBytes),
     () => this.#inFlight[0]?.maxResponseBytes ?? maxFrameBytes,
+    () => this.#inFlight[0]?.borrowsBytes ?? false,
   );
   readonly #inFlight: Call[] = [];
   #target: EncodeTarget;
@@ -63,6 +64,7 @@ export class Connection {
     socket.on('close', () => this.close(this.#lost(null)));
     socket.on('drain', options.onProgress);
     opened.onData((chunk) => this.#onData(chunk));
+    opened.readInto?.(() => this.#frames.nextSpace());
     if (socket.destroyed || socket.readableEnded) afterMicrotasks(() => this.close(this.#lost(null)));
   }
 

@@ -19,6 +19,8 @@ export interface RequestSpec<Q extends Fields, R extends Fields, T> {
   readonly mayWait?: boolean;
   /** The result references the response's bytes, so they must outlive the read buffer. */
   readonly keepsBytes?: boolean;
+  /** `read` copies what it keeps of a large response, so the memory in which that arrived can be reused. */
+  readonly borrowsBytes?: boolean;
   /** Larger responses are rejected as malformed. Defaults to `maxFrameBytes`. */
   readonly maxResponseBytes?: number;
   /** Called when a part of the response has arrived, which also starts the timeout again. */

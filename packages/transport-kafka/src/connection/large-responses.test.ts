@@ -1,0 +1,35 @@
+import { randomBytes } from 'node:crypto';
+import { fetch } from '@sendonce/kafka-protocol';
+import { expect, onTestFinished, test } from 'vitest';
+import { createKafkaTransport } from '../kafka-transport.ts';
+import { answerBytes, metadataReply, plainOpener, startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
+
+test.each([
+  ['its own socket', undefined],
+  ['another opener’s socket', plainOpener()],
+])(
+  'on %s, records outlive later responses, and each partition’s have their own memory',
+  async (_, connectionOpener) => {
+    await using broker = await startScriptedBroker();
+    const sizes = [[700_000, 100], [500_000], [10, 900_000, 20_000], [100], [300_000, 300_000], [1_000_000]];
+    const sent = sizes.map((ofResponse) => ofResponse.map((bytes) => randomBytes(bytes)));
+    const unsent = [...sent];
+    broker.onRequest = ({ apiKey, reply }) => {
+      if (apiKey !== fetch.key) return reply(metadataReply(broker));
+      const partitions = unsent.shift()!.map((records, partitionIndex) => ({ partitionIndex, records: [records] }));
+      reply(answerBytes(fetch, 12, { responses: [{ topic: 'payments', partitions }] }));
+    };
+    const transport = createKafkaTransport({ brokers: [`${broker.host}:${broker.port}`], connectionOpener });
+    onTestFinished(() => transport.close());
+    await transport.connect();
+    const responses = await Promise.all(
+      sizes.map((ofResponse) => {
+        const topics = [{ topic: 'payments', partitions: ofResponse.map((_, partition) => ({ partition })) }];
+        return transport.request(1, fetch, { topics }, { timeoutMs: 60_000, connection: 'fetch' });
+      }),
+    );
+    const received = responses.flatMap(({ body }) => body.responses[0]!.partitions.map(({ records }) => records![0]!));
+    expect(sent.flat().map((records, index) => records.equals(received[index]!))).not.toContain(false);
+    expect(received[1]!.buffer.byteLength).toBe(100);
+  },
+);
