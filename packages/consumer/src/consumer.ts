@@ -389,7 +389,7 @@ export async function createConsumer<Claim, BatchClaim, Transaction extends Offs
   return await outsideCallers(async () => {
     await connect(transport, waitForBrokersMs, runtime, observer);
     void missingTopicWarnings(transport, resolved.onFailure).then((warnings) => {
-      for (const warning of warnings) observer.warn(warning, 'SENDONCE_MISSING_TOPIC');
+      for (const { topic, warning } of warnings) observer.warn(warning, 'SENDONCE_MISSING_TOPIC', { topic });
     });
     return new Consumer(withMarks(withCopies(resolved)));
   });

@@ -11,7 +11,7 @@ export const missingTopicCodes: readonly number[] = [
 export async function missingTopicWarnings(
   transport: ProtocolTransport,
   { deadLetterTopic, delays = [] }: FailurePolicy,
-): Promise<string[]> {
+): Promise<{ readonly topic: string; readonly warning: string }[]> {
   const topics = [...delays.map(({ topic }) => topic), ...(deadLetterTopic === undefined ? [] : [deadLetterTopic])];
   if (topics.length === 0) return [];
   try {
@@ -19,8 +19,7 @@ export async function missingTopicWarnings(
     return metadata.topics
       .filter(({ errorCode }) => missingTopicCodes.includes(errorCode))
       .map(
-        ({ topic }) =>
-          `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it: a message that has to go there blocks its partition until then.`,
+        ({ topic }) => ({ topic, warning: `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it: a message that has to go there blocks its partition until then.` }),
       );
   } catch {
     return [];
