@@ -18,9 +18,10 @@ export async function missingTopicWarnings(
     const metadata = await transport.metadata(topics, { allowAutoTopicCreation: false });
     return metadata.topics
       .filter(({ errorCode }) => missingTopicCodes.includes(errorCode))
-      .map(
-        ({ topic }) => ({ topic, warning: `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it: a message that has to go there blocks its partition until then.` }),
-      );
+      .map(({ topic }) => ({
+        topic,
+        warning: `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it: a message that has to go there blocks its partition until then.`,
+      }));
   } catch {
     return [];
   }

@@ -1,4 +1,5 @@
 import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { Coordinator } from '../group/coordinator.ts';
 import type { GroupMember } from '../group/group-member.ts';
 import type { Still } from './partition-progress.ts';
@@ -9,10 +10,10 @@ const joining: Explanation = {
   reason:
     'The consumer is joining its group and waits for an assignment. A rebalance waits for the handlers of other members, and for the session of a dead one to expire.',
 };
-const awaitingRelease: Explanation = {
+const awaitingOthers: Explanation = {
   cause: 'joining',
   reason:
-    'The consumer waits for an assignment: partitions meant for it are still held by another member, which is finishing its handlers, or is dead and keeps them until its session expires.',
+    'The consumer waits for its full assignment: another member holds partitions and has not taken part in the rebalance. It is finishing its handlers, or is dead and keeps them until its session expires.',
 };
 const unassigned: Explanation = {
   cause: 'unassigned',
@@ -25,10 +26,11 @@ export class AssignmentWait {
   readonly #member: GroupMember;
   readonly #coordinator: Coordinator;
   #still: Still | null = null;
-  /** How many partitions the coordinator meant this member to have in that epoch. */
-  #target: { readonly generation: number; readonly count: number } | null = null;
-  /** The epoch that is described, or being described. */
-  #generation = -1;
+  /** Another member holds partitions and has not caught up with the group's epoch. */
+  #isUnsettled = false;
+  /** The epoch in which the group was last found settled. */
+  #settledIn = -1;
+  #isDescribing = false;
 
   constructor(member: GroupMember, coordinator: Coordinator) {
     this.#member = member;
@@ -45,32 +47,37 @@ export class AssignmentWait {
   }
 
   #explain(assigned: number): Explanation | null {
-    const { state, generation } = this.#member;
-    if (state !== 'stable') return joining;
-    // A wait that has begun continues into the next epoch, until that is described.
-    const isCurrent = this.#target?.generation === generation || this.#still?.reason === awaitingRelease.reason;
-    if (isCurrent && this.#target!.count > assigned) return awaitingRelease;
+    if (this.#member.state !== 'stable') return joining;
+    if (this.#isUnsettled) return awaitingOthers;
     return assigned === 0 ? unassigned : null;
   }
 
   /**
-   * With the consumer protocol (KIP-848), an assignment does not show whether more partitions are to follow. The group's description does; it
-   * is requested once per epoch. Never rejects.
+   * With the consumer protocol (KIP-848), heartbeats do not show that a rebalance waits for another member. The group's description does; it
+   * is requested in each epoch until the group has settled. Never rejects.
    */
   async describe(): Promise<void> {
     const { groupId, groupProtocol, generation, memberId, state } = this.#member;
-    if (groupProtocol !== 'consumer' || state !== 'stable' || generation === this.#generation) return;
-    this.#generation = generation;
+    if (groupProtocol !== 'consumer') this.#isUnsettled = false;
+    if (groupProtocol !== 'consumer' || state !== 'stable' || generation === this.#settledIn || this.#isDescribing)
+      return;
+    this.#isDescribing = true;
     try {
       const request = { groupIds: [groupId] };
-      const { body } = await this.#coordinator.request(consumerGroupDescribe, request, { connection: 'ends' });
-      const self = body.groups[0]?.members.find((member) => member.memberId === memberId);
-      const target = self?.targetAssignment.topicPartitions;
-      if (target === undefined) this.#generation = -1;
-      else this.#target = { generation, count: target.reduce((sum, { partitions }) => sum + partitions.length, 0) };
+      const { body } = await this.#coordinator.request(consumerGroupDescribe, request, { connection: 'describe' });
+      const [group] = body.groups;
+      if (group?.errorCode !== protocolErrorCodes.NONE) return;
+      this.#isUnsettled = group.members.some(
+        (other) =>
+          other.memberId !== memberId &&
+          other.memberEpoch < group.assignmentEpoch &&
+          [other.assignment, other.targetAssignment].some(({ topicPartitions }) => topicPartitions.length > 0),
+      );
+      if (!this.#isUnsettled) this.#settledIn = generation;
     } catch {
       // Heartbeats report an unreachable coordinator.
-      this.#generation = -1;
+    } finally {
+      this.#isDescribing = false;
     }
   }
 }

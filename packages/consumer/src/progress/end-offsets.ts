@@ -84,7 +84,11 @@ export class EndOffsets {
     try {
       const request = { replicaId: -1, isolationLevel: isStable ? 1 : 0, timeoutMs, topics };
       // Its own connection, so that a timeout here fails no seek or start offset lookup.
-      const { body } = await this.#transport.request(brokerId, listOffsets, request, { timeoutMs, connection: 'ends', versions });
+      const { body } = await this.#transport.request(brokerId, listOffsets, request, {
+        timeoutMs,
+        connection: 'ends',
+        versions,
+      });
       for (const { name: topic, partitions: members } of body.topics)
         for (const { partitionIndex: partition, errorCode, offset } of members)
           if (errorCode === protocolErrorCodes.NONE && offset >= 0n)

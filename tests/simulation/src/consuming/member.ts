@@ -129,6 +129,7 @@ export class Member {
     this.#consumer = await createConsumer(options);
     this.awakeSinceMs = runtime.monotonicMs();
     this.#world.members.add(this);
+    if (!isStatic) this.#world.turnover.hasNewcomer = true;
     trace.note(this.name, () => `has started: ${JSON.stringify(this.deployment)}`);
     // A pause that leaves a gap between concurrent messages excuses repeats.
     if (plan.mode === 'operations' && plan.style !== 'by key' && this.#controlDice.chance(0.3))
@@ -190,6 +191,7 @@ export class Member {
 
   #leave(): void {
     this.#world.members.delete(this);
+    this.#world.turnover.hasNewcomer = false;
     this.#release([...this.assignedAtMs.keys()]);
   }
 

@@ -65,6 +65,7 @@ export async function runConsumingSeed(
     trace: new Trace(isTraced, () => runtime.monotonicMs()),
     database: new SimulatedDatabase(runtime.fork('database')),
     members: new Set(),
+    turnover: { hasNewcomer: false },
     disturbances: { ongoing: 0, endedAtMs: Number.NEGATIVE_INFINITY },
   };
   const { ledger, trace } = world;

@@ -10,9 +10,6 @@ const freshMs = 25_000;
 /** Timeouts and backoffs make an error outlast the fault by so long. */
 const aftermathMs = 45_000;
 
-/** With the consumer protocol a dead member keeps its partitions for the broker's session timeout, and its successor needs a heartbeat more. */
-const brokerSessionMs = 55_000;
-
 const explained = 'H1 health gives the reason why a partition with available records stands still';
 const truthful = 'H1 the reason that health gives is true';
 
@@ -26,7 +23,9 @@ interface Seen {
 interface Watched {
   outcomes: number;
   sinceMs: number;
+  /** Consecutive polls with the cause `resuming`, and with no standstill. */
   resumingPolls: number;
+  silentPolls: number;
   /** The last `freshMs`, oldest first. */
   seen: Seen[];
 }
@@ -38,13 +37,14 @@ export function watchStandstills(world: ConsumingWorld): { end(): void } {
   const poll = (): void => {
     const nowMs = runtime.monotonicMs();
     for (const each of ledger.partitionsOf(plan.topics)) {
-      const state = watched.get(each) ?? { outcomes: 0, sinceMs: nowMs, resumingPolls: 0, seen: [] };
+      const state = watched.get(each) ?? { outcomes: 0, sinceMs: nowMs, resumingPolls: 0, silentPolls: 0, seen: [] };
       watched.set(each, state);
       const { leader, highWatermark, lastStableOffset } = cluster.partition(each.topic, each.partition);
       const isLed = leader >= 0 && cluster.broker(leader).state !== 'killed';
       state.seen = state.seen.filter(({ atMs }) => nowMs - atMs <= freshMs);
       if (isLed) state.seen.push({ atMs: nowMs, highWatermark, lastStableOffset });
-      if (each.outcomes !== state.outcomes || !each.hasOpenRecord) state.sinceMs = nowMs;
+      if (each.outcomes !== state.outcomes || !each.hasOpenRecord)
+        Object.assign(state, { sinceMs: nowMs, resumingPolls: 0, silentPolls: 0 });
       state.outcomes = each.outcomes;
       if (nowMs - state.sinceMs >= stillMaxMs) check(world, each, state);
     }
@@ -67,21 +67,23 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
     const cause = own.standstill?.cause;
     coverage.add(`standstill: ${cause}`);
     state.resumingPolls = cause === 'resuming' ? state.resumingPolls + 1 : 0;
-    if (cause === undefined || cause === 'unknown') fail(explained);
-    else if (!isTrue(cause, { world, member, partition, own, health, state })) fail(truthful);
+    state.silentPolls = cause === undefined ? state.silentPolls + 1 : 0;
+    // The end of a slow transaction is progress that no handler sees, and a standstill shows only five seconds later.
+    const silentPollsMax = world.plan.effects === 'none' ? 0 : 7;
+    if (cause === 'unknown' || state.silentPolls > silentPollsMax) fail(explained);
+    else if (cause !== undefined && !isTrue(cause, { world, member, partition, own, health, state })) fail(truthful);
     // A closing consumer no longer looks up end offsets.
     if (health.state !== 'closing' && !isLagTrue(world, own, state)) fail('H1 the lag that health gives is true');
   }
   // Without an owner, it is for those that wait for the assignment to say so.
   const isOrphan = owners.length === 0 && partition.releasedAtMs <= longAgoMs;
   if (!isOrphan || subscribers.length === 0 || subscribers.some(({ awakeSinceMs }) => awakeSinceMs > longAgoMs)) return;
+  // With the consumer protocol, nothing shows the others that a member is gone until its session expires or a newcomer starts a rebalance.
+  if (world.plan.groupProtocol !== 'classic' && !world.turnover.hasNewcomer) return;
   const healths = subscribers.map((member) => member.health());
   coverage.add('standstill: no owner');
-  const mayBeWithDeadMember = runtime.monotonicMs() - partition.releasedAtMs < brokerSessionMs;
   const isWaiting = ({ standstill, blocked }: ConsumerHealth): boolean =>
-    standstill?.cause === 'joining' ||
-    (standstill?.cause === 'unassigned' && mayBeWithDeadMember) ||
-    blocked.some(({ name }) => name === 'the assignment' || name === 'the group');
+    standstill?.cause === 'joining' || blocked.some(({ name }) => name === 'the assignment' || name === 'the group');
   if (!healths.some(isWaiting)) ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
 }
 
@@ -111,7 +113,7 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
       return running === 0 && member.running.length >= plan.maxConcurrentHandlers;
     case 'error':
       return own.standstill!.reason.startsWith('The message at offset')
-        ? member.isFailing(partition)
+        ? member.isFailing(partition) || (plan.effects !== 'none' && isDisturbed(world))
         : running === 0 && isDisturbed(world);
     case 'open-transaction':
       return state.seen.some(

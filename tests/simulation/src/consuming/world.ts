@@ -27,6 +27,8 @@ export interface ConsumingWorld {
   readonly database: SimulatedDatabase;
   /** Those that have started, and are neither closed nor killed. */
   readonly members: Set<Member>;
+  /** Whether a dynamic member has started since the last one was closed or killed. */
+  readonly turnover: { hasNewcomer: boolean };
   /** Faults of brokers, requests and the database. */
   readonly disturbances: { ongoing: number; endedAtMs: number };
 }
