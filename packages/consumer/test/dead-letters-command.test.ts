@@ -50,7 +50,12 @@ async function start(letters: readonly ProducerRecord[], listen: ListenOptions =
   const cluster = createMemoryCluster({ topics: { payments: {}, dlq: { partitions: 2 } } });
   const address = await cluster.listen(listen);
   onTestFinished(() => address.close());
-  await using producer = await createProducer({ transport: cluster.transport(), compression: 'gzip', logger });
+  await using producer = await createProducer({
+    transport: cluster.transport(),
+    compression: 'gzip',
+    maxRequestSize: 4_000_000,
+    logger,
+  });
   await Promise.all(letters.map((record) => producer.send(record)));
   return { cluster, environment: { KAFKA_BROKERS: address.brokers.join(',') } };
 }
@@ -144,6 +149,14 @@ test('a dry run writes nothing; a replay returns the selected messages once, and
   const second = await command('replay dlq --origin payments --json', environment);
   expect([second.code, linesOf(second.out)]).toEqual([0, [{ returned: 1, left: 1, withoutOrigin: 0 }]]);
   expect([await valuesIn('payments'), await valuesIn('dlq')]).toEqual([['v0', 'v1'], ['v2']]);
+});
+
+test('a message that only fits compressed is replayed with --compression', async () => {
+  const { environment } = await start([letter(0, {}, { value: Buffer.alloc(2_000_000) })]);
+  const refused = await command('replay dlq', environment);
+  expect(refused).toMatchObject({ code: 1, err: expect.stringContaining('max.message.bytes') });
+  expect(await command('replay dlq --compression gzip', environment)).toMatchObject({ code: 0 });
+  expect(await command('list payments', environment)).toMatchObject({ err: 'Listed 1 of 1 messages.\n' });
 });
 
 test('it connects with TLS and SASL, prefers flags to the environment, and prints no secret', async () => {

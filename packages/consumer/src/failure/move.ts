@@ -37,7 +37,7 @@ export async function moveTo(
 }
 
 /** The `type` is KafkaJS's, whose producer may be behind a {@link ParkingProducer}. */
-function isTooLarge(thrown: unknown): boolean {
+export function isTooLarge(thrown: unknown): boolean {
   return [thrown, ...causesOf(thrown)].some(
     (error) => fieldOf(error, 'code') === 'RECORD_TOO_LARGE' || fieldOf(error, 'type') === 'MESSAGE_TOO_LARGE',
   );

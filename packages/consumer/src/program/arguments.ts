@@ -1,5 +1,6 @@
 import { parseArgs } from 'node:util';
-import { longestTimerMs, text, wholeNumber } from '@sendonce/producer-core/option-reader';
+import { longestTimerMs, oneOf, text, wholeNumber } from '@sendonce/producer-core/option-reader';
+import type { CompressionName } from '@sendonce/producer-core/record-batch';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { ConsumerMessage } from '../model/message.ts';
 import { messageOf } from '../model/thrown.ts';
@@ -14,6 +15,7 @@ export const usage = `Lists the messages in a dead-letter topic, and replays the
   --json               One JSON object per line, with values and headers, instead of a table.
   --all                list: include messages that were replayed, and the copies that a filtered replay left.
   --dry-run            replay: show what would be replayed, and write nothing.
+  --compression NAME   replay: gzip, snappy, lz4 or zstd, for messages that only fit compressed. Default: none
   --replay-group ID    The consumer group and transactional ID of replays. Default: TOPIC.return
   --timeout SECONDS    Fail after this long without progress. Default: 30
   --help
@@ -44,6 +46,7 @@ export interface Arguments {
   readonly topic: string;
   readonly isJson: boolean;
   readonly isAll: boolean;
+  readonly compression: CompressionName;
   readonly groupId: string;
   readonly timeoutMs: number;
   readonly select: (message: ConsumerMessage) => boolean;
@@ -54,6 +57,7 @@ const options = {
   json: { type: 'boolean' },
   all: { type: 'boolean' },
   'dry-run': { type: 'boolean' },
+  compression: { type: 'string' },
   'replay-group': { type: 'string' },
   timeout: { type: 'string' },
   help: { type: 'boolean', short: 'h' },
@@ -76,13 +80,14 @@ export function readArguments(args: readonly string[]): Arguments | null {
   // They are not quoted: a misplaced one may be a password.
   if ((command !== 'list' && command !== 'replay') || !topic || others.length > 0)
     throw new ConfigError('Expected "list TOPIC" or "replay TOPIC".', ['command']);
-  const foreign = command === 'list' ? 'dry-run' : 'all';
-  if (values[foreign]) throw new ConfigError(`--${foreign} is not an option of ${command}.`, [foreign]);
+  const foreign = names.find((name) => (command === 'list' ? ['dry-run', 'compression'] : ['all']).includes(name));
+  if (foreign !== undefined) throw new ConfigError(`--${foreign} is not an option of ${command}.`, [foreign]);
   return {
     command: values['dry-run'] ? 'dry-run' : command,
     topic,
     isJson: values.json ?? false,
     isAll: values.all ?? false,
+    compression: oneOf(['none', 'gzip', 'snappy', 'lz4', 'zstd'], 'none')(values.compression, '--compression'),
     groupId: text(values['replay-group'] ?? `${topic}.return`, '--replay-group'),
     timeoutMs:
       1_000 * wholeNumber(30, { min: 1, max: Math.floor(longestTimerMs / 1_000) })(values.timeout, '--timeout'),

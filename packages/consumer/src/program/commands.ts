@@ -69,7 +69,8 @@ export async function list(args: Arguments, session: Session): Promise<ReturnedC
   }
 }
 
-export async function replay({ topic, groupId, isJson, select }: Arguments, session: Session): Promise<ReturnedCounts> {
+export async function replay(args: Arguments, session: Session): Promise<ReturnedCounts> {
+  const { topic, groupId, isJson, select, compression } = args;
   const logger = { info: () => {}, warn: (line: string) => session.report(line) };
   const { signal } = session;
   const transport = session.createTransport();
@@ -81,6 +82,7 @@ export async function replay({ topic, groupId, isJson, select }: Arguments, sess
   await using producer = await createProducer({
     transport,
     transactionalId: groupId,
+    compression,
     maxRequestSize,
     bufferMemory: 2 * maxRequestSize,
     logger,

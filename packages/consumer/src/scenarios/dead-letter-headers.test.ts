@@ -149,7 +149,7 @@ test.for([
       });
       await using _consumer = await group.consume({
         transactions: mode === 'with' ? transactions : undefined,
-        handle: () => Promise.reject(new Error('y'.repeat(900), { cause: 'no account' })),
+        handle: () => Promise.reject(new Error('y'.repeat(900), { cause: new RangeError('no account') })),
         onFailure: delayThenPark({ producer: await group.producer(), topic: 'dlq', delays }),
       });
       await group.until(() => group.eventsOf('message-parked').length === 1);
@@ -161,6 +161,7 @@ test.for([
         ['parked-offset', '0'],
         ['parked-error', 'no account'],
       ]);
+      expect(await returnFrom(group, 'dlq', () => false)).toMatchObject({ left: 1 });
       expect(await returnFrom(group, 'dlq')).toMatchObject({ returned: 1 });
     });
   },

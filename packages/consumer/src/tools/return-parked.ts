@@ -15,6 +15,7 @@ import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
 import { missingTopicCodes } from '../failure/missing-topics.ts';
+import { isTooLarge } from '../failure/move.ts';
 import { guarded } from '../hooks/guarded.ts';
 import type { Failure, Verdict } from '../model/failure-policy.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
@@ -159,6 +160,8 @@ class Redrive {
   readonly #alarm: Alarm;
   readonly #stopped = Promise.withResolvers<never>();
   #isStopped = false;
+  /** Messages that have no room for another header. */
+  readonly #tooLarge = new WeakSet<ConsumerMessage>();
   /** Partitions run concurrently, but the producer has one transaction at a time. */
   #last: Promise<unknown> = Promise.resolve();
   #counts: ReturnedCounts = { returned: 0, left: 0, withoutOrigin: 0 };
@@ -214,10 +217,11 @@ class Redrive {
 
   /** The consumer bisects a failed batch to isolate the failing message. */
   #judge({ message, error, attempt }: Failure): Verdict {
+    if (isTooLarge(error)) this.#tooLarge.add(message);
     const isPassing = error instanceof SendonceError && error.retriable;
     if (isPassing || attempt < attempts) return { outcome: 'retry' };
     const what = `Cannot redrive the message at offset ${message.offset} of ${nameOf(message)}: ${textOf(error)}`;
-    const advice = 'Fix the cause, or exclude the message with select.';
+    const advice = 'Fix the cause, or exclude the message with select or a filter.';
     const refusal = new SendonceError(`${what} ${advice}`, { code: 'NOT_RETURNED', cause: error });
     this.stop(outcomeOf(error) === undefined ? refusal : error);
     return { outcome: 'retry' };
@@ -268,7 +272,10 @@ class Redrive {
         records.push(recordBack(message, origin, target));
       } else {
         counts[isWanted ? 'withoutOrigin' : 'left']++;
-        records.push(recordAgain(message, topics.get(message.topic)?.topicId));
+        const { topic, partition, key, value, headers } = message;
+        // One that stays must not block the others.
+        if (this.#tooLarge.has(message)) records.push({ topic, partition, key, value, headers });
+        else records.push(recordAgain(message, topics.get(topic)?.topicId));
       }
     }
     return { records, counts };
