@@ -15,6 +15,7 @@ import type { Violation } from '../evidence.ts';
 import { SimulatedProcess } from '../simulated-process.ts';
 import type { DatabaseClient } from './database.ts';
 import type { PartitionLedger } from './partition-ledger.ts';
+import type { RunningMember } from './running-member.ts';
 import { watchCommits } from './watch-commits.ts';
 import { type ConsumingWorld, groupId, quiet, resultsTopic } from './world.ts';
 
@@ -37,15 +38,12 @@ const handlerFailure = new Error('by chance');
 const lastingFailure = new Error('for a while');
 
 /** A process with one consumer in it. */
-export class Member {
+export class Member implements RunningMember {
   readonly name: string;
   readonly deployment: Deployment;
-  /** The partitions that its events say it has, and since when. */
   readonly assignedAtMs = new Map<PartitionLedger, number>();
-  /** One entry per running handler. */
   readonly running: PartitionLedger[] = [];
   readonly paused = new Set<PartitionLedger>();
-  /** When it started or last thawed; in the future while it is frozen. */
   awakeSinceMs = 0;
   /** Messages whose latest attempt failed, by value. */
   readonly #failing = new Map<string, PartitionLedger>();
@@ -140,7 +138,6 @@ export class Member {
     return this.#consumer!.health();
   }
 
-  /** False once its revocation has begun. */
   isAssigned(partition: PartitionLedger): boolean {
     return this.#consumer!.assignment.some((each) => this.#world.ledger.partition(each) === partition);
   }
@@ -149,7 +146,6 @@ export class Member {
     return [...this.#failing.values()].includes(partition);
   }
 
-  /** Pauses the partition if it has it. Returns the function that resumes it. */
   pause(at: TopicPartition): () => void {
     const partition = this.#world.ledger.partition(at);
     const ifAssigned = (action: 'pause' | 'resume'): void => {

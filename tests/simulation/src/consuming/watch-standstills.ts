@@ -1,6 +1,6 @@
 import type { ConsumerHealth, PartitionHealth, StandstillCause } from '@sendonce/consumer';
-import type { Member } from './member.ts';
 import type { PartitionLedger } from './partition-ledger.ts';
+import type { RunningMember } from './running-member.ts';
 import type { ConsumingWorld } from './world.ts';
 
 const pollMs = 1_000;
@@ -89,7 +89,7 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
 
 interface Claim {
   readonly world: ConsumingWorld;
-  readonly member: Member;
+  readonly member: RunningMember;
   readonly partition: PartitionLedger;
   readonly own: PartitionHealth;
   readonly health: ConsumerHealth;

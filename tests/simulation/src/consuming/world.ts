@@ -4,9 +4,9 @@ import type { Coverage } from '../coverage.ts';
 import type { Trace } from '../trace.ts';
 import type { SimulatedNetwork } from '../wire/simulated-network.ts';
 import type { SimulatedDatabase } from './database.ts';
-import type { Member } from './member.ts';
 import type { MessageLedger } from './message-ledger.ts';
 import type { ConsumingPlan } from './plan.ts';
+import type { RunningMember } from './running-member.ts';
 
 export const groupId = 'ledger';
 /** Where handlers write in transactions. */
@@ -26,7 +26,7 @@ export interface ConsumingWorld {
   /** Used where the plan's `effects` are `database`. */
   readonly database: SimulatedDatabase;
   /** Those that have started, and are neither closed nor killed. */
-  readonly members: Set<Member>;
+  readonly members: Set<RunningMember>;
   /** Whether a dynamic member has started since the last one was closed or killed. */
   readonly turnover: { hasNewcomer: boolean };
   /** Faults of brokers, requests and the database. */
