@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { type KafkaCluster, startKafka } from '@sendonce/test-services';
 import { type PostgresService, type RedisService, startPostgres, startRedis } from '@sendonce/test-services/databases';
 import { afterAll, beforeAll, expect, it } from 'vitest';
@@ -98,15 +99,14 @@ it('what a restarted producer sends again, and a crashed consumer reads again, i
   });
 });
 
-it('while Kafka is down clients hear 503 in bounded time; the same key finds out what became of the payment', async () => {
+it('while Kafka is down payments are accepted, and they are applied when it is back', async () => {
   const [brokerId] = kafka.brokerIds as [number];
   kafka.freeze(brokerId);
-  const startMs = performance.now();
+  const failed = once(system.events, 'payment-failed');
   const answers = await Promise.all(keys('third', 5).map((key) => post(system, order, { 'idempotency-key': key })));
-  expect(answers.map(({ status }) => status)).toEqual([503, 503, 503, 503, 503]);
-  expect(performance.now() - startMs).toBeLessThan(3 * deliveryTimeoutMs);
+  expect(answers.map(({ status }) => status)).toEqual([201, 201, 201, 201, 201]);
+  await failed;
   kafka.resume(brokerId);
-  await Promise.all(keys('third', 5).map(payUntilAccepted));
   const books = await settledBooks(system);
   expect(books).toMatchObject({ pending: 0, isBalanced: true });
   expect(books.applied).toBe(books.accepted);
@@ -118,6 +118,7 @@ it('while Postgres is down nothing is accepted, the consumer waits, and it skips
   await system.pay(order, 'fourth');
   await crashed;
   await Promise.all(keys('fourth', 20).map((key) => system.pay(order, key)));
+  await expect.poll(() => system.reconcile(), { timeout: 60_000 }).toMatchObject({ paymentsInLog: applied + 21 });
   await postgres.stop();
   const waits = paused('ledger');
   await system.restartConsumer();

@@ -98,6 +98,14 @@ it.each([1, 2])('a database of format %i opens, and its unconsumed payments are 
   );
 });
 
+it.each([1, 2])('payments that the release of format %i stored and did not send are sent', async (format) => {
+  const { consumed, unconsumed } = recordsOf(format);
+  const url = await restore(format);
+  await query(url, "UPDATE payment_requests SET accepted_at = NULL WHERE idempotency_key >= 'order-3'");
+  const system = await start(url, await topicWith(consumed, unconsumed.slice(0, 1)));
+  await expectAppliedOnce(system, url, 6);
+});
+
 describe('payments of format 1', () => {
   const { consumed, unconsumed } = recordsOf(1);
 

@@ -175,7 +175,7 @@ export class Lab {
         this.#faults.network?.loseNextReply();
         return this.#sendOne();
       case 'lose-request':
-        void payments.sendApart(overtakenPayments + 1, 10, () => this.#faults.network?.loseNextRequest());
+        void payments.sendApart(overtakenPayments + 1, () => this.#faults.network?.loseNextRequest());
         return;
       case 'delay':
         void this.#delay(lateMs(requestTimeoutMs));
@@ -200,13 +200,13 @@ export class Lab {
   /** The first payment opens the connection on which the second one leaves. Resolves in between. */
   #sendTwo(): Promise<void> {
     const { promise, resolve } = Promise.withResolvers<void>();
-    void this.#payments.sendApart(2, 0, resolve);
+    void this.#payments.sendApart(2, resolve);
     return promise;
   }
 
   async #delay(byMs: number): Promise<void> {
     let stop = (): void => {};
-    await this.#payments.sendApart(delayedPayments + 1, 10, () => {
+    await this.#payments.sendApart(delayedPayments + 1, () => {
       stop = this.#faults.network?.delayReplies(delayedPayments, byMs) ?? stop;
     });
     // Some may have shared a batch: what is left over must not hit somebody else.

@@ -6,6 +6,8 @@ import type { PaymentSystem } from '../system/payment-system.ts';
 
 const accounts = 100;
 const streamEveryMs = 100;
+/** Longer than the relay's poll interval. */
+const apartMs = 60;
 /** Five minutes: a stream that somebody forgot ends by itself. */
 const beatsMax = 3_000;
 /** The stream leaves out a beat while more than this are waiting for their answer. */
@@ -20,7 +22,7 @@ interface Sent {
 
 /** The client of the payment system whose buttons are on the page: it sends, notes what it was told, and sends again. */
 export class PaymentsAtHand {
-  readonly #system: Pick<PaymentSystem, 'pay' | 'resend'>;
+  readonly #system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>;
   readonly #onChange: () => void;
   readonly #run = randomUUID().slice(0, 8);
   #sent = 0;
@@ -30,7 +32,7 @@ export class PaymentsAtHand {
   #stream: NodeJS.Timeout | null = null;
   #beats = 0;
 
-  constructor(system: Pick<PaymentSystem, 'pay' | 'resend'>, onChange: () => void) {
+  constructor(system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>, onChange: () => void) {
     this.#system = system;
     this.#onChange = onChange;
   }
@@ -53,17 +55,16 @@ export class PaymentsAtHand {
   }
 
   /**
-   * All from one account, so that they go to one partition, and far enough apart to be batches of their own. The first is answered
-   * before the others leave: until then its partition has one batch in flight (rule C7). Resolves when all are answered.
+   * From different accounts, since the outbox sends one record of a key at a time, and far enough apart to be batches of their own. The
+   * first is stored before the others leave: until then the partition has one batch in flight (rule C7). Resolves when all are stored.
    */
-  async sendApart(count: number, everyMs: number, onFirstAnswered: () => void): Promise<void> {
-    const { order, key } = this.#next();
-    await this.#pay({ order, key });
-    onFirstAnswered();
+  async sendApart(count: number, onFirstStored: () => void): Promise<void> {
+    await this.#payUntilStored();
+    onFirstStored();
     const others = [];
     for (let sent = 1; sent < count; sent += 1) {
-      others.push(this.#pay({ ...this.#next(), order }));
-      await setTimeout(everyMs);
+      others.push(this.#payUntilStored());
+      await setTimeout(apartMs);
     }
     await Promise.all(others);
   }
@@ -109,10 +110,21 @@ export class PaymentsAtHand {
     return { order, key: `page-${this.#run}-${number}` };
   }
 
-  async #pay(sent: Sent): Promise<void> {
+  async #payUntilStored(): Promise<void> {
+    const sent = this.#next();
+    const { events } = this.#system;
+    const { promise, resolve } = Promise.withResolvers<void>();
+    const onStored = ({ key }: { readonly key: string }): void => (key === sent.key ? resolve() : undefined);
+    events.on('payment-stored', onStored);
+    if (await this.#pay(sent)) await promise;
+    events.off('payment-stored', onStored);
+  }
+
+  async #pay(sent: Sent): Promise<boolean> {
     this.#last = sent;
     const isAnswered = await this.#answered(this.#system.pay(sent.order, sent.key));
     if (!isAnswered && this.#unanswered.length < unansweredMax) this.#unanswered.push(sent);
+    return isAnswered;
   }
 
   /** Whether there was one. Why there was none is an event of the system, and in the timeline. */

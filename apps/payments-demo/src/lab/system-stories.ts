@@ -71,9 +71,8 @@ export class SystemStories {
     if (this.#failures === null || !this.#timeline.isRecent(this.#failures.story))
       this.#failures = { story: this.#timeline.tell(''), payments: 0 };
     this.#failures.payments += 1;
-    const known =
-      fate === 'unknown' ? '“unknown: perhaps stored, ask again with the same key”' : '“not stored, ask again”';
-    this.#failures.story.replaceLast(`${count(this.#failures.payments, 'sender')} told ${known}`);
+    const known = fate === 'unknown' ? 'perhaps stored' : 'not stored';
+    this.#failures.story.replaceLast(`${count(this.#failures.payments, 'send')} failed, ${known}: the outbox sends again`);
   }
 
   #sentAgain(attempt: Attempt): void {

@@ -38,7 +38,7 @@ export interface SystemEvents {
   'payment-accepted': [OfPayment & { readonly replayed: boolean }];
   /** The broker acknowledged a record of the payment; again for each time it is sent. */
   'payment-stored': [OfPayment & Place];
-  /** The broker did not acknowledge it in time. `unknown`: it may be stored all the same. */
+  /** The broker did not acknowledge it in time. `unknown`: it may be stored all the same. The relay sends it again. */
   'payment-failed': [OfPayment & { readonly fate: Exclude<Fate, 'stored'>; readonly reason: string }];
 
   'producer-started': [{ readonly producerId: bigint }];

@@ -1,5 +1,8 @@
+import type { Outbox } from '@sendonce/outbox';
 import type { ClientKey } from './client-key.ts';
 import type { Database, Sql } from './database/database.ts';
+import { paymentRecord } from './payment.ts';
+import { PaymentRequests } from './produce/payment-requests.ts';
 
 /**
  * Payments that were requested while the database had format 1. Their deduplication keys were stored without a client, so a
@@ -30,7 +33,7 @@ export class Format1Payments {
   }
 
   /** The release of format 2 refused the records of format 1, which have no `client` header. Sends those payments again. */
-  async resendRefused(resend: (clientKey: ClientKey) => Promise<unknown>): Promise<void> {
+  async resendRefused(outbox: Outbox): Promise<void> {
     if (!this.#exist) return;
     const isMissingHeader = "reason LIKE '%names no tenant%'";
     const { rows } = await this.#database.query<ClientKey & { id: string }>(
@@ -38,8 +41,11 @@ export class Format1Payments {
        WHERE from_format_1 AND payment_id::text IN (SELECT payment_id FROM refusals WHERE ${isMissingHeader})`,
     );
     for (const { id, ...clientKey } of rows) {
-      await resend(clientKey);
-      await this.#database.query(`DELETE FROM refusals WHERE payment_id = $1 AND ${isMissingHeader}`, [id]);
+      await this.#database.transaction(async (sql) => {
+        const { payment } = (await new PaymentRequests(sql).find(clientKey))!;
+        await sql.query(`DELETE FROM refusals WHERE payment_id = $1 AND ${isMissingHeader}`, [id]);
+        await outbox.add(sql, paymentRecord(payment, clientKey));
+      });
     }
   }
 }

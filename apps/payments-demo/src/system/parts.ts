@@ -1,17 +1,19 @@
+import { createOutbox } from '@sendonce/outbox';
 import { combineHooks, type ProducerHooks } from '@sendonce/producer-core';
 import type { FastifyBaseLogger } from 'fastify';
 import type { PaymentsCluster } from './cluster/payments-cluster.ts';
+import type { ClientKey } from './client-key.ts';
 import { createLedgerConsumer } from './consume/ledger-consumer.ts';
 import { createNotificationConsumer, mailProvider } from './consume/notification-consumer.ts';
 import type { Database } from './database/database.ts';
 import { openPGlite } from './database/pglite.ts';
 import { openPostgres } from './database/postgres.ts';
 import { ensureSchema } from './database/schema.ts';
-import { createSystemEvents, type SystemEventEmitter } from './events.ts';
+import { createSystemEvents, type Place, type SystemEventEmitter } from './events.ts';
 import { Format1Payments } from './format-1-payments.ts';
 import { type NotificationsOption, openNotificationKeys } from './notification-keys.ts';
 import { using } from './part-error.ts';
-import { paymentsPartitions, paymentsTopic } from './payment.ts';
+import { paymentRecord, paymentsPartitions, paymentsTopic } from './payment.ts';
 import { PaymentDesk } from './produce/payment-desk.ts';
 import { PaymentProducer, type ProducerTimes } from './produce/payment-producer.ts';
 import { PaymentRequests } from './produce/payment-requests.ts';
@@ -40,6 +42,8 @@ export interface Parts {
   readonly producer: PaymentProducer;
   readonly requests: PaymentRequests;
   readonly desk: PaymentDesk;
+  /** Stores a payment's record a second time, bypassing the outbox, to show that it is applied once. */
+  resend(clientKey: ClientKey): Promise<Place>;
   readonly ledger: ReturnType<typeof createLedgerConsumer>;
   readonly notifications: ReturnType<typeof createNotificationConsumer>;
 }
@@ -67,8 +71,12 @@ export async function startParts(options: PartsOptions, log: FastifyBaseLogger, 
   shutdown.add(() => cluster.close());
   await using('Kafka', () => cluster.ensureTopic(paymentsTopic, options.partitions ?? paymentsPartitions));
   const logger = { info: (message: string) => log.info(message), warn: (message: string) => log.warn(message) };
+  const outbox = createOutbox(database.forOutbox);
   const producer = new PaymentProducer({
     cluster,
+    outbox,
+    // PGlite runs on this process's only thread.
+    pollIntervalMs: options.database === 'pglite' ? 40 : undefined,
     hooks: combineHooks(telemetry.producerHooks, producerEvents(events), options.hooks ?? {}),
     logger,
     times: options.times ?? {},
@@ -91,9 +99,15 @@ export async function startParts(options: PartsOptions, log: FastifyBaseLogger, 
   if (hasConsumers) await Promise.all([ledger.start(), notifications.start()]);
 
   const requests = new PaymentRequests(database);
-  const desk = new PaymentDesk(requests, producer, events);
-  await using('Kafka', () => format1.resendRefused((clientKey) => desk.resend(clientKey)));
-  return { events, telemetry, database, producer, requests, desk, ledger, notifications };
+  const desk = new PaymentDesk(database, outbox, events);
+  await using('Postgres', () => Promise.all([desk.acceptPending(), format1.resendRefused(outbox)]));
+  const resend = async (clientKey: ClientKey): Promise<Place> => {
+    const request = await requests.find(clientKey);
+    if (request === null) throw new Error(`${clientKey.client} requested no payment with the key ${clientKey.key}.`);
+    const { topic, partition, offset } = await producer.send(paymentRecord(request.payment, clientKey));
+    return { topic, partition, offset };
+  };
+  return { events, telemetry, database, producer, requests, desk, resend, ledger, notifications };
 }
 
 function logTrouble(events: SystemEventEmitter, log: FastifyBaseLogger): void {

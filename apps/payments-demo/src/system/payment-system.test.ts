@@ -59,7 +59,7 @@ it('repeats that come at the same time are sent once and told the same', async (
   expect(answers.map(({ status }) => status)).toEqual(Array(10).fill(201));
   expect(new Set(answers.map(({ text }) => text)).size).toBe(1);
   expect(answers.filter(({ headers }) => headers.get('idempotency-replayed') === null)).toHaveLength(1);
-  expect((await system.reconcile()).recordsInLog).toBe(recordsInLog + 1);
+  expect((await settledBooks(system)).recordsInLog).toBe(recordsInLog + 1);
 });
 
 it('the key with another payment is a conflict, and the first one stands', async () => {
@@ -98,7 +98,7 @@ it('a payment sent again by a restarted producer is stored twice and applied onc
   });
 });
 
-it('a payment whose reply was lost when the API died is stored again when its client repeats, and applied once', async () => {
+it('a payment whose reply was lost when the API died is stored again by the next relay, and applied once', async () => {
   const before = await settledBooks(system);
   cluster.faults.loseReply({ topic: 'payments' });
   const stored = new Promise<void>((resolve) => {
@@ -109,13 +109,11 @@ it('a payment whose reply was lost when the API died is stored again when its cl
     });
   });
   const failed = once(system.events, 'payment-failed');
-  const unanswered = post(system, order, { 'idempotency-key': 'lost' });
+  const duplicate = recognised(system, 'lost');
+  expect((await post(system, order, { 'idempotency-key': 'lost' })).status).toBe(201);
   await stored;
   await system.producer.restartProducer();
   expect((await failed)[0]).toMatchObject({ key: 'lost', fate: 'unknown' });
-  expect((await unanswered).status).toBe(503);
-  const duplicate = recognised(system, 'lost');
-  expect((await post(system, order, { 'idempotency-key': 'lost' })).status).toBe(201);
   await duplicate;
   expect(await settledBooks(system)).toMatchObject({
     accepted: before.accepted + 1,
@@ -138,19 +136,12 @@ it('a consumer that dies between effect and commit applies nothing twice when it
   expect(await settledBooks(system)).toMatchObject({ applied: applied + 1, isBalanced: true });
 });
 
-it('while Kafka does not answer a client hears 503 in bounded time, and the same key finds out what became of its payment', async () => {
+it('while Kafka does not respond payments are accepted, and they are applied when it is back', async () => {
   for (const broker of [1, 2, 3]) cluster.broker(broker).pause();
-  const startMs = performance.now();
-  const { status, headers, body } = await post(system, order, { 'idempotency-key': 'in-trouble' });
-  expect([status, headers.get('retry-after'), body.error]).toEqual([
-    503,
-    '1',
-    { code: 'KAFKA_UNAVAILABLE', message: expect.stringContaining('same Idempotency-Key') },
-  ]);
-  expect(performance.now() - startMs).toBeLessThan(10_000);
+  const failed = once(system.events, 'payment-failed');
+  expect((await post(system, order, { 'idempotency-key': 'during-outage' })).status).toBe(201);
+  await failed;
   for (const broker of [1, 2, 3]) cluster.broker(broker).resume();
-  const again = await post(system, order, { 'idempotency-key': 'in-trouble' });
-  expect(again.status).toBe(201);
   const books = await settledBooks(system);
   expect(books).toMatchObject({ pending: 0, isBalanced: true });
   expect(books.applied).toBe(books.accepted);

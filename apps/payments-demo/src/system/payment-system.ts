@@ -75,7 +75,7 @@ export async function startPaymentSystem(options: PaymentSystemOptions): Promise
 function systemOf(
   { cluster }: PaymentSystemOptions,
   app: FastifyInstance,
-  { events, producer, desk, database, ledger, notifications }: Parts,
+  { events, producer, desk, resend, database, ledger, notifications }: Parts,
   shutdown: Shutdown,
 ): PaymentSystem {
   return {
@@ -86,7 +86,7 @@ function systemOf(
     events,
     producer: { stats: () => producer.stats(), restartProducer: () => producer.restart() },
     pay: (order, key) => desk.pay(order, { client: clientOf(order), key }),
-    resend: (clientKey) => desk.resend(clientKey),
+    resend,
     crashConsumer: () => ledger.crash(),
     restartConsumer: () => ledger.start(),
     consumerStates: () => ({ ledger: ledger.state, notifications: notifications.state }),

@@ -114,12 +114,11 @@ describe('the buttons', () => {
     await hand.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
   });
 
-  it('“outlast-timeout”: the sender is told “unknown”, and asking again with the same key is safe', async () => {
+  it('“outlast-timeout”: the outcome of a send is unknown, and the outbox sends it again', async () => {
     const { audit } = await hand.settled();
     await hand.lab.press('outlast-timeout');
     await hand.story(/nobody knows whether it is stored/);
     await hand.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
-    await hand.lab.press('resend');
     const after = await hand.settledAt(audit.accepted + 2);
     expect(after.audit).toMatchObject({ applied: audit.applied + 2 });
   });

@@ -1,4 +1,5 @@
 import type { TransactionStore } from '@sendonce/consumer-dedup';
+import type { OutboxOptions } from '@sendonce/outbox';
 
 /** Runs statements: a pool, or the client of one transaction. */
 export interface Sql {
@@ -11,6 +12,8 @@ export interface Database extends Sql {
   transaction<T>(work: (sql: Sql) => Promise<T>): Promise<T>;
   /** Business keys, beside the effects that they guard: `sql` in a handler is the transaction that holds the key. */
   readonly keys: TransactionStore<Sql> & { ensureSchema(): Promise<void> };
+  /** How the outbox reaches it. */
+  readonly forOutbox: Pick<OutboxOptions, 'pool' | 'db'>;
   /** Runs several statements without parameters in one transaction, and without a time limit: for migrations. */
   exec(sql: string): Promise<void>;
   close(): Promise<void>;

@@ -1,5 +1,5 @@
 /**
- * - `payment_requests`: what clients asked for, by their key, and what they were told. `accepted_at` is set after the broker's acknowledgement.
+ * - `payment_requests`: what clients asked for, by their key, and what they were told. `accepted_at` is set with the record's row in the outbox.
  * - `entries`: two for each payment, whose sum is zero. No unique constraint keeps a payment from being applied twice: that is the business
  *   key's task, and a failure of it must show in the reconciliation instead of being hidden here.
  * - `refusals`: records that the ledger could not apply, by their place in the log.

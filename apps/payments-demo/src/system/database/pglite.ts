@@ -9,6 +9,7 @@ export async function openPGlite(): Promise<Database> {
   const inTurn = takingTurns();
   return {
     keys: pgliteStore({ db }),
+    forOutbox: { db: { exec: (sql) => inTurn(() => db.exec(sql)) } },
     query: (sql, parameters) => inTurn(() => db.query(sql, parameters)),
     transaction: (work) => inTurn(() => db.transaction(work)),
     exec: async (sql) => void (await inTurn(() => db.exec(sql))),

@@ -21,10 +21,13 @@ export function openPostgres(url: string, onIdleError: (error: Error) => void): 
   pool.on('error', onIdleError);
   return {
     keys: postgresStore({ pool }),
+    forOutbox: { pool },
     query: (sql, parameters) => pool.query(sql, parameters),
     async transaction(work) {
       const client = await pool.connect();
       let broken: Error | undefined;
+      // The pool listens only to idle connections, and an unheard error would end the process.
+      client.on('error', onIdleError);
       try {
         await client.query('BEGIN');
         const result = await work(client);
@@ -36,6 +39,7 @@ export function openPostgres(url: string, onIdleError: (error: Error) => void): 
         });
         throw error;
       } finally {
+        client.off('error', onIdleError);
         client.release(broken);
       }
     },

@@ -1,3 +1,4 @@
+import { outboxSchemaSql } from '@sendonce/outbox';
 import type { Database, Sql } from './database.ts';
 import { migrations } from './migrations.ts';
 
@@ -17,7 +18,8 @@ export async function ensureSchema(database: Database): Promise<void> {
   await database.exec(`
     SELECT pg_advisory_xact_lock(${schemaLock});
     CREATE TABLE IF NOT EXISTS schema_migrations (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now());
-    ${migrations.map((sql, index) => unlessApplied(sql, index + 1)).join('')}`);
+    ${migrations.map((sql, index) => unlessApplied(sql, index + 1)).join('')}
+    ${outboxSchemaSql()}`);
   const problem = await schemaProblem(database);
   if (problem !== null) throw new Error(problem);
   await database.keys.ensureSchema();
@@ -30,7 +32,8 @@ WHERE NOT EXISTS (SELECT account, balance_minor FROM accounts LIMIT 0)
   AND NOT EXISTS (SELECT client, idempotency_key, payment_id, from_account, to_account, amount_minor, currency, accepted_at, from_format_1 FROM payment_requests LIMIT 0)
   AND NOT EXISTS (SELECT payment_id, account, amount_minor FROM entries LIMIT 0)
   AND NOT EXISTS (SELECT topic, partition, "offset", payment_id, reason FROM refusals LIMIT 0)
-  AND NOT EXISTS (SELECT payment_id FROM notifications LIMIT 0)`;
+  AND NOT EXISTS (SELECT payment_id FROM notifications LIMIT 0)
+  AND NOT EXISTS (SELECT topic, key, value, headers FROM sendonce_outbox LIMIT 0)`;
 
 /** Why the service cannot use the schema; null if it can. Rejects if the database does not respond. */
 export async function schemaProblem(database: Sql): Promise<string | null> {

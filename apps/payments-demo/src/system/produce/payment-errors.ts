@@ -31,17 +31,16 @@ export class AccountUnknownError extends PaymentError {
   readonly statusCode = 422;
 }
 
-/** Kafka did not acknowledge the payment in time, or the database did not answer. It may be stored or not: the same key finds out. */
+/** The database did not respond. The payment may be accepted or not: the same key finds out. */
 export class UnavailableError extends PaymentError {
   override readonly name = 'UnavailableError';
   readonly statusCode = 503;
   override readonly retriable = true;
-  readonly code: 'KAFKA_UNAVAILABLE' | 'DATABASE_UNAVAILABLE';
-  constructor(code: UnavailableError['code'], cause: unknown) {
+  readonly code = 'DATABASE_UNAVAILABLE';
+  constructor(cause: unknown) {
     super(
       'The payment is not accepted yet, and it is not known whether it will be. Send it again with the same Idempotency-Key.',
       { cause },
     );
-    this.code = code;
   }
 }

@@ -1,3 +1,4 @@
+import type { Outbox, OutboxRelay } from '@sendonce/outbox';
 import {
   createProducer,
   createProducerPool,
@@ -11,7 +12,7 @@ import {
 } from '@sendonce/producer-core';
 import type { PaymentsCluster } from '../cluster/payments-cluster.ts';
 
-/** What may be tuned. `maxBlockMs` and `deliveryTimeoutMs` together bound how long a client waits for its answer. */
+/** What may be tuned. */
 export type ProducerTimes = Pick<
   ProducerOptions,
   'maxBlockMs' | 'requestTimeoutMs' | 'deliveryTimeoutMs' | 'retryBackoffMs' | 'lingerMs'
@@ -21,23 +22,31 @@ const defaultTimes: ProducerTimes = { maxBlockMs: 3_000, requestTimeoutMs: 2_000
 
 export interface PaymentProducerOptions {
   readonly cluster: PaymentsCluster;
+  readonly outbox: Outbox;
+  readonly pollIntervalMs: number | undefined;
   readonly hooks: ProducerHooks;
   readonly logger: ProducerLogger;
   readonly times: ProducerTimes;
 }
 
-/** The process's one way to send. One producer is enough: it batches what all requests send at the same time. */
+/** Payments wait this long after the active relay has died. */
+const leaseMs = 3_000;
+
+/** The process's one producer, and the relay that sends the outbox's records with it. */
 export class PaymentProducer {
   readonly #options: PaymentProducerOptions;
   #pool: ProducerPool;
+  #relay: OutboxRelay | null = null;
 
   constructor(options: PaymentProducerOptions) {
     this.#options = options;
     this.#pool = this.#createPool();
   }
 
-  start(): Promise<void> {
-    return this.#pool.start();
+  async start(): Promise<void> {
+    const { outbox, logger, pollIntervalMs } = this.#options;
+    await this.#pool.start();
+    this.#relay = outbox.startRelay({ producer: this.#pool, logger, leaseMs, pollIntervalMs });
   }
 
   send(record: ProducerRecord): Promise<RecordMetadata> {
@@ -48,8 +57,8 @@ export class PaymentProducer {
   async restart(): Promise<void> {
     const old = this.#pool;
     this.#pool = this.#createPool();
-    await old.close({ timeoutMs: 0 });
-    await this.#pool.start();
+    await Promise.all([this.#relay?.close({ timeoutMs: 0 }), old.close({ timeoutMs: 0 })]);
+    await this.start();
   }
 
   stats(): ProducerStats {
@@ -60,8 +69,9 @@ export class PaymentProducer {
     return this.#pool.state === 'ready';
   }
 
-  /** Settles everything that was sent, then disconnects. */
+  /** Settles everything that was sent, then disconnects. What is left in the outbox is for the next relay. */
   async close(): Promise<void> {
+    await this.#relay?.close();
     await this.#pool.flush();
     await this.#pool.close();
   }

@@ -1,11 +1,11 @@
 import type { ClientKey } from '../client-key.ts';
-import { type Database, isForeignKeyViolation, minorUnits } from '../database/database.ts';
+import { isForeignKeyViolation, minorUnits, type Sql } from '../database/database.ts';
 import type { Payment, PaymentOrder } from '../payment.ts';
 
 /** A client's request, as it was first made under its key. */
 export interface PaymentRequest extends ClientKey {
   readonly payment: Payment;
-  /** The broker had acknowledged it, and the client may have been told. */
+  /** False only for a request that a release without an outbox stored and did not finish sending. */
   readonly isAccepted: boolean;
 }
 
@@ -30,33 +30,45 @@ const columns = `client, idempotency_key, payment_id, from_account, to_account, 
 
 /** The requests that clients made, by client and idempotency key. */
 export class PaymentRequests {
-  readonly #database: Database;
+  readonly #database: Sql;
 
-  constructor(database: Database) {
+  constructor(database: Sql) {
     this.#database = database;
   }
 
   /**
-   * Notes a request, under an id that it may keep, before anything is sent; or finds the one made earlier with this key.
+   * Stores a request as accepted, under `paymentId`, or finds the one made earlier with this key. `isNew`: this call accepted it.
    * @throws {UnknownAccountError}
    */
-  async open(clientKey: ClientKey, paymentId: string, order: PaymentOrder): Promise<PaymentRequest> {
+  async accept(clientKey: ClientKey, paymentId: string, order: PaymentOrder): Promise<{ readonly payment: Payment; readonly isNew: boolean }> {
     const { client, key } = clientKey;
     const { from, to, amountMinor, currency } = order;
     try {
       const { rows } = await this.#database.query<Row>(
-        `INSERT INTO payment_requests (client, idempotency_key, payment_id, from_account, to_account, amount_minor, currency)
-         VALUES ($1, $2, $3, $4, $5, $6, $7) ON CONFLICT (client, idempotency_key) DO NOTHING RETURNING ${columns}`,
+        `INSERT INTO payment_requests (client, idempotency_key, payment_id, from_account, to_account, amount_minor, currency, accepted_at)
+         VALUES ($1, $2, $3, $4, $5, $6, $7, now())
+         ON CONFLICT (client, idempotency_key) DO UPDATE SET accepted_at = now() WHERE payment_requests.accepted_at IS NULL
+         RETURNING ${columns}`,
         [client, key, paymentId, from, to, amountMinor, currency],
       );
-      if (rows[0] !== undefined) return requestOf(rows[0]);
+      if (rows[0] !== undefined) return { payment: requestOf(rows[0]).payment, isNew: true };
     } catch (error) {
       if (!isForeignKeyViolation(error)) throw error;
       throw new UnknownAccountError(`There is no account ${from}, or no account ${to}.`);
     }
     const found = await this.find(clientKey);
     if (found === null) throw new Error(`The request with the key ${key} was removed while it was made.`);
-    return found;
+    return { payment: found.payment, isNew: false };
+  }
+
+  /** Accepts every pending request. Returns those that the ledger has not applied, oldest first. */
+  async acceptPending(): Promise<PaymentRequest[]> {
+    const { rows } = await this.#database.query<Row>(
+      `WITH accepted AS (UPDATE payment_requests SET accepted_at = now() WHERE accepted_at IS NULL RETURNING *)
+       SELECT ${columns} FROM accepted
+       WHERE NOT EXISTS (SELECT FROM entries WHERE entries.payment_id = accepted.payment_id) ORDER BY requested_at`,
+    );
+    return rows.map(requestOf);
   }
 
   async find({ client, key }: ClientKey): Promise<PaymentRequest | null> {
@@ -65,13 +77,6 @@ export class PaymentRequests {
       [client, key],
     );
     return rows[0] === undefined ? null : requestOf(rows[0]);
-  }
-
-  async accept({ client, key }: ClientKey): Promise<void> {
-    await this.#database.query(
-      'UPDATE payment_requests SET accepted_at = now() WHERE client = $1 AND idempotency_key = $2 AND accepted_at IS NULL',
-      [client, key],
-    );
   }
 
   async status(paymentId: string): Promise<{ readonly payment: Payment; readonly status: PaymentStatus } | null> {

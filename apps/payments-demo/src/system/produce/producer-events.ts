@@ -1,9 +1,12 @@
-import type { AttemptInfo, BatchInfo, ProducerHooks, ProducerInfo } from '@sendonce/producer-core';
+import { headerValues } from '@sendonce/consumer-dedup';
+import { type AttemptInfo, type BatchInfo, DeliveryError, type ProducerHooks, type ProducerInfo, type ProducerRecord, type RecordWatch } from '@sendonce/producer-core';
 import type { Attempt, BatchNumbers, SystemEventEmitter } from '../events.ts';
+import { tryPaymentId } from '../payment.ts';
 
 /** Tells of what the producer does, retries above all, as events of the system. */
 export function producerEvents(events: SystemEventEmitter): ProducerHooks {
   return {
+    onRecord: (record) => watchPayment(record, events),
     onProducerStarted: (producer) => void events.emit('producer-started', idOf(producer)),
     onProducerClosed: (producer) => void events.emit('producer-closed', idOf(producer)),
     onAttemptStarted: (attempt) => void events.emit('attempt-started', attemptOf(attempt)),
@@ -12,6 +15,22 @@ export function producerEvents(events: SystemEventEmitter): ProducerHooks {
     onBatchSettled: (batch, { fate, attempts, baseOffset }) =>
       void events.emit('batch-settled', { ...numbersOf(batch), fate, attempts, baseOffset }),
     onEvent: (event) => void events.emit('producer-event', event),
+  };
+}
+
+function watchPayment({ value, headers }: ProducerRecord, events: SystemEventEmitter): RecordWatch {
+  const paymentId = tryPaymentId(Buffer.from(value ?? '')) ?? '';
+  const key = String(headerValues(headers, 'idempotency-key')[0]);
+  return {
+    onSettled(error, stored) {
+      if (stored !== null) {
+        const { topic, partition, offset } = stored;
+        events.emit('payment-stored', { paymentId, key, topic, partition, offset });
+      } else {
+        const fate = error instanceof DeliveryError ? error.fate : 'not-stored';
+        events.emit('payment-failed', { paymentId, key, fate, reason: error!.message });
+      }
+    },
   };
 }
 

@@ -38,8 +38,10 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
       wrongBalances: wrong.rows.map(({ account }) => account),
     };
   });
-  const requests = await database.query<{ key: string; payment_id: string; is_accepted: boolean }>(
-    'SELECT idempotency_key AS key, payment_id, accepted_at IS NOT NULL AS is_accepted FROM payment_requests',
+  const requests = await database.query<{ key: string; payment_id: string; is_accepted: boolean; is_in_outbox: boolean }>(
+    `SELECT idempotency_key AS key, payment_id, accepted_at IS NOT NULL AS is_accepted,
+       payment_id::text IN (SELECT convert_from(value, 'UTF8')::json ->> 'paymentId' FROM sendonce_outbox) AS is_in_outbox
+     FROM payment_requests`,
   );
   const records = await cluster.readAll(paymentsTopic);
   const isPast = (committed: ReadonlyMap<number, bigint>, { partition, offset }: ConsumedRecord): boolean =>
@@ -47,10 +49,11 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
   return {
     ...books,
     notifications,
-    requests: requests.rows.map(({ key, payment_id, is_accepted }) => ({
+    requests: requests.rows.map(({ key, payment_id, is_accepted, is_in_outbox }) => ({
       key,
       paymentId: payment_id,
       isAccepted: is_accepted,
+      isInOutbox: is_in_outbox,
     })),
     records: records.map((record) => ({
       paymentId: tryPaymentId(record.value),

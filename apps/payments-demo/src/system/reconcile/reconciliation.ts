@@ -1,7 +1,7 @@
 /** What the parts of the system know, as it was read from each. */
 export interface Books {
   /** What clients asked for. */
-  readonly requests: readonly { readonly key: string; readonly paymentId: string; readonly isAccepted: boolean }[];
+  readonly requests: readonly { readonly key: string; readonly paymentId: string; readonly isAccepted: boolean; readonly isInOutbox?: boolean }[];
   /** Every record of the log; `isPast`: the consumer committed an offset behind it. */
   readonly records: readonly {
     readonly paymentId: string | null;
@@ -21,7 +21,7 @@ export interface Books {
 }
 
 export type DifferenceKind =
-  /** Accepted, and not in the log: lost. */
+  /** Accepted, and neither in the outbox nor in the log: lost. */
   | 'accepted-not-stored'
   /** The ledger went past its record without applying it. */
   | 'stored-not-applied'
@@ -42,7 +42,7 @@ export interface Difference {
 export interface Reconciliation {
   /** Payments whose client was told that they are accepted, or may be told so when it asks again. */
   readonly accepted: number;
-  /** Requested and not accepted so far: the client heard 503, or nothing yet, and may send again. */
+  /** Requested from a release without an outbox, and not accepted so far. */
   readonly pending: number;
   /** Of those, payments that were stored all the same, and so are applied. */
   readonly pendingStored: number;
@@ -54,7 +54,7 @@ export interface Reconciliation {
   /** Put aside by the ledger, with a reason. */
   readonly refused: number;
   readonly notified: number;
-  /** In the log, and not read so far. */
+  /** In the outbox or the log, and not read so far. */
   readonly waitingForLedger: number;
   readonly waitingForNotification: number;
   /** Batches that came again and that a broker recognised by their numbers; null where that can't be seen. */
@@ -83,11 +83,14 @@ export function reconcileBooks(books: Books): Reconciliation {
   const differs = (paymentId: string, kind: DifferenceKind): void =>
     void differences.push({ paymentId, key: keys.get(paymentId) ?? null, kind });
 
-  for (const { paymentId, isAccepted } of books.requests) {
-    if (isAccepted && !stored.has(paymentId)) differs(paymentId, 'accepted-not-stored');
+  let unsent = 0;
+  for (const { paymentId, isAccepted, isInOutbox } of books.requests) {
+    if (!isAccepted || stored.has(paymentId)) continue;
+    if (isInOutbox) unsent++;
+    else differs(paymentId, 'accepted-not-stored');
   }
-  let waitingForLedger = 0;
-  let waitingForNotification = 0;
+  let waitingForLedger = unsent;
+  let waitingForNotification = unsent;
   let caughtByKey = 0;
   for (const [paymentId, { records, isPastLedger, isPastNotifications }] of stored) {
     const isDealtWith = books.entries.has(paymentId) || books.refused.has(paymentId);
