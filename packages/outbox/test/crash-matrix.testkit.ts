@@ -146,7 +146,7 @@ async function applyOnce(pool: pg.Pool, kafka: KafkaCluster, topic: string): Pro
           columns,
         );
       },
-      { source: { topic, partition } },
+      { at: { topic, partition } },
     );
   }
   await dedup.close();
