@@ -72,7 +72,9 @@ export class SystemStories {
       this.#failures = { story: this.#timeline.tell(''), payments: 0 };
     this.#failures.payments += 1;
     const known = fate === 'unknown' ? 'perhaps stored' : 'not stored';
-    this.#failures.story.replaceLast(`${count(this.#failures.payments, 'send')} failed, ${known}: the outbox sends again`);
+    this.#failures.story.replaceLast(
+      `${count(this.#failures.payments, 'send')} failed, ${known}: the outbox sends again`,
+    );
   }
 
   #sentAgain(attempt: Attempt): void {

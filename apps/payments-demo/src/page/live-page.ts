@@ -25,6 +25,7 @@ function tellOfLedger(events: SystemEventEmitter, live: LiveSource): void {
     else live.tell('Stored twice. But the ledger knows this payment by its name, and takes it once.');
   });
   events.on('payment-failed', ({ fate }) => {
-    if (fate === 'unknown') live.tell('Its time is up, and nobody knows whether it is stored: the outbox sends it again.');
+    if (fate === 'unknown')
+      live.tell('Its time is up, and nobody knows whether it is stored: the outbox sends it again.');
   });
 }

@@ -4,7 +4,13 @@ import type { ClientKey } from '../client-key.ts';
 import type { Database } from '../database/database.ts';
 import type { SystemEventEmitter } from '../events.ts';
 import { type Payment, type PaymentOrder, paymentRecord } from '../payment.ts';
-import { AccountUnknownError, KeyReusedError, PaymentError, SameAccountError, UnavailableError } from './payment-errors.ts';
+import {
+  AccountUnknownError,
+  KeyReusedError,
+  PaymentError,
+  SameAccountError,
+  UnavailableError,
+} from './payment-errors.ts';
 import { PaymentRequests, UnknownAccountError } from './payment-requests.ts';
 
 export interface Acceptance {
@@ -51,7 +57,10 @@ export class PaymentDesk {
   async acceptPending(): Promise<void> {
     await this.#database.transaction(async (sql) => {
       const unapplied = await new PaymentRequests(sql).acceptPending();
-      await this.#outbox.add(sql, unapplied.map((request) => paymentRecord(request.payment, request)));
+      await this.#outbox.add(
+        sql,
+        unapplied.map((request) => paymentRecord(request.payment, request)),
+      );
     });
   }
 }

@@ -40,7 +40,11 @@ export class PaymentRequests {
    * Stores a request as accepted, under `paymentId`, or finds the one made earlier with this key. `isNew`: this call accepted it.
    * @throws {UnknownAccountError}
    */
-  async accept(clientKey: ClientKey, paymentId: string, order: PaymentOrder): Promise<{ readonly payment: Payment; readonly isNew: boolean }> {
+  async accept(
+    clientKey: ClientKey,
+    paymentId: string,
+    order: PaymentOrder,
+  ): Promise<{ readonly payment: Payment; readonly isNew: boolean }> {
     const { client, key } = clientKey;
     const { from, to, amountMinor, currency } = order;
     try {

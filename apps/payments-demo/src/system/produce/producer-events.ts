@@ -1,5 +1,13 @@
 import { headerValues } from '@sendonce/consumer-dedup';
-import { type AttemptInfo, type BatchInfo, DeliveryError, type ProducerHooks, type ProducerInfo, type ProducerRecord, type RecordWatch } from '@sendonce/producer-core';
+import {
+  type AttemptInfo,
+  type BatchInfo,
+  DeliveryError,
+  type ProducerHooks,
+  type ProducerInfo,
+  type ProducerRecord,
+  type RecordWatch,
+} from '@sendonce/producer-core';
 import type { Attempt, BatchNumbers, SystemEventEmitter } from '../events.ts';
 import { tryPaymentId } from '../payment.ts';
 

@@ -38,7 +38,12 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
       wrongBalances: wrong.rows.map(({ account }) => account),
     };
   });
-  const requests = await database.query<{ key: string; payment_id: string; is_accepted: boolean; is_in_outbox: boolean }>(
+  const requests = await database.query<{
+    key: string;
+    payment_id: string;
+    is_accepted: boolean;
+    is_in_outbox: boolean;
+  }>(
     `SELECT idempotency_key AS key, payment_id, accepted_at IS NOT NULL AS is_accepted,
        payment_id::text IN (SELECT convert_from(value, 'UTF8')::json ->> 'paymentId' FROM sendonce_outbox) AS is_in_outbox
      FROM payment_requests`,

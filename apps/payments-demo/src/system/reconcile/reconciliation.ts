@@ -1,7 +1,12 @@
 /** What the parts of the system know, as it was read from each. */
 export interface Books {
   /** What clients asked for. */
-  readonly requests: readonly { readonly key: string; readonly paymentId: string; readonly isAccepted: boolean; readonly isInOutbox?: boolean }[];
+  readonly requests: readonly {
+    readonly key: string;
+    readonly paymentId: string;
+    readonly isAccepted: boolean;
+    readonly isInOutbox?: boolean;
+  }[];
   /** Every record of the log; `isPast`: the consumer committed an offset behind it. */
   readonly records: readonly {
     readonly paymentId: string | null;
