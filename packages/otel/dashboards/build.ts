@@ -24,6 +24,7 @@ interface Row {
 
 const topic = 'messaging_destination_name';
 const group = 'messaging_consumer_group_name';
+const table = 'sendonce_outbox_table';
 /** Every query is limited to what the variables at the top of the dashboard say. */
 const chosen = `job=~"$job", ${topic}=~"$topic"`;
 const inJob = 'job=~"$job"';
@@ -243,6 +244,29 @@ const rows: readonly Row[] = [
         `sum by (${topic}) (increase(sendonce_producer_batch_splits_total{${chosen}}[$__rate_interval]))`,
         `{{${topic}}}`,
       ]),
+    ],
+  },
+  {
+    title: 'Outbox',
+    panels: [
+      curve(
+        'Backlog',
+        'short',
+        'Rows that wait to be published, and those of them that failed. A gap means that no relay can read the table.',
+        [`max by (${table}) (sendonce_outbox_backlog{${inJob}})`, `waiting {{${table}}}`],
+        [`max by (${table}) (sendonce_outbox_failed{${inJob}})`, `failed {{${table}}}`],
+      ),
+      curve('Oldest row', 's', 'How long it has waited since its commit.', [
+        `max by (${table}) (sendonce_outbox_oldest_age{${inJob}})`,
+        `{{${table}}}`,
+      ]),
+      curve(
+        'Relays',
+        'short',
+        'One relay should be publishing, with no topic blocked.',
+        [`sum by (${table}) (sendonce_outbox_relays_publishing{${inJob}})`, `publishing {{${table}}}`],
+        [`sum by (${table}) (sendonce_outbox_topics_blocked{${inJob}})`, `blocked topics {{${table}}}`],
+      ),
     ],
   },
   {

@@ -457,3 +457,42 @@ tests:
             exp_annotations:
               summary: 'ledger keeps rebalancing'
               description: This has lasted longer than a deployment. See docs/runbook.md, "Rebalances".
+
+  - name: an outbox is quiet during a takeover, and alerts when it stops, has failed rows or falls behind
+    interval: 1m
+    input_series:
+      - series: 'sendonce_outbox_relays_publishing{job="api", instance="a", sendonce_outbox_table="public.outbox"}'
+        values: '1x4 0x15'
+      - series: 'sendonce_outbox_relays_publishing{job="api", instance="b", sendonce_outbox_table="public.outbox"}'
+        values: '0x5 1x4 0x9'
+      - series: 'sendonce_outbox_failed{job="api", instance="a", sendonce_outbox_table="public.outbox"}'
+        values: '0x9 2x10'
+      - series: 'sendonce_outbox_failed{job="api", instance="b", sendonce_outbox_table="public.outbox"}'
+        values: 'NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN'
+      - series: 'sendonce_outbox_oldest_age{job="api", instance="a", sendonce_outbox_table="public.outbox"}'
+        values: '0x9 60+60x10'
+    alert_rule_test:
+      - { alertname: SendonceOutboxStopped, eval_time: 5m30s, exp_alerts: [] }
+      - alertname: SendonceOutboxStopped
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { severity: page, job: api, sendonce_outbox_table: public.outbox }
+            exp_annotations:
+              summary: 'public.outbox: no relay is publishing'
+              description: Rows accumulate until a relay can use both Postgres and Kafka. See docs/runbook.md, "Outbox".
+      - { alertname: SendonceOutboxRowsFailed, eval_time: 5m30s, exp_alerts: [] }
+      - alertname: SendonceOutboxRowsFailed
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { severity: page, job: api, sendonce_outbox_table: public.outbox }
+            exp_annotations:
+              summary: 'public.outbox: Kafka refused rows permanently'
+              description: Their keys are held back until they are retried or discarded. See docs/runbook.md, "Outbox".
+      - { alertname: SendonceOutboxBehind, eval_time: 5m30s, exp_alerts: [] }
+      - alertname: SendonceOutboxBehind
+        eval_time: 17m
+        exp_alerts:
+          - exp_labels: { severity: page, job: api, sendonce_outbox_table: public.outbox }
+            exp_annotations:
+              summary: 'public.outbox: a row has waited for over five minutes'
+              description: Its topic or key is blocked, or the relay cannot keep up. See docs/runbook.md, "Outbox".

@@ -323,3 +323,25 @@ groups:
         annotations:
           summary: '{{ $labels.sendonce_dedup_namespace }}: a handler outlived its lease'
           description: Its effect may have happened twice. Raise leaseMs, or find out what blocks the process.
+
+  - name: sendonce-outbox-alerts
+    rules:
+      - alert: SendonceOutboxStopped
+        expr: sum by (job, sendonce_outbox_table) (sendonce_outbox_relays_publishing) == 0
+        for: 2m
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.sendonce_outbox_table }}: no relay is publishing'
+          description: Rows accumulate until a relay can use both Postgres and Kafka. See docs/runbook.md, "Outbox".
+      - alert: SendonceOutboxRowsFailed
+        expr: max by (job, sendonce_outbox_table) (sendonce_outbox_failed) > 0
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.sendonce_outbox_table }}: Kafka refused rows permanently'
+          description: Their keys are held back until they are retried or discarded. See docs/runbook.md, "Outbox".
+      - alert: SendonceOutboxBehind
+        expr: max by (job, sendonce_outbox_table) (sendonce_outbox_oldest_age) > 300
+        labels: { severity: page }
+        annotations:
+          summary: '{{ $labels.sendonce_outbox_table }}: a row has waited for over five minutes'
+          description: Its topic or key is blocked, or the relay cannot keep up. See docs/runbook.md, "Outbox".

@@ -6,4 +6,5 @@ export type {
   ObservedMessage,
 } from './consumer/consumer-contract.ts';
 export type { AttemptSpans, KeyAttribute, TelemetryOptions } from './options.ts';
+export type { ObservedRelay, OutboxTelemetry } from './outbox-hooks.ts';
 export { createTelemetry, type Telemetry, type TelemetryInstrumentationConfig } from './telemetry.ts';

@@ -53,6 +53,7 @@ export const own = {
   transactionOutcome: 'sendonce.transaction.outcome',
   link: 'sendonce.link',
   assignmentChange: 'sendonce.assignment.change',
+  outboxTable: 'sendonce.outbox.table',
   dedupOutcome: 'sendonce.dedup.outcome',
   dedupFailure: 'sendonce.dedup.failure',
   dedupStore: 'sendonce.dedup.store',

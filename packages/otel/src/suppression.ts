@@ -6,3 +6,7 @@ const key = createContextKey('OpenTelemetry SDK Context Key SUPPRESS_TRACING');
 export function isTracingSuppressed(context: Context): boolean {
   return context.getValue(key) === true;
 }
+
+export function withoutTracing(context: Context): Context {
+  return context.setValue(key, true);
+}

@@ -14,6 +14,7 @@ import { errorTypeOf } from './error-type.ts';
 import { BoundedLabel } from './metrics/bounded-label.ts';
 import { Metrics } from './metrics/metrics.ts';
 import { resolveOptions, type TelemetryOptions } from './options.ts';
+import { OutboxObserver, type OutboxTelemetry } from './outbox-hooks.ts';
 import { BatchRegistry } from './producer/batch-registry.ts';
 import { createProducerHooks } from './producer/producer-hooks.ts';
 import { ProducerMetrics } from './producer/producer-metrics.ts';
@@ -42,6 +43,8 @@ export interface Telemetry {
   readonly consumerHooks: ConsumerTelemetry;
   /** For `createDeduplicator({ hooks })`. */
   readonly dedupHooks: DedupHooks;
+  /** For `createOutbox({ hooks })`. */
+  readonly outboxHooks: OutboxTelemetry;
   /** Spans that were started and not ended yet. */
   readonly openSpans: number;
 
@@ -82,6 +85,7 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
     (observe) => {
       producerMetrics.readGauges(observe);
       consumerMetrics.readGauges(observe);
+      outboxes.readGauges(observe);
     },
   );
   const propagation = new HeaderPropagation(providers.propagator, () => metrics.count('propagationConflicts', 1));
@@ -109,6 +113,12 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
     metrics.refresh();
     propagation.refresh();
   };
+  const outboxes = new OutboxObserver({
+    propagation,
+    propagate: options.propagate,
+    refresh,
+    isEnabled: () => isEnabled,
+  });
   refresh();
 
   const telemetry: Telemetry = {
@@ -137,6 +147,7 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
       refresh,
       isEnabled: () => isEnabled,
     }),
+    outboxHooks: outboxes.hooks,
     get openSpans() {
       return producerSpans.open + transactions.open + processSpans.open;
     },

@@ -84,6 +84,16 @@ beforeAll(async () => {
     const paymentId = `payment-${Math.ceil(next++ / 10) * 10}`;
     void ledger.process({ topic: 'payments', value: '', headers: { 'idempotency-key': paymentId } }, async () => {});
   }, 10);
+  // outbox.test.ts has a real relay.
+  const health = {
+    state: 'active',
+    canPublish: true,
+    backlog: 3,
+    oldestAgeMs: 400_000,
+    failedRows: 1,
+    blockedTopics: [],
+  };
+  telemetry.outboxHooks.aroundRelay(() => {}, { table: 'public.sendonce_outbox', health: () => health });
   for (const cause of [allIsWell, ...Object.values(causes)]) await cause(telemetry);
   const recorded = [...ruleText.matchAll(/record: (\S+)/g)].map(([, name]) => name!);
   await until(async () => {
@@ -167,6 +177,8 @@ describe('Prometheus', () => {
       'SendonceDeadLetters',
       'SendonceMessagesSkipped',
       'SendoncePartitionsLost',
+      'SendonceOutboxRowsFailed',
+      'SendonceOutboxBehind',
     ];
     const firing = async () =>
       (await prometheus.alerts()).filter(({ state }) => state === 'firing').map(({ name }) => name);

@@ -1,8 +1,8 @@
 import { createOutbox } from '@sendonce/outbox';
 import { combineHooks, type ProducerHooks } from '@sendonce/producer-core';
 import type { FastifyBaseLogger } from 'fastify';
-import type { PaymentsCluster } from './cluster/payments-cluster.ts';
 import type { ClientKey } from './client-key.ts';
+import type { PaymentsCluster } from './cluster/payments-cluster.ts';
 import { createLedgerConsumer } from './consume/ledger-consumer.ts';
 import { createNotificationConsumer, mailProvider } from './consume/notification-consumer.ts';
 import type { Database } from './database/database.ts';
@@ -71,7 +71,7 @@ export async function startParts(options: PartsOptions, log: FastifyBaseLogger, 
   shutdown.add(() => cluster.close());
   await using('Kafka', () => cluster.ensureTopic(paymentsTopic, options.partitions ?? paymentsPartitions));
   const logger = { info: (message: string) => log.info(message), warn: (message: string) => log.warn(message) };
-  const outbox = createOutbox(database.forOutbox);
+  const outbox = createOutbox({ ...database.forOutbox, hooks: telemetry.outboxHooks });
   const producer = new PaymentProducer({
     cluster,
     outbox,

@@ -4,7 +4,8 @@ import { MeterProvider } from '@opentelemetry/sdk-metrics';
 import { createTelemetry, type Telemetry } from '@sendonce/otel';
 import type { FastifyInstance } from 'fastify';
 
-export interface SystemTelemetry extends Pick<Telemetry, 'producerHooks' | 'consumerHooks' | 'dedupHooks'> {
+export interface SystemTelemetry
+  extends Pick<Telemetry, 'producerHooks' | 'consumerHooks' | 'dedupHooks' | 'outboxHooks'> {
   /** Adds `/metrics`, as Prometheus reads it. */
   addRoute(app: FastifyInstance): void;
   close(): Promise<void>;
@@ -14,11 +15,12 @@ export function startTelemetry(): SystemTelemetry {
   const exporter = new PrometheusExporter({ preventServerStart: true });
   const resource = resourceFromAttributes({ 'service.name': 'payments-demo' });
   const meterProvider = new MeterProvider({ readers: [exporter], resource });
-  const { producerHooks, consumerHooks, dedupHooks } = createTelemetry({ meterProvider });
+  const { producerHooks, consumerHooks, dedupHooks, outboxHooks } = createTelemetry({ meterProvider });
   return {
     producerHooks,
     consumerHooks,
     dedupHooks,
+    outboxHooks,
     addRoute: (app) =>
       void app.get('/metrics', { logLevel: 'warn' }, (request, reply) => {
         reply.hijack();

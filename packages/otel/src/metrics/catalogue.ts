@@ -385,6 +385,32 @@ export const gauges = {
     unit: '{consumer}',
     description: 'Consumers that can handle a new message (canHandle in their health).',
   },
+  outboxBacklog: {
+    name: 'sendonce.outbox.backlog',
+    unit: '{row}',
+    description:
+      'Committed rows in the table, or NaN if unknown. Every relay reports the same table: use max, not sum.',
+  },
+  outboxAge: {
+    name: 'sendonce.outbox.oldest.age',
+    unit: 's',
+    description: 'How long the oldest row has waited since its commit, or NaN if unknown.',
+  },
+  outboxFailed: {
+    name: 'sendonce.outbox.failed',
+    unit: '{row}',
+    description: 'Rows that were refused permanently and hold back their keys, or NaN if unknown.',
+  },
+  outboxTopicsBlocked: {
+    name: 'sendonce.outbox.topics.blocked',
+    unit: '{topic}',
+    description: 'Topics whose records fail or get no response, and are being retried.',
+  },
+  relaysPublishing: {
+    name: 'sendonce.outbox.relays.publishing',
+    unit: '{relay}',
+    description: 'Relays that hold the lease and can use Postgres and Kafka. Summed over instances, it should be 1.',
+  },
 } as const satisfies Record<string, GaugeDefinition>;
 
 export type CounterName = keyof typeof counters;

@@ -1,0 +1,81 @@
+import { context, ROOT_CONTEXT } from '@opentelemetry/api';
+import type { ProducerRecord, RecordHeaders } from '@sendonce/producer-core';
+import type { GaugeReading } from './metrics/metrics.ts';
+import type { HeaderPropagation } from './propagation.ts';
+import { own } from './semconv.ts';
+import { withoutTracing } from './suppression.ts';
+
+/** The part of a relay of `@sendonce/outbox` that is read. */
+export interface ObservedRelay {
+  readonly table: string;
+  health(): {
+    readonly state: string;
+    readonly canPublish: boolean;
+    readonly backlog: number | null;
+    readonly oldestAgeMs: number | null;
+    readonly failedRows: number | null;
+    readonly blockedTopics: readonly unknown[];
+  };
+}
+
+/** The hooks of `@sendonce/outbox`, declared here so that it need not be installed. */
+export interface OutboxTelemetry {
+  onAdd(record: ProducerRecord): RecordHeaders | undefined;
+  aroundSend(record: ProducerRecord, send: () => unknown): void;
+  aroundRelay(start: () => void, relay: ObservedRelay): void;
+  onRelayClosed(relay: ObservedRelay): void;
+}
+
+export interface OutboxPorts {
+  readonly propagation: HeaderPropagation;
+  readonly propagate: boolean;
+  readonly refresh: () => void;
+  readonly isEnabled: () => boolean;
+}
+
+/** Carries a request's context through the outbox's table, and reports what its relays know. */
+export class OutboxObserver {
+  readonly hooks: OutboxTelemetry;
+  /** By table. A table stays after its last relay has closed, since an exporter would keep showing its last values. */
+  readonly #relays = new Map<string, Set<ObservedRelay>>();
+
+  constructor({ propagation, propagate, refresh, isEnabled }: OutboxPorts) {
+    this.hooks = {
+      onAdd({ headers }) {
+        if (!propagate || !isEnabled()) return undefined;
+        refresh();
+        // As in a producer, a context that the caller put into the headers is kept.
+        if (propagation.extract(headers) !== null) return undefined;
+        return propagation.inject(headers, context.active()) ?? undefined;
+      },
+      aroundSend({ headers }, send) {
+        context.with(isEnabled() ? propagation.extractInto(ROOT_CONTEXT, headers) : ROOT_CONTEXT, send);
+      },
+      aroundRelay: (start, relay) => {
+        refresh();
+        this.#relays.set(relay.table, (this.#relays.get(relay.table) ?? new Set<ObservedRelay>()).add(relay));
+        // A database instrumentation would otherwise start a trace for every poll.
+        context.with(withoutTracing(ROOT_CONTEXT), start);
+      },
+      onRelayClosed: (relay) => void this.#relays.get(relay.table)?.delete(relay),
+    };
+  }
+
+  readGauges(observe: Parameters<GaugeReading>[0]): void {
+    for (const [table, relays] of this.#relays) {
+      const attributes = { [own.outboxTable]: table };
+      const all = [...relays].map((relay) => relay.health());
+      const measured = all.find(({ backlog }) => backlog !== null);
+      // 0 would claim that the table is empty.
+      observe('outboxBacklog', measured?.backlog ?? Number.NaN, attributes);
+      observe('outboxAge', (measured?.oldestAgeMs ?? Number.NaN) / 1_000, attributes);
+      observe('outboxFailed', measured?.failedRows ?? Number.NaN, attributes);
+      observe('outboxTopicsBlocked', all.flatMap(({ blockedTopics }) => blockedTopics).length, attributes);
+      observe(
+        'relaysPublishing',
+        all.filter(({ state, canPublish }) => state === 'active' && canPublish).length,
+        attributes,
+      );
+    }
+  }
+}

@@ -1,0 +1,101 @@
+import { context, propagation, trace } from '@opentelemetry/api';
+import { isTracingSuppressed } from '@opentelemetry/core';
+import { createConsumer } from '@sendonce/consumer';
+import { createOutbox } from '@sendonce/outbox';
+import { createProducer } from '@sendonce/producer-core';
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import pg from 'pg';
+import { afterAll, beforeAll, expect, test } from 'vitest';
+import { observed } from '../src/testkit/observed.testkit.ts';
+
+let postgres: PostgresService;
+let pool: pg.Pool;
+const logger = { info() {}, warn() {} };
+const patiently = { timeout: 60_000 };
+
+beforeAll(async () => {
+  postgres = await startPostgres({ own: true });
+  pool = new pg.Pool({ connectionString: postgres.url }).on('error', () => {});
+});
+
+afterAll(async () => {
+  await pool.end();
+  await postgres.close();
+});
+
+test('a request, the send of its outbox row and the consumer are one trace, and polling is in none', async () => {
+  const { telemetry, tracerProvider, spans } = observed();
+  const tracer = tracerProvider.getTracer('service');
+  const suppressed = new Set<boolean>();
+  const query = (config: { text: string }): Promise<unknown> => {
+    suppressed.add(isTracingSuppressed(context.active()));
+    return pool.query(config);
+  };
+  const outbox = createOutbox({
+    pool: Object.assign(Object.create(pool), { query }),
+    table: 'traced',
+    hooks: telemetry.outboxHooks,
+  });
+  await outbox.ensureSchema();
+  suppressed.clear();
+  const cluster = createMemoryCluster({ topics: { payments: {} } });
+  await using producer = await createProducer({
+    transport: cluster.transport(),
+    hooks: telemetry.producerHooks,
+    logger,
+  });
+  await using _relay = tracer.startActiveSpan('start-up', () => outbox.startRelay({ producer, logger }));
+
+  const request = tracer.startSpan('POST /payments');
+  const baggage = propagation.createBaggage({ tenant: { value: 'acme' } });
+  const client = await pool.connect();
+  await context.with(propagation.setBaggage(trace.setSpan(context.active(), request), baggage), async () => {
+    await client.query('BEGIN');
+    await outbox.add(client, { topic: 'payments', value: '20.00 EUR' });
+    await client.query('COMMIT');
+  });
+  client.release();
+  const tenants: unknown[] = [];
+  await using _consumer = await createConsumer({
+    transport: cluster.transport(),
+    groupId: 'ledger',
+    topics: ['payments'],
+    hooks: telemetry.consumerHooks,
+    logger,
+    handle: () => void tenants.push(propagation.getActiveBaggage()?.getEntry('tenant')?.value),
+  });
+
+  await expect
+    .poll(() => spans.names(), patiently)
+    .toEqual(expect.arrayContaining(['send payments', 'process payments']));
+  const { traceId, spanId } = request.spanContext();
+  expect(spans.one('send payments').parentSpanContext).toMatchObject({ traceId, spanId });
+  expect(spans.one('process payments').spanContext().traceId).toBe(traceId);
+  expect(tenants).toEqual(['acme']);
+  expect([...suppressed]).toEqual([true]);
+});
+
+test('the gauges show the backlog, its age and failed rows, and NaN while they are unknown', async () => {
+  const { telemetry, collect } = observed();
+  const outbox = createOutbox({ pool, hooks: telemetry.outboxHooks });
+  const cluster = createMemoryCluster({ topics: { payments: {} } });
+  await using producer = await createProducer({ transport: cluster.transport(), logger });
+  const read = async (): Promise<number[]> => {
+    const collected = await collect();
+    return ['backlog', 'oldest.age', 'failed', 'relays.publishing'].map((name) =>
+      collected.sum(`sendonce.outbox.${name}`, { 'sendonce.outbox.table': 'public.sendonce_outbox' }),
+    );
+  };
+  await using relay = outbox.startRelay({ producer, logger });
+  expect(await read()).toEqual([Number.NaN, Number.NaN, Number.NaN, 0]);
+
+  await outbox.ensureSchema();
+  await pool.query(
+    "INSERT INTO sendonce_outbox (topic, key, partition) VALUES ('payments', 'k', 9), ('payments', 'k', 0)",
+  );
+  await pool.query("UPDATE sendonce_outbox SET created_at = created_at - interval '1 day'");
+  await expect.poll(read, patiently).toEqual([2, expect.closeTo(86_400, -3), 1, 1]);
+  await relay.close();
+  expect(await read()).toEqual([Number.NaN, Number.NaN, Number.NaN, 0]);
+});
