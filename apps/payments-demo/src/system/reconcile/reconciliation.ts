@@ -59,7 +59,7 @@ export interface Reconciliation {
   /** Put aside by the ledger, with a reason. */
   readonly refused: number;
   readonly notified: number;
-  /** In the outbox or the log, and not read so far. */
+  /** In the outbox, or in the log and not read so far. */
   readonly waitingForLedger: number;
   readonly waitingForNotification: number;
   /** Batches that came again and that a broker recognised by their numbers; null where that can't be seen. */
@@ -88,23 +88,22 @@ export function reconcileBooks(books: Books): Reconciliation {
   const differs = (paymentId: string, kind: DifferenceKind): void =>
     void differences.push({ paymentId, key: keys.get(paymentId) ?? null, kind });
 
-  let unsent = 0;
-  for (const { paymentId, isAccepted, isInOutbox } of books.requests) {
-    if (!isAccepted || stored.has(paymentId)) continue;
-    if (isInOutbox) unsent++;
-    else differs(paymentId, 'accepted-not-stored');
+  // A payment that is in the log may be sent again until its row has left the outbox.
+  const inOutbox = new Set(books.requests.filter(({ isInOutbox }) => isInOutbox).map(({ paymentId }) => paymentId));
+  for (const { paymentId, isAccepted } of books.requests) {
+    if (isAccepted && !stored.has(paymentId) && !inOutbox.has(paymentId)) differs(paymentId, 'accepted-not-stored');
   }
-  let waitingForLedger = unsent;
-  let waitingForNotification = unsent;
+  const forLedger = new Set(inOutbox);
+  const forNotification = new Set(inOutbox);
   let caughtByKey = 0;
   for (const [paymentId, { records, isPastLedger, isPastNotifications }] of stored) {
     const isDealtWith = books.entries.has(paymentId) || books.refused.has(paymentId);
     if (isDealtWith) caughtByKey += records - 1;
     else if (isPastLedger) differs(paymentId, 'stored-not-applied');
-    else waitingForLedger++;
+    else forLedger.add(paymentId);
     if (books.notifications.has(paymentId)) continue;
     if (isPastNotifications) differs(paymentId, 'stored-not-notified');
-    else waitingForNotification++;
+    else forNotification.add(paymentId);
   }
   for (const [paymentId, { count, sumMinor }] of books.entries) {
     if (!stored.has(paymentId)) differs(paymentId, 'applied-not-stored');
@@ -123,8 +122,8 @@ export function reconcileBooks(books: Books): Reconciliation {
     applied: books.entries.size,
     refused: books.refused.size,
     notified: books.notifications.size,
-    waitingForLedger,
-    waitingForNotification,
+    waitingForLedger: forLedger.size,
+    waitingForNotification: forNotification.size,
     duplicatesCaughtByBroker: books.batchesRecognised,
     duplicatesCaughtByKey: caughtByKey,
     ledgerSumMinor: books.ledgerSumMinor,
