@@ -109,7 +109,7 @@ export class Consumer implements AsyncDisposable {
     this.#observer = observer;
     this.#changes = new Alarm(runtime);
     const cluster = new ClusterView(transport, topics, () => this.#fetcher.wake());
-    const coordinator = new Coordinator(transport, groupId, runtime);
+    const coordinator = new Coordinator(transport, groupId, runtime, options.requestTimeoutMs);
     this.#cluster = cluster;
     this.#coordinator = coordinator;
     const subscription = new Subscription(options, cluster, coordinator, observer);

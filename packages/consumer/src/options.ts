@@ -203,9 +203,9 @@ export interface ConsumerOptions<
    */
   readonly fetchMinBytes?: number | undefined;
   /**
-   * How long a broker may stay silent after a fetch request, beyond `fetchMaxWaitMs` (`request.timeout.ms`). A response
-   * that keeps arriving does not time out.
-   * @defaultValue 3 to 30 seconds, adapted to the broker's response times
+   * How long a broker may stay silent after a fetch, commit or heartbeat (`request.timeout.ms`). A fetch also gets
+   * `fetchMaxWaitMs`, and does not time out while its response keeps arriving.
+   * @defaultValue adaptive: 3 to 30 seconds for fetches, by the broker's response times; otherwise 7 seconds
    */
   readonly requestTimeoutMs?: number | undefined;
   /**

@@ -57,8 +57,8 @@ test('a backlog request lists only what its response can hold, the longest unser
   const budget = new MemoryBudget({ fetchAheadBytes: 64_000_000, maxDecompressedBytes: 1 });
   const all = Array.from({ length: 10_000 }, (_, index) => ({
     ...candidateIn(budget),
-    backlogBytes: 15_000,
-    batchBytes: 15_000,
+    backlogBytes: 20_000,
+    batchBytes: 20_000,
     servedAt: -index,
   }));
   const { fetches } = planFetches(all, () => idle, budget, options);

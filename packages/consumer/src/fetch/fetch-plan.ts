@@ -16,7 +16,7 @@ export interface Candidate {
   /** Orders partitions by when they last received records. */
   readonly servedAt: number;
   readonly unreadBytes: number;
-  /** An estimate from the size of its last records; `null` before the first. */
+  /** An estimate from the size of its last records, or else its topic's; `null` if none has arrived. */
   readonly backlogBytes: number | null;
   /** The likely size of its next batch; 0 if unknown. */
   readonly batchBytes: number;
@@ -70,7 +70,7 @@ const aheadBytesMax = 8 * 1024 * 1024;
 /** Kafka's default `max.partition.fetch.bytes`. */
 const partitionBytes = 1024 * 1024;
 /** For records that were written since the backlog was measured. */
-const backlogSlackBytes = 16 * 1024;
+const backlogSlackBytes = 1024;
 
 /** Reserves the memory for its backlog requests in `budget`, and has no other effect. */
 export function planFetches<C extends Candidate>(

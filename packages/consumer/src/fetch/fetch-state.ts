@@ -30,14 +30,17 @@ export class FetchState implements Candidate {
   batchBytes = 0;
   /** The memory pool has been exhausted for a while, so waiting for it may not help. */
   isPoolStuck = false;
-  #bytesPerOffset: number | null = null;
+  readonly #topicSizes: Map<string, number>;
+  #bytesPerOffset: number | undefined;
   #attempt: Attempt | null = null;
   /** The offset of a batch of `batchBytes` that arrived when there was no memory for it. */
   #refusedAt = -1;
   /** The readable end up to which the broker had nothing to return, as after compaction. */
   #emptyTo = -1;
 
-  constructor(partition: Partition) {
+  /** `topicSizes`, shared by all partitions, has the last bytes per offset of each topic. */
+  constructor(partition: Partition, topicSizes: Map<string, number>) {
+    this.#topicSizes = topicSizes;
     this.partition = partition;
     this.account = partition.buffer.account;
   }
@@ -60,7 +63,8 @@ export class FetchState implements Candidate {
 
   get backlogBytes(): number | null {
     const { fetchOffset, readableTo } = this.partition;
-    return this.#bytesPerOffset === null ? null : (readableTo - fetchOffset) * this.#bytesPerOffset;
+    const bytesPerOffset = this.#bytesPerOffset ?? this.#topicSizes.get(this.partition.topic);
+    return bytesPerOffset === undefined ? null : (readableTo - fetchOffset) * bytesPerOffset;
   }
 
   get unreadBytes(): number {
@@ -128,6 +132,7 @@ export class FetchState implements Candidate {
     this.#emptyTo = -1;
     const offsets = Math.max(1, batches.at(-1)!.nextOffset - batches[0]!.baseOffset);
     this.#bytesPerOffset = sizes.reduce((sum, bytes) => sum + bytes) / offsets;
+    this.#topicSizes.set(partition.topic, this.#bytesPerOffset);
     this.#refusedAt = count === 0 ? partition.fetchOffset : -1;
     this.batchBytes =
       count === 0

@@ -28,6 +28,7 @@ export class Fetcher {
   readonly #states = new WeakMap<Partition, FetchState>();
   /** By partition name. Includes revoked partitions, since deleting a topic revokes them. */
   readonly #topicIds = new Map<string, string>();
+  readonly #topicSizes = new Map<string, number>();
   #timer: TimerHandle | null = null;
   #poolExhaustedAtMs: number | null = null;
   #isScheduled = false;
@@ -122,7 +123,7 @@ export class Fetcher {
   #stateOf(partition: Partition): FetchState {
     const known = this.#states.get(partition);
     if (known !== undefined) return known;
-    const state = new FetchState(partition);
+    const state = new FetchState(partition, this.#topicSizes);
     this.#states.set(partition, state);
     return state;
   }

@@ -30,12 +30,14 @@ export class Coordinator {
   readonly #transport: ProtocolTransport;
   readonly #groupId: string;
   readonly #runtime: Runtime;
+  readonly #timeoutMs: number;
   #finding: Promise<number> | null = null;
 
-  constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime) {
+  constructor(transport: ProtocolTransport, groupId: string, runtime: Runtime, timeoutMs = requestTimeoutMs) {
     this.#transport = transport;
     this.#groupId = groupId;
     this.#runtime = runtime;
+    this.#timeoutMs = timeoutMs;
   }
 
   /**
@@ -50,7 +52,7 @@ export class Coordinator {
     const finding = this.#find();
     try {
       const brokerId = await finding;
-      const given = { timeoutMs: requestTimeoutMs, connection: 'group', ...options };
+      const given = { timeoutMs: this.#timeoutMs, connection: 'group', ...options };
       return await this.#unlessMoved(brokerId, this.#transport.request(brokerId, api, body, given));
     } catch (error) {
       if (error instanceof TransportError && this.#finding === finding) this.forget();

@@ -246,16 +246,19 @@ test('fetchMinBytes holds small records back for up to fetchMaxWaitMs', async ()
   expect(group.warnings).toEqual([]);
 });
 
-test('requestTimeoutMs lets a broker delay its responses for longer than the default allows', async () => {
+test('requestTimeoutMs lets a broker delay fetches and commits for longer than the default allows', async () => {
   const group = new SimulatedGroup(1);
   let handled = 0;
   await group.play(async () => {
     await group.send(['one']);
     group.cluster.faults.delay({ api: 'fetch', times: Number.POSITIVE_INFINITY }, { replyMs: 40_000 });
+    group.cluster.faults.delay({ api: 'offsetCommit', times: Number.POSITIVE_INFINITY }, { replyMs: 20_000 });
     await (await group.consume({ requestTimeoutMs: 60_000, handle: () => handled++ })).ready();
     await group.pause(41_000);
+    expect(handled).toBe(1);
+    await group.pause(30_000);
+    expect(group.cluster.eventCounts['request-timed-out']).toBeUndefined();
   });
-  expect(handled).toBe(1);
 });
 
 const racks = ['a', 'b', 'c'];
@@ -302,5 +305,17 @@ test('the consumer returns to the follower in its rack when that has recovered',
     await group.send(['one']);
     await group.until(() => group.committed() === 1);
     expect(log.filter(({ recordBytes }) => recordBytes > 0)).toMatchObject([{ brokerId: follower }]);
+  });
+});
+
+test('small backlogs in many partitions take few requests', async () => {
+  const group = new SimulatedGroup(300, oneBroker(300));
+  const { log, transport } = fetchLog(group.cluster.transport());
+  let handled = 0;
+  await group.play(async () => {
+    await fill(group, 300, 1, 7_000);
+    await group.consume({ transport, handle: () => handled++ });
+    await group.until(() => handled === 300);
+    expect(log.length).toBeLessThan(10);
   });
 });

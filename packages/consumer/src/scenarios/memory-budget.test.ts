@@ -1,3 +1,5 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
 import { gzipSync } from 'node:zlib';
 import { createProducer } from '@sendonce/producer-core';
 import { loadCodec } from '@sendonce/producer-core/record-batch';
@@ -146,3 +148,30 @@ test('H7: a small message does not keep the response with other partitions’ re
   });
   expect(pinnedBytes).toBeLessThan(200);
 });
+
+test.each([
+  ['handle', 1],
+  ['handle', 8],
+  ['handleBatch', 1],
+] as const)(
+  'H7: an idle partition keeps none of its handled records alive (%s, concurrency %i)',
+  async (form, concurrency) => {
+    setFlagsFromString('--expose-gc');
+    const collectGarbage = runInNewContext('gc') as () => void;
+    const group = new SimulatedGroup(1);
+    let memory: WeakRef<ArrayBufferLike> | undefined;
+    const handle = ({ value }: ConsumerMessage): void => {
+      memory = new WeakRef(value!.buffer);
+    };
+    await group.play(async () => {
+      await group.send(['x'.repeat(valueBytes)]);
+      await group.consume(
+        form === 'handle' ? { handle, concurrency } : { handleBatch: ([message]) => handle(message!) },
+      );
+      await group.until(() => group.committed() === 1);
+      await group.pause(2_000);
+      collectGarbage();
+      expect(memory!.deref()).toBeUndefined();
+    });
+  },
+);

@@ -50,6 +50,8 @@ export class Worker {
   #begun: Begun | null = null;
   /** A decoding error that is deferred until the messages before it are handled. */
   #unreadable: Unreadable | null = null;
+  /** Consecutive failures to read a batch. */
+  #failures = 0;
 
   constructor(
     partition: Partition,
@@ -70,7 +72,16 @@ export class Worker {
   /** Resolves once the partition is revoked and its handlers have finished. Never rejects. */
   async run(): Promise<void> {
     const partition = this.#partition;
-    let failures = 0;
+    while (partition.isWorkedOn) {
+      await this.#deliver();
+      if (partition.isWorkedOn && this.#next === undefined) await partition.alarm.wait(partition.dueInMs);
+    }
+    await this.#handling.end();
+  }
+
+  /** Works until no batch is due. It does not wait for more: a suspended function keeps its last messages alive. */
+  async #deliver(): Promise<void> {
+    const partition = this.#partition;
     while (partition.isWorkedOn) {
       if (partition.interruptions !== this.#interruptions) {
         this.#interruptions = partition.interruptions;
@@ -78,10 +89,7 @@ export class Worker {
         this.#unreadable = null;
       }
       const batch = this.#next;
-      if (batch === undefined) {
-        await partition.alarm.wait(partition.dueInMs);
-        continue;
-      }
+      if (batch === undefined) return;
       const { interruptions } = partition;
       const error = this.#begun === null ? await this.#prepare(batch) : null;
       // The start position cannot be committed once a transaction is open. If that transaction
@@ -106,11 +114,17 @@ export class Worker {
         const { baseOffset, nextOffset } = read.batch;
         const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ${textOf(read.error)}${adviceOn(read.error)}`;
         this.#begun = null;
-        const goesOn = await this.#failureHandler.block(what, 'UNREADABLE', read.error, ++failures, interruptions);
+        const goesOn = await this.#failureHandler.block(
+          what,
+          'UNREADABLE',
+          read.error,
+          ++this.#failures,
+          interruptions,
+        );
         if (goesOn) partition.refetch(baseOffset);
       } else {
-        if (failures > 0) this.#failureHandler.recovered();
-        failures = 0;
+        if (this.#failures > 0) this.#failureHandler.recovered();
+        this.#failures = 0;
         partition.isBusy = true;
         await this.#handling.take(read.messages, read.nextOffset, read.memoryBytes);
         partition.isBusy = false;
@@ -119,7 +133,6 @@ export class Worker {
       }
       this.#onRoom();
     }
-    await this.#handling.end();
   }
 
   /**

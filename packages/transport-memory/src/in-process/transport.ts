@@ -54,6 +54,7 @@ const retriableErrors: readonly number[] = [
   protocolErrorCodes.NOT_COORDINATOR,
   protocolErrorCodes.REQUEST_TIMED_OUT,
   protocolErrorCodes.NETWORK_EXCEPTION,
+  protocolErrorCodes.REBOOTSTRAP_REQUIRED,
 ];
 
 /** A {@link ProtocolTransport} for the in-memory cluster, with the same connection semantics as a socket transport. */
