@@ -31,6 +31,7 @@ write('index.cjs', [
   ...names.map((name) => `exports.${name} = original.${name};`),
 ]);
 write('index.d.cts', [`export * from '${original}';`]);
+write('src.d.cts', [`import { Kafka } from '${original}';`, 'export = Kafka;']);
 
 // Deep imports such as `kafkajs/src/errors`. The encoders of single request versions are left out.
 const sources = globSync('src/**/*.js', { cwd: dirname(require.resolve(original)) }).map((file) =>

@@ -35,15 +35,10 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
   }
 
   return {
-    ...senderOf(async (batch) => {
+    ...senderOf((batch) => {
       const call = readCall(batch, config.idempotent, config.createPartitioner);
       const current = connected();
-      const producer = call.options.acks === 0 ? current.unacknowledged : current.idempotent;
-      try {
-        return await current.send(producer.get(), call);
-      } catch (error) {
-        throw toKafkajsError(error, config);
-      }
+      return current.send(call.options.acks === 0 ? current.unacknowledged : current.idempotent, call);
     }),
 
     async connect() {

@@ -10,18 +10,27 @@ export function senderOf(
   send: (batch: ProducerBatch) => Promise<RecordMetadata[]>,
   checkUsable: () => void = () => {},
 ): Pick<Producer, 'send' | 'sendBatch'> {
+  // Not `async`: with many callers, promises are most of what a send costs.
+  const rejecting =
+    <T>(call: (given: T) => Promise<RecordMetadata[]>) =>
+    (given: T) => {
+      try {
+        checkUsable();
+        return call(given);
+      } catch (error) {
+        return Promise.reject(error);
+      }
+    };
   return {
-    async send(record: ProducerRecord) {
-      checkUsable();
+    send: rejecting((record: ProducerRecord) => {
       checkSend(record);
       const { topic, messages, acks, timeout, compression } = record;
-      return await send({ acks, timeout, compression, topicMessages: [{ topic, messages }] } as ProducerBatch);
-    },
-    async sendBatch(batch: ProducerBatch) {
-      checkUsable();
+      return send({ acks, timeout, compression, topicMessages: [{ topic, messages }] } as ProducerBatch);
+    }),
+    sendBatch: rejecting((batch: ProducerBatch) => {
       checkSendBatch(batch);
       if (Array.isArray(batch.topicMessages)) batch.topicMessages.forEach(checkTopicMessages);
-      return await send(batch);
-    },
+      return send(batch);
+    }),
   };
 }

@@ -11,9 +11,10 @@ import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kaf
 import type { Logger, RecordMetadata } from 'kafkajs-original';
 import type { Call } from './call.ts';
 import type { Config } from './config.ts';
-import { disconnected } from './errors.ts';
+import { disconnected, toKafkajsError } from './errors.ts';
+import { OnDemand, type Sink } from './on-demand.ts';
 import { sharedTransport } from './shared-transport.ts';
-import { type Sink, TopicLane } from './topic-lane.ts';
+import { TopicLane } from './topic-lane.ts';
 
 /**
  * Kafka looks for expired transactions every 10 s, and kafkajs applications rely on that slack. sendonce alone would abort on the
@@ -21,32 +22,7 @@ import { type Sink, TopicLane } from './topic-lane.ts';
  */
 const transactionSlackMs = 10_000;
 
-/** A producer that is created on first use, and again after its creation failed. */
-class OnDemand<T extends Producer | TransactionalProducer> {
-  readonly #create: () => Promise<T>;
-  #producer: Promise<T> | null = null;
-
-  constructor(create: () => Promise<T>) {
-    this.#create = create;
-  }
-
-  get(): Promise<T> {
-    if (this.#producer === null) {
-      this.#producer = this.#create();
-      this.#producer.catch(() => {
-        this.#producer = null;
-      });
-    }
-    return this.#producer;
-  }
-
-  /** The next `get` creates another. */
-  async close(): Promise<void> {
-    const producer = this.#producer;
-    this.#producer = null;
-    await (await producer?.catch(() => null))?.close();
-  }
-}
+const close = async (producer: OnDemand<Producer | TransactionalProducer>) => (await producer.take())?.close();
 
 /** The connections and producers between one `connect()` and `disconnect()`. */
 export class Session {
@@ -54,6 +30,7 @@ export class Session {
   /** For `acks: 0`. Without responses a gap in the sequence numbers would go unnoticed, and every later batch would be rejected. */
   readonly unacknowledged: OnDemand<Producer>;
   readonly transactional: OnDemand<TransactionalProducer>;
+  readonly #config: Config;
   readonly #transport: ProtocolTransport;
   readonly #lanes = new Map<string, TopicLane>();
   readonly #closed = new AbortController();
@@ -67,6 +44,7 @@ export class Session {
     logger: Logger,
     onRequest: (event: RequestEvent) => void,
   ) {
+    this.#config = config;
     this.#transport = createKafkaTransport({ ...config.transport, onRequest });
     const options: ProducerOptions = {
       ...config.producer,
@@ -76,7 +54,7 @@ export class Session {
     };
     const creating = { signal: this.#closed.signal };
     // kafkajs applications never replace a producer, so one that has stopped is replaced for them.
-    const onEvent = ({ type }: { type: string }) => void (type === 'fatal' && this.idempotent.close());
+    const onEvent = ({ type }: { type: string }) => void (type === 'fatal' && close(this.idempotent));
     this.idempotent = new OnDemand(() => createProducer({ ...options, hooks: { onEvent } }, creating));
     this.unacknowledged = new OnDemand(() => createProducer({ ...options, acks: 0, idempotence: false }, creating));
     const transactionalId = config.transactionalId!;
@@ -96,7 +74,7 @@ export class Session {
   };
 
   /** Settles when all of the call's records have. */
-  async send(sink: Promise<Sink>, { options, recordsByTopic }: Call): Promise<RecordMetadata[]> {
+  async send(sink: Sink, { options, recordsByTopic }: Call): Promise<RecordMetadata[]> {
     this.#pendingCalls++;
     try {
       const sent: Promise<RecordMetadata[]>[] = [];
@@ -104,6 +82,8 @@ export class Session {
       if (sent.length === 1) return await sent[0]!;
       await Promise.allSettled(sent);
       return (await Promise.all(sent)).flat();
+    } catch (error) {
+      throw toKafkajsError(error, this.#config);
     } finally {
       if (--this.#pendingCalls === 0) this.#onIdle?.();
     }
@@ -117,7 +97,7 @@ export class Session {
       });
     }
     this.#closed.abort(disconnected());
-    await Promise.all([this.idempotent.close(), this.unacknowledged.close(), this.transactional.close()]);
+    await Promise.all([this.idempotent, this.unacknowledged, this.transactional].map(close));
     await this.#transport.close();
   }
 }

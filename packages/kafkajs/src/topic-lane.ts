@@ -1,10 +1,8 @@
-import type { Producer, RecordMetadata } from '@sendonce/producer-core';
+import type { RecordMetadata } from '@sendonce/producer-core';
 import type { PartitionResult } from '@sendonce/producer-core/transport';
 import type { RecordMetadata as KafkajsMetadata, PartitionMetadata } from 'kafkajs-original';
 import type { CallOptions, MessageRecord } from './call.ts';
-
-/** A producer or a transaction. */
-export type Sink = Pick<Producer, 'sendBatch'>;
+import type { Sink } from './on-demand.ts';
 
 /**
  * Orders the calls to one topic. Calls with the same sink and codec share batches. A call with another one waits until the earlier
@@ -16,26 +14,37 @@ export class TopicLane {
   partitionMetadata: PartitionMetadata[] = [];
   /** The latest successful response for each partition. */
   readonly responses = new Map<number, PartitionResult>();
-  #sink: Promise<Sink> | null = null;
+  #sink: Sink | null = null;
   #running = 0;
-  #waiting: { readonly sink: Promise<Sink>; readonly options: CallOptions; readonly start: () => void }[] = [];
+  #waiting: { readonly sink: Sink; readonly options: CallOptions; readonly start: () => void }[] = [];
 
-  async send(sink: Promise<Sink>, options: CallOptions, records: MessageRecord[]): Promise<KafkajsMetadata[]> {
-    let turn: Promise<void> | undefined;
-    if (this.#waiting.length > 0 || !this.#admit(sink, options)) {
-      turn = new Promise((start) => this.#waiting.push({ sink, options, start }));
-    }
-    try {
-      // Every call awaits twice, so that calls continue in the order of their admission.
-      await turn;
-      const stored = await (await sink).sendBatch(records);
-      return options.acks === 0 ? [] : this.#results(stored);
-    } finally {
-      if (--this.#running === 0) this.#admitWaiting();
-    }
+  send(sink: Sink, options: CallOptions, records: MessageRecord[]): Promise<KafkajsMetadata[]> {
+    if (this.#waiting.length === 0 && this.#admit(sink, options)) return this.#start(sink, options, records);
+    return new Promise((resolve) => {
+      this.#waiting.push({ sink, options, start: () => resolve(this.#start(sink, options, records)) });
+    });
   }
 
-  #admit(sink: Promise<Sink>, options: CallOptions): boolean {
+  #start(sink: Sink, { acks }: CallOptions, records: MessageRecord[]): Promise<KafkajsMetadata[]> {
+    return sink.sendBatch(records).then(acks === 0 ? this.#onWritten : this.#onStored, this.#onFailed);
+  }
+
+  readonly #onWritten = (): [] => {
+    this.#finish();
+    return [];
+  };
+
+  readonly #onStored = (stored: readonly RecordMetadata[]): KafkajsMetadata[] => {
+    this.#finish();
+    return this.#results(stored);
+  };
+
+  readonly #onFailed = (error: unknown): never => {
+    this.#finish();
+    throw error;
+  };
+
+  #admit(sink: Sink, options: CallOptions): boolean {
     const { acks, timeoutMs, codec } = this.options;
     if (this.#running === 0) {
       this.#sink = sink;
@@ -52,7 +61,8 @@ export class TopicLane {
     return true;
   }
 
-  #admitWaiting(): void {
+  #finish(): void {
+    if (--this.#running > 0) return;
     const blocked = this.#waiting.findIndex(({ sink, options }) => !this.#admit(sink, options));
     for (const { start } of this.#waiting.splice(0, blocked < 0 ? this.#waiting.length : blocked)) start();
   }

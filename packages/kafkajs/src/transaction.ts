@@ -4,6 +4,7 @@ import type { Offsets, Transaction } from 'kafkajs-original';
 import { invalid, readCall, readInteger } from './call.ts';
 import type { Config } from './config.ts';
 import { nonRetriable, toKafkajsError } from './errors.ts';
+import { OnDemand } from './on-demand.ts';
 import type { CommittedOffsets } from './original.ts';
 import { senderOf } from './sender.ts';
 import type { Session } from './session.ts';
@@ -37,12 +38,11 @@ export function createTransaction(ports: TransactionPorts): Transaction {
   /** `not-committed`: the commit failed and the transaction is aborted, so the usual `abort()` in a `catch` succeeds. */
   let state: 'active' | 'ended' | 'not-committed' = 'active';
 
-  const begin = (): Promise<BegunTransaction> => {
+  // One attempt only: a transaction that failed to begin must not commit the later part of its sends.
+  const sink = new OnDemand(() => {
     begun ??= producer.begin();
-    // Sends and the commit report the failure.
-    begun.catch(() => {});
     return begun;
-  };
+  });
 
   function checkActive(): void {
     if (state !== 'active') throw nonRetriable('Cannot continue to use transaction once ended');
@@ -64,12 +64,10 @@ export function createTransaction(ports: TransactionPorts): Transaction {
     ...senderOf(async (batch) => {
       const call = readCall(batch, true, config.createPartitioner);
       ports.connected();
-      const sent = session.send(begin(), call);
+      const sent = session.send(sink, call);
       pendingSends.add(sent);
       try {
         return await sent;
-      } catch (error) {
-        throw toKafkajsError(error, config);
       } finally {
         pendingSends.delete(sent);
       }
@@ -79,7 +77,7 @@ export function createTransaction(ports: TransactionPorts): Transaction {
       checkActive();
       const given = readPositions(offsets);
       ports.connected();
-      void begin();
+      void sink.get();
       for (const position of given) {
         const { groupId, topic, partition, offset } = position;
         positions.set(JSON.stringify([groupId, topic, partition]), position);
@@ -110,6 +108,8 @@ export function createTransaction(ports: TransactionPorts): Transaction {
       state = 'ended';
       if (isAborted) return;
       try {
+        // Calls that wait in their lane must find it aborted, and not begin it afterwards.
+        if (pendingSends.size > 0) void sink.get();
         await (await begun?.catch(() => null))?.abort();
       } finally {
         ports.onEnded();

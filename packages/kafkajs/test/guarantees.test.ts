@@ -105,6 +105,20 @@ describe('transactions', () => {
     await expect.poll(() => values()).toEqual(numbers(4));
   });
 
+  test('abort() rejects a send that still waits for its turn, and the next transaction is unaffected', async () => {
+    const { connect, values } = await start();
+    const producer = await connect({ transactionalId: 'shop' });
+    const tx = await producer.transaction();
+    const outside = producer.send(message('outside'));
+    const rejected = expect(tx.send(message('aborted'))).rejects.toBeInstanceOf(original.KafkaJSError);
+    await tx.abort();
+    await Promise.all([outside, rejected]);
+    const next = await producer.transaction();
+    await next.send(message('next'));
+    await next.commit();
+    await expect.poll(() => values()).toEqual(['outside', 'next']);
+  });
+
   test('a failed send prevents the commit; abort() then succeeds, and so does the next transaction', async () => {
     const { connect, cluster, values } = await start({ topics: { one: { maxMessageBytes: 1_000 } } });
     const producer = await connect({ transactionalId: 'shop' });
