@@ -5,6 +5,7 @@ import {
   type Runtime,
 } from '@sendonce/producer-core/transport';
 import type { Observer } from '../observe/observer.ts';
+import type { Partition } from '../partition/partition.ts';
 import { BrokerState } from './broker-state.ts';
 import { epochEnds } from './epoch-ends.ts';
 import type { PlannedFetch } from './fetch-plan.ts';
@@ -44,6 +45,7 @@ export class Exchanges {
   readonly #brokers = new Map<number, BrokerState>();
   /** Counts the times that a partition got records. */
   #served = 0;
+  readonly #filled: Partition[] = [];
 
   constructor(options: ExchangeOptions, recovery: Recovery, observer: Observer, onEnded: () => void) {
     this.#options = options;
@@ -59,6 +61,11 @@ export class Exchanges {
     const broker = new BrokerState();
     this.#brokers.set(brokerId, broker);
     return broker;
+  }
+
+  /** The partitions that have got records since the last call. */
+  takeFilled(): readonly Partition[] {
+    return this.#filled.splice(0);
   }
 
   /** Asks a new leader whether it has the partitions' positions (KIP-320). Does nothing if no connection is free. */
@@ -204,6 +211,7 @@ export class Exchanges {
         if (!state.take(found, reservedBytes)) withoutBatches.push([target, found]);
         else {
           hadBatches = true;
+          this.#filled.push(partition);
           if (partition.fetchOffset !== attempt.fetchOffset) state.servedAt = ++this.#served;
           this.#succeeded(state);
         }

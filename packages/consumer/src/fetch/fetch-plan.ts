@@ -90,7 +90,7 @@ export function planFetches<C extends Candidate>(
     else if (holdsNothing(candidate.account) || budget.prefetchRoomOf(candidate.account) > 0)
       listIn(caughtUp, candidate.brokerId).push(candidate);
   }
-  const { requests, waitingForMemory } = planBacklog(backlog, connectionsOf, budget, aheadBytes);
+  const { requests, waitingForMemory } = planBacklog(backlog, connectionsOf, budget, aheadBytes, behind === 1);
   const fetches: PlannedFetch<C>[] = [...requests.values()].flat();
   for (const [brokerId, members] of caughtUp) {
     const connections = connectionsOf(brokerId);
@@ -137,6 +137,7 @@ function planBacklog<C extends Candidate>(
   connectionsOf: (brokerId: number) => Connections,
   budget: MemoryBudget,
   aheadBytes: number,
+  isAlone: boolean,
 ) {
   const requests = new Map<number, BacklogFetch<C>[]>();
   const waitingForMemory: C[] = [];
@@ -146,7 +147,9 @@ function planBacklog<C extends Candidate>(
     const { brokerId, account } = candidate;
     if (full.has(brokerId)) continue;
     const { responseBytes, freeBacklogConnections } = connectionsOf(brokerId);
-    const bytes = bytesFor(candidate, Math.min(responseBytes, wantedBytes(candidate, aheadBytes, budget)), budget);
+    // A partition is in one request at a time, so the only one with a backlog gets the bytes of both connections.
+    const mostBytes = isAlone ? 2 * responseBytes : responseBytes;
+    const bytes = bytesFor(candidate, Math.min(mostBytes, wantedBytes(candidate, aheadBytes, budget)), budget);
     if (bytes === 0) {
       if (holdsNothing(account)) waitingForMemory.push(candidate);
       continue;

@@ -84,6 +84,8 @@ export class Fetcher {
     for (const { partition } of waitingForMemory) partition.isWaitingToFetch = true;
     if (waitingForMemory.length > 0) for (const partition of this.#partitions.values()) partition.evictIfIdle();
     this.#recovery.proceed();
+    // Only now, so that the brokers work on the next requests while the handlers run.
+    for (const { alarm } of this.#exchanges.takeFilled()) alarm.ring();
   }
 
   /** Routes each partition, and sets the timer for those that only time holds back. */

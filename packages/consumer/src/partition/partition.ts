@@ -337,7 +337,7 @@ export class Partition implements TopicPartition {
 
   // ---- Messages
 
-  /** Buffers batches fetched from `fetchOffset`. */
+  /** Buffers batches fetched from `fetchOffset`. The caller wakes the worker. */
   add(batches: readonly FetchedBatch[]): void {
     if (this.buffer.next === undefined) this.#bufferedFrom = this.#fetchOffset;
     this.#evictedUntilMs = null;
@@ -346,7 +346,6 @@ export class Partition implements TopicPartition {
       this.#fetchOffset = batch.nextOffset;
       this.epochs.add(batch.baseOffset, batch.leaderEpoch);
     }
-    if (batches.length > 0) this.alarm.ring();
   }
 
   /**

@@ -319,3 +319,18 @@ test('small backlogs in many partitions take few requests', async () => {
     expect(log.length).toBeLessThan(10);
   });
 });
+
+test('the next fetch is sent before the records of the last one are handled', async () => {
+  const group = new SimulatedGroup(1);
+  const steps: string[] = [];
+  const transport = tapFetches(group.cluster.transport(), ({ send }) => {
+    steps.push('fetch');
+    return send();
+  });
+  await group.play(async () => {
+    await group.send(['one']);
+    await group.consume({ transport, handle: () => steps.push('handle') });
+    await group.until(() => group.committed() === 1);
+  });
+  expect(steps.slice(0, 3)).toEqual(['fetch', 'fetch', 'handle']);
+});
