@@ -52,19 +52,20 @@ const peers = values.peer
 const quantile = (samples: readonly number[], share: number): number =>
   samples.toSorted((a, b) => a - b)[Math.floor(samples.length * share)]!;
 
-/** Records per second, from the relay's start to the last acknowledgement. */
+/** Records per second, from the first acknowledgement to the last, so that no relay's start-up counts. */
 async function drain(subject: Subject, rows: number): Promise<number> {
   await subject.prepare(rows);
   const done = Promise.withResolvers<number>();
   let left = rows;
+  let first: { readonly atMs: number; readonly left: number } | undefined;
   const stop = await subject.start((records) => {
+    first ??= { atMs: performance.now(), left: rows - records };
     left -= records;
     if (left <= 0) done.resolve(performance.now());
   });
-  const startMs = performance.now();
   const endMs = await done.promise;
   await stop();
-  return (rows / (endMs - startMs)) * 1_000;
+  return (first!.left / (endMs - first!.atMs)) * 1_000;
 }
 
 /** Milliseconds from sending COMMIT to Kafka's acknowledgement, for one record at a time after a pause of varying length. */

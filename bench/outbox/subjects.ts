@@ -1,7 +1,7 @@
 import { randomUUID } from 'node:crypto';
 import { setTimeout as sleep } from 'node:timers/promises';
 import { createOutbox } from '@sendonce/outbox';
-import { createProducer, type Producer } from '@sendonce/producer-core';
+import { createProducer, type LogEntry, type Producer } from '@sendonce/producer-core';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { Kafka, logLevel, Partitioners } from 'kafkajs';
 import type pg from 'pg';
@@ -26,7 +26,10 @@ export interface Subject {
 }
 
 const value = JSON.stringify({ amountMinor: 2_000, currency: 'EUR', note: 'x'.repeat(150) });
-const quiet = { info(): void {}, warn: console.error };
+/** Every run has a new producer on purpose. */
+const quiet = ({ level, code, message }: LogEntry): void => {
+  if (level === 'warn' && code !== 'SENDONCE_PRODUCER_CHURN') console.error(message);
+};
 
 function sendonceProducer({ brokers }: Services, onAcknowledged: (records: number) => void): Promise<Producer> {
   return createProducer({
@@ -44,8 +47,10 @@ export function sendonce(services: Services): Subject {
     async prepare(rows) {
       await pool.query('DROP SCHEMA IF EXISTS sendonce CASCADE; CREATE SCHEMA sendonce');
       await outbox.ensureSchema();
+      // With their final ids, which spares the time of the trigger.
       await pool.query(
-        `INSERT INTO sendonce.outbox (topic, key, value) SELECT $1, (n % ${keys})::text::bytea, $2 FROM generate_series(1, ${rows}) n`,
+        `INSERT INTO sendonce.outbox (id, topic, key, value)
+        SELECT nextval('sendonce.outbox_commit_seq'), $1, (n % ${keys})::text::bytea, $2 FROM generate_series(1, ${rows}) n`,
         [topic, Buffer.from(value)],
       );
       await pool.query('VACUUM ANALYZE sendonce.outbox');
@@ -102,7 +107,7 @@ export function bareLoop(services: Services): Subject {
 /** The peer holds a connection for each message in flight. By default it takes 5 messages every 500 ms, or one at a time from the log. */
 const peerConcurrency = 50;
 
-/** Both of its listeners, each keeping order per key (a "segment"). Its protections against poisonous messages are off, as it advises. */
+/** Both of its listeners, each keeping order per key (a "segment"). Its protections against poisonous messages, which cost statements, are off. */
 export function transactionalOutbox(
   { url, pool, brokers, topic, keys }: Services,
   mode: 'polling' | 'replication',

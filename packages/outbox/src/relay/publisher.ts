@@ -111,8 +111,8 @@ export class Publisher {
   }
 
   async #read(lane: Lane | null): Promise<'more' | 'all' | 'outdated'> {
-    const request = this.buffer.request(lane);
-    // A full buffer must still learn of a discard, which may be what makes room.
+    const request = this.#revision === null ? null : this.buffer.request(lane);
+    // Without a request it reads only the revision: a full buffer must learn of a discard, which may be what makes room.
     const result = await this.#table.read(this.#lease.holder, request ?? noRows);
     if (result === null) {
       this.#lease.lost();
