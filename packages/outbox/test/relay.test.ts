@@ -307,6 +307,19 @@ describe('a relay', () => {
     });
   });
 
+  it('keeps publishing while its producer reports an outage, until another relay takes the lease that it offers', async () => {
+    const { commit, relay, sent, backlog, producer } = await setUp(pool);
+    const partlyDown = await producer();
+    const health = partlyDown.health();
+    partlyDown.health = () => ({ ...health, canSend: false, reason: 'partition b-0: It has no leader.' });
+    const first = await relay({ producer: partlyDown, leaseMs: 300 });
+    await commit(record('k', '1'));
+    await backlog(0);
+    expect([sent[0], first.health().canPublish]).toEqual(['1', false]);
+    const second = await relay();
+    await eventually(() => expect([first.health().state, second.health().state]).toEqual(['standby', 'active']));
+  });
+
   it('closes in time while the database does not respond', async () => {
     const { producer } = await setUp(pool);
     const silent = { connect() {}, query: () => new Promise(() => {}) };

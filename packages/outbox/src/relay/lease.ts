@@ -4,6 +4,7 @@ import type { OutboxTable } from '../postgres/table.ts';
 
 const renewalsPerLease = 3;
 const standbyPollMs = 500;
+const pollsPerOffer = 3;
 
 /** Elects one relay. That only avoids duplicates: order holds even if two relays believe that they have the lease. */
 export class Lease {
@@ -12,6 +13,8 @@ export class Lease {
   readonly #leaseMs: number;
   readonly #runtime: Runtime;
   #renewedAtMs = Number.NEGATIVE_INFINITY;
+  #takenAtMs = 0;
+  #offeredUntilMs = Number.NEGATIVE_INFINITY;
 
   constructor(table: OutboxTable, leaseMs: number, runtime: Runtime) {
     this.#table = table;
@@ -23,6 +26,10 @@ export class Lease {
     return Math.min(standbyPollMs, this.#leaseMs / renewalsPerLease);
   }
 
+  get isPastFirstTerm(): boolean {
+    return this.isHeld() && this.#runtime.monotonicMs() - this.#takenAtMs >= this.#leaseMs;
+  }
+
   /** Counted from before the request, so it ends here before it does in the database. */
   isHeld(nowMs = this.#runtime.monotonicMs()): boolean {
     return nowMs - this.#renewedAtMs < this.#leaseMs;
@@ -31,9 +38,16 @@ export class Lease {
   /** Takes the lease if it is free, or renews it if that is due. */
   async keep(): Promise<void> {
     const nowMs = this.#runtime.monotonicMs();
-    if (nowMs - this.#renewedAtMs < this.#leaseMs / renewalsPerLease) return;
+    if (nowMs - this.#renewedAtMs < this.#leaseMs / renewalsPerLease || nowMs < this.#offeredUntilMs) return;
+    if (!this.isHeld(nowMs)) this.#takenAtMs = nowMs;
     if (await this.#table.lease(this.holder, this.#leaseMs)) this.#renewedAtMs = nowMs;
     else this.lost();
+  }
+
+  /** Releases the lease, and leaves it free for long enough that any other relay can take it. */
+  async offer(): Promise<void> {
+    await this.release();
+    this.#offeredUntilMs = this.#runtime.monotonicMs() + pollsPerOffer * this.pollMs;
   }
 
   lost(): void {

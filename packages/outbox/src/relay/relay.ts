@@ -155,12 +155,18 @@ export class Relay implements OutboxRelay {
     observed(() => hooks.onRelayClosed?.(this.#info));
   }
 
-  /** A relay that cannot send leaves the lease to one that may be able to. */
+  /**
+   * A relay that cannot send offers the lease to others, whose network may work. It takes it back if none does: the cause may be a
+   * single partition, and other topics must not wait for that.
+   */
   async #elect(): Promise<number> {
+    const { producer } = this.#settings;
     const problem = this.#producerProblem();
     const wasHeld = this.#lease.isHeld();
-    if (problem !== null && wasHeld) await this.#lease.release();
-    else if (problem === null && (wasHeld || this.#closing === null)) await this.#lease.keep();
+    if (producer.state !== 'ready' || producer.guarantees.acks !== 'all') {
+      if (wasHeld) await this.#lease.release();
+    } else if (problem !== null && this.#lease.isPastFirstTerm) await this.#lease.offer();
+    else if (wasHeld || this.#closing === null) await this.#lease.keep();
     if (this.#closing !== null) return this.#lease.pollMs;
     const state = this.#lease.isHeld() ? 'active' : 'standby';
     if (state !== this.#state) this.#log('info', `is ${state === 'active' ? state : 'on standby'}.`, {});
