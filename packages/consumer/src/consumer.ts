@@ -337,10 +337,10 @@ export class Consumer implements AsyncDisposable {
   async #close(): Promise<void> {
     const { end } = this.#assigned.closeDeadlines;
     this.#group.close();
-    this.#progress.close();
     this.#storeWatch.close();
     this.#changes.ring();
     await this.#assigned.release(this.#assigned.list, Number.POSITIVE_INFINITY);
+    this.#progress.close();
     this.#group.end();
     this.#fetcher.close();
     this.#starts.close();

@@ -26,8 +26,10 @@ export class AssignmentWait {
   readonly #member: GroupMember;
   readonly #coordinator: Coordinator;
   #still: Still | null = null;
-  /** Another member holds partitions and has not caught up with the group's epoch. */
+  /** A member has partitions, or is meant to, and has not caught up with the group's epoch. */
   #isUnsettled = false;
+  /** How many partitions this member was meant to have when the group was last described. */
+  #targetCount = 0;
   /** The epoch in which the group was last found settled. */
   #settledIn = -1;
   #isDescribing = false;
@@ -49,7 +51,9 @@ export class AssignmentWait {
   #explain(assigned: number): Explanation | null {
     if (this.#member.state !== 'stable') return joining;
     if (this.#isUnsettled) return awaitingOthers;
-    return assigned === 0 ? unassigned : null;
+    if (assigned > 0) return null;
+    // The heartbeat response with its partitions may still be on its way.
+    return this.#targetCount > 0 && this.#member.groupProtocol === 'consumer' ? joining : unassigned;
   }
 
   /**
@@ -68,11 +72,12 @@ export class AssignmentWait {
       const [group] = body.groups;
       if (group?.errorCode !== protocolErrorCodes.NONE) return;
       this.#isUnsettled = group.members.some(
-        (other) =>
-          other.memberId !== memberId &&
-          other.memberEpoch < group.assignmentEpoch &&
-          [other.assignment, other.targetAssignment].some(({ topicPartitions }) => topicPartitions.length > 0),
+        (each) =>
+          each.memberEpoch < group.assignmentEpoch &&
+          [each.assignment, each.targetAssignment].some(({ topicPartitions }) => topicPartitions.length > 0),
       );
+      const own = group.members.find((each) => each.memberId === memberId)?.targetAssignment.topicPartitions ?? [];
+      this.#targetCount = own.reduce((sum, { partitions }) => sum + partitions.length, 0);
       if (!this.#isUnsettled) this.#settledIn = generation;
     } catch {
       // Heartbeats report an unreachable coordinator.

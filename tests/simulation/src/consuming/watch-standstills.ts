@@ -72,8 +72,7 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
     const silentPollsMax = world.plan.effects === 'none' ? 0 : 7;
     if (cause === 'unknown' || state.silentPolls > silentPollsMax) fail(explained);
     else if (cause !== undefined && !isTrue(cause, { world, member, partition, own, health, state })) fail(truthful);
-    // A closing consumer no longer looks up end offsets.
-    if (health.state !== 'closing' && !isLagTrue(world, own, state)) fail('H1 the lag that health gives is true');
+    if (!isLagTrue(world, own, state)) fail('H1 the lag that health gives is true');
   }
   // Without an owner, it is for those that wait for the assignment to say so.
   const isOrphan = owners.length === 0 && partition.releasedAtMs <= longAgoMs;
