@@ -21,13 +21,13 @@ const [set, remove, append, subtract] = [0, 1, 2, 3];
 
 /** Kafka's other resource types, with its message for an empty name. */
 const unsupportedTypes: ReadonlyMap<number, { readonly name: string; readonly ifUnnamed: string }> = new Map([
-  [8, { name: 'BROKER_LOGGER', ifUnnamed: 'Broker id must not be empty' }],
-  [16, { name: 'CLIENT_METRICS', ifUnnamed: 'Client metrics subscription name must not be empty' }],
-  [32, { name: 'GROUP', ifUnnamed: 'Group name must not be empty' }],
+  [8, { name: 'broker loggers', ifUnnamed: 'Broker id must not be empty' }],
+  [16, { name: 'client metrics', ifUnnamed: 'Client metrics subscription name must not be empty' }],
+  [32, { name: 'groups', ifUnnamed: 'Group name must not be empty' }],
 ]);
 
 const invalid = (message: string): Outcome => outcome(code.INVALID_REQUEST, message);
-const unsupported = (type: string): Outcome => invalid(`The in-memory broker has no configs of resource type ${type}.`);
+const unsupported = (type: string): Outcome => invalid(`The in-memory broker has no configs for ${type}.`);
 const isInteger = (text: string): boolean => /^[+-]?\d+$/.test(text);
 
 export function describeConfigs(
@@ -94,8 +94,10 @@ function alterTopic(
 ): Outcome {
   const misused = findNonList(configs, topicConfigs);
   if (misused !== undefined) {
-    const operation = misused.configOperation === append ? 'APPEND' : 'SUBTRACT';
-    return outcome(code.INVALID_CONFIG, `Can't ${operation} to key ${misused.name} because its type is not LIST.`);
+    return outcome(
+      code.INVALID_CONFIG,
+      `Can't ${operationOf(misused).toUpperCase()} to key ${misused.name} because its type is not LIST.`,
+    );
   }
   if (name === '') return invalid('Default topic resources are not allowed.');
   const nameError = findTopicNameError(name);
@@ -120,8 +122,10 @@ function alterBroker(
     return invalid(`Unexpected broker id, expected ${brokerId}, but received ${name}`);
   const misused = findNonList(configs, dynamicBrokerConfigs);
   if (misused !== undefined) {
-    const operation = misused.configOperation === append ? 'append' : 'subtract';
-    return outcome(code.INVALID_CONFIG, `Config value ${operation} is not allowed for config key: ${misused.name}`);
+    return outcome(
+      code.INVALID_CONFIG,
+      `Config value ${operationOf(misused)} is not allowed for config key: ${misused.name}`,
+    );
   }
   const target = name === '' ? null : brokerId;
   const after = applied(
@@ -142,8 +146,10 @@ type Definitions = ReadonlyMap<string, ConfigDefinition>;
 /** The first list operation on a config that is not a list. */
 const findNonList = (entries: readonly ConfigEntry[], definitions: Definitions): ConfigEntry | undefined =>
   entries.find(
-    ({ name, configOperation = set }) => configOperation >= append && definitions.get(name)?.type !== 'LIST',
+    ({ name, configOperation = set }) => configOperation >= append && definitions.get(name)?.type !== 'list',
   );
+
+const operationOf = ({ configOperation }: ConfigEntry): string => (configOperation === append ? 'append' : 'subtract');
 
 function applied(entries: readonly ConfigEntry[], before: Configs | undefined, definitions: Definitions): Configs {
   const after = new Map(before);

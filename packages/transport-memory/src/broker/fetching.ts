@@ -39,7 +39,7 @@ export function leaderFor(
   const member = partition.member(brokerId);
   if (member === undefined) return NOT_LEADER_OR_FOLLOWER;
   const { leaderEpoch } = member.view;
-  if (currentLeaderEpoch >= 0 && currentLeaderEpoch !== leaderEpoch)
+  if (currentLeaderEpoch !== -1 && currentLeaderEpoch !== leaderEpoch)
     return currentLeaderEpoch < leaderEpoch ? FENCED_LEADER_EPOCH : UNKNOWN_LEADER_EPOCH;
   return member.believesItLeads ? member : NOT_LEADER_OR_FOLLOWER;
 }

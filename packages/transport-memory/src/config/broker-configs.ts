@@ -60,7 +60,7 @@ export const readOnlyBrokerConfigs: ReadonlyMap<string, ConfigDefinition> = new 
   Object.entries<ConfigDefinition>({
     'auto.create.topics.enable': boolean(true),
     'broker.id': int(-1),
-    'broker.rack': { type: 'STRING', default: null },
+    'broker.rack': { type: 'string', default: null },
     'broker.session.timeout.ms': int(9_000),
     'default.replication.factor': int(1),
     'delete.topic.enable': boolean(true),

@@ -13,7 +13,7 @@ export interface ConfigValue {
 }
 
 export interface DescribedConfig extends ConfigValue {
-  /** `UNKNOWN` for a broker config that Kafka does not define. */
+  /** `unknown` for a broker config that Kafka does not define. */
   readonly type: ConfigDefinition['type'];
   readonly isReadOnly: boolean;
   /** Every level that has a value, the effective one first. */
@@ -135,7 +135,7 @@ export class ClusterConfigs {
     }
     // An unknown config may be a plug-in's password, so Kafka hides its value.
     const hidden = values.map((each) => ({ ...each, value: null }));
-    return { ...hidden[0]!, type: 'UNKNOWN', isReadOnly: true, synonyms: hidden };
+    return { ...hidden[0]!, type: 'unknown', isReadOnly: true, synonyms: hidden };
   }
 
   #topicConfig(name: string, topic: TopicLevels, brokerId: number): DescribedConfig {

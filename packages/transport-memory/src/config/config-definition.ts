@@ -1,5 +1,5 @@
 /** Kafka's config types; the index is the ID in a DescribeConfigs response. */
-export const configTypes = ['UNKNOWN', 'BOOLEAN', 'STRING', 'INT', 'SHORT', 'LONG', 'DOUBLE', 'LIST'] as const;
+export const configTypes = ['unknown', 'boolean', 'string', 'int', 'short', 'long', 'double', 'list'] as const;
 
 /** Config values by name, as text, the way Kafka stores them. */
 export type Configs = ReadonlyMap<string, string>;
@@ -18,7 +18,7 @@ const invalid = (shown: string, name: string, reason: string): string =>
   `Invalid value ${shown} for configuration ${name}: ${reason}`;
 
 const number =
-  (type: 'INT' | 'LONG' | 'DOUBLE') =>
+  (type: 'int' | 'long' | 'double') =>
   (
     byDefault: number | string | null,
     min = Number.NEGATIVE_INFINITY,
@@ -32,21 +32,21 @@ const number =
     },
   });
 
-export const int = number('INT');
-export const long = number('LONG');
-export const double = number('DOUBLE');
+export const int = number('int');
+export const long = number('long');
+export const double = number('double');
 
-export const boolean = (byDefault: boolean): ConfigDefinition => ({ type: 'BOOLEAN', default: String(byDefault) });
+export const boolean = (byDefault: boolean): ConfigDefinition => ({ type: 'boolean', default: String(byDefault) });
 
 export const itemsOf = (list: string): string[] =>
   list.trim() === '' ? [] : list.split(',').map((item) => item.trim());
 
 /** One of the choices or, for a list, any number of them. */
-export const choice = (type: 'STRING' | 'LIST', byDefault: string, choices: readonly string[]): ConfigDefinition => ({
+export const choice = (type: 'string' | 'list', byDefault: string, choices: readonly string[]): ConfigDefinition => ({
   type,
   default: byDefault,
   check: (value, name) => {
-    const unknown = (type === 'LIST' ? itemsOf(value) : [value]).find((item) => !choices.includes(item));
+    const unknown = (type === 'list' ? itemsOf(value) : [value]).find((item) => !choices.includes(item));
     return unknown === undefined ? null : invalid(unknown, name, `String must be one of: ${choices.join(', ')}`);
   },
 });
@@ -62,22 +62,22 @@ export const matching = (
   check: (value, name) =>
     pattern.test(value)
       ? null
-      : invalid(type === 'LIST' ? `[${itemsOf(value).join(', ')}]` : value, name, reason(name)),
+      : invalid(type === 'list' ? `[${itemsOf(value).join(', ')}]` : value, name, reason(name)),
 });
 
 /** A value as Kafka prints it after parsing; null if it is not of the type. */
 export function canonical({ type }: ConfigDefinition, given: string): string | null {
   const value = given.trim();
-  if (type === 'BOOLEAN') return /^(true|false)$/i.test(value) ? value.toLowerCase() : null;
-  if (type === 'LIST') return itemsOf(value).join(',');
-  if (type === 'DOUBLE') {
+  if (type === 'boolean') return /^(true|false)$/i.test(value) ? value.toLowerCase() : null;
+  if (type === 'list') return itemsOf(value).join(',');
+  if (type === 'double') {
     if (!/^[+-]?(\d+(\.\d*)?|\.\d+)(e[+-]?\d+)?$/i.test(value)) return null;
     return String(Number(value)).replace(/^-?\d+$/, '$&.0');
   }
-  if (type !== 'INT' && type !== 'LONG') return value;
+  if (type !== 'int' && type !== 'long') return value;
   if (!/^[+-]?\d+$/.test(value)) return null;
   const parsed = BigInt(value);
-  return BigInt.asIntN(type === 'INT' ? 32 : 64, parsed) === parsed ? String(parsed) : null;
+  return BigInt.asIntN(type === 'int' ? 32 : 64, parsed) === parsed ? String(parsed) : null;
 }
 
 /** Validates a value; returns Kafka's error message or null. */
@@ -88,6 +88,6 @@ export function findValueError(name: string, definition: ConfigDefinition, given
   return invalid(
     given,
     name,
-    type === 'BOOLEAN' ? 'Expected value to be either true or false' : `Not a number of type ${type}`,
+    type === 'boolean' ? 'Expected value to be either true or false' : `Not a number of type ${type.toUpperCase()}`,
   );
 }

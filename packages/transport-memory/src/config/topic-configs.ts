@@ -22,21 +22,21 @@ const hourMs = 60 * 60 * 1000;
 export const defaultSegmentBytes = 16 * 1024 * 1024;
 
 const throttledReplicas = matching(
-  { type: 'LIST', default: '' },
+  { type: 'list', default: '' },
   /^(\*|(\d+:\d+)?(,(\d+:\d+)?)*)$/,
   (name) =>
     `${name} must be the literal '*' or a list of replicas in the following format: [partitionId]:[brokerId],[partitionId]:[brokerId],...`,
 );
 
 const table: Readonly<Record<string, readonly [definition: ConfigDefinition, synonym?: string]>> = {
-  'cleanup.policy': [choice('LIST', 'delete', ['compact', 'delete']), 'log.cleanup.policy'],
+  'cleanup.policy': [choice('list', 'delete', ['compact', 'delete']), 'log.cleanup.policy'],
   'compression.gzip.level': [
     matching(int(-1), /^(-1|[1-9])$/, () => 'Value must be between 1 and 9 or equal to -1'),
     'compression.gzip.level',
   ],
   'compression.lz4.level': [int(9, 1, 17), 'compression.lz4.level'],
   'compression.type': [
-    choice('STRING', 'producer', ['uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer']),
+    choice('string', 'producer', ['uncompressed', 'zstd', 'lz4', 'snappy', 'gzip', 'producer']),
     'compression.type',
   ],
   'compression.zstd.level': [int(3, -131_072, 22), 'compression.zstd.level'],
@@ -54,7 +54,7 @@ const table: Readonly<Record<string, readonly [definition: ConfigDefinition, syn
   'message.timestamp.after.max.ms': [long(hourMs, 0), 'log.message.timestamp.after.max.ms'],
   'message.timestamp.before.max.ms': [long(longMax, 0), 'log.message.timestamp.before.max.ms'],
   'message.timestamp.type': [
-    choice('STRING', 'CreateTime', ['CreateTime', 'LogAppendTime']),
+    choice('string', 'CreateTime', ['CreateTime', 'LogAppendTime']),
     'log.message.timestamp.type',
   ],
   'min.cleanable.dirty.ratio': [double(0.5, 0, 1), 'log.cleaner.min.cleanable.ratio'],

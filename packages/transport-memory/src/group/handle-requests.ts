@@ -11,6 +11,7 @@ const {
   NOT_ENOUGH_REPLICAS_AFTER_APPEND,
   NOT_LEADER_OR_FOLLOWER,
   REQUEST_TIMED_OUT,
+  UNKNOWN_TOPIC_OR_PARTITION,
 } = protocolErrorCodes;
 
 const writeTimeoutMs = 5_000;
@@ -55,8 +56,22 @@ function commitInTransaction(
   const transaction = commit.transaction!;
   const errorCodes = shard.checkCommit(groupId, commit);
   const records = shard.commitRecords(groupId, commit, errorCodes);
-  if (records.length === 0) {
+  if (errorCodes.every((errorCode) => errorCode === UNKNOWN_TOPIC_OR_PARTITION)) {
     done({ kind: 'errors', errorCodes });
+    return;
+  }
+  if (records.length === 0) {
+    // Kafka verifies the transaction first, so its error takes precedence over the group's.
+    admission.verify(
+      transaction,
+      transaction.identity,
+      { topic: partition.topic, partition: partition.index },
+      (refused) =>
+        done({
+          kind: 'errors',
+          errorCodes: errorCodes.map((own) => (own === UNKNOWN_TOPIC_OR_PARTITION ? own : refused || own)),
+        }),
+    );
     return;
   }
   const batch = shard.log.encodeInTransaction(records, transaction.identity);

@@ -165,12 +165,12 @@ describe('M3: what is wrong is named, and found in a broker’s order', () => {
 
   it.each<readonly [what: string, bytes: Buffer, errorCode: number, reason: string]>([
     ['no room for a length', sound().subarray(0, 11), 87, 'no complete batch'],
-    ['only a length, which is too small', withLength(sound(), 13).subarray(0, 12), 2, 'invalid batch length 13'],
-    ['a length too small for any format', withMagic(withLength(sound(), 13), 1), 2, 'invalid batch length 13'],
-    ['a negative length', withLength(sound(), -1), 2, 'invalid batch length -1'],
+    ['only a length, which is too small', withLength(sound(), 13).subarray(0, 12), 2, 'Record size 13 is less'],
+    ['a length too small for any format', withMagic(withLength(sound(), 13), 1), 2, 'Record size 13 is less'],
+    ['a negative length', withLength(sound(), -1), 2, 'Record size -1 is less'],
     ['no room for a magic', sound().subarray(0, headerAt.magic), 87, 'no complete batch'],
-    ['a magic below any', withMagic(sound(), -1), 2, 'unknown magic -1'],
-    ['a magic above any, although it is cut', withMagic(sound(), 3).subarray(0, 20), 2, 'unknown magic 3'],
+    ['a magic below any', withMagic(sound(), -1), 2, 'found in record: -1'],
+    ['a magic above any, although it is cut', withMagic(sound(), 3).subarray(0, 20), 2, 'found in record: 3'],
     ['an old magic that is cut', withMagic(sound(), 1).subarray(0, 30), 87, 'no complete batch'],
     ['an old magic', withMagic(sound(), 1), 87, 'magic 1 is no longer supported'],
     ['an old magic in the smallest batch', withMagic(withLength(sound(), 14), 1), 87, 'magic 1 is no longer supported'],

@@ -79,10 +79,11 @@ export function isOneBatch(batch: Uint8Array): boolean {
 function findFramingFault(bytes: Buffer): BatchFault | null {
   if (bytes.length < batchLengthOverheadBytes) return invalid('the request contains no complete batch');
   const batchLength = bytes.readInt32BE(headerAt.batchLength);
-  if (batchLength < batchLengthMin) return corrupt(`invalid batch length ${batchLength}`);
+  if (batchLength < batchLengthMin)
+    return corrupt(`Record size ${batchLength} is less than the minimum record overhead (${batchLengthMin})`);
   if (bytes.length <= headerAt.magic) return invalid('the request contains no complete batch');
   const magic = bytes.readInt8(headerAt.magic);
-  if (magic < 0 || magic > recordBatchMagic) return corrupt(`unknown magic ${magic}`);
+  if (magic < 0 || magic > recordBatchMagic) return corrupt(`Invalid magic found in record: ${magic}`);
   if (bytes.length < batchLengthOverheadBytes + batchLength) return invalid('the request contains no complete batch');
   if (magic !== recordBatchMagic)
     return invalid(`magic ${magic} is no longer supported; use magic ${recordBatchMagic}`);

@@ -37,7 +37,7 @@ export function compact(batches: readonly LogBatch[], context: CompactionContext
     if (batch.header.isControl || isAborted(batch)) continue;
     records.set(batch, recordsOf(batch.bytes, batch.header, decompress));
     for (const record of records.get(batch)!)
-      if (record.key !== null) latest.set(record.key.toString('latin1'), record);
+      if (record.key !== null) latest.set(record.key.toString('base64url'), record);
   }
   const survivors = new Set(latest.values());
   /** Producers whose current transaction still has a batch. */

@@ -58,7 +58,7 @@ export class TransactionAdmission {
       return;
     }
     const name = { topic: partition.topic, partition: partition.index };
-    this.#verify(transaction, identity, name, (errorCode) => {
+    this.verify(transaction, identity, name, (errorCode) => {
       const isInTime = this.#runtime.monotonicMs() + askAgainMs <= sinceMs + askAgainForMs;
       if (errorCode === NONE) partition.produce(brokerId, batch, request, done);
       else if (errorCode === CONCURRENT_TRANSACTIONS && isInTime)
@@ -68,7 +68,7 @@ export class TransactionAdmission {
   }
 
   /** Calls back with the error code for the client, unless this broker dies first. */
-  #verify(
+  verify(
     transaction: ProduceTransaction,
     identity: ProducerIdentity,
     partition: PartitionName,

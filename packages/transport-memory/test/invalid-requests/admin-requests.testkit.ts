@@ -106,6 +106,8 @@ export const adminRequests = [
     'a partition with its preferred leader': elect('plain', 0),
     'an unclean election with a leader': elect('plain', 0, 1),
     'an unknown election type': elect('plain', 0, 2),
+    'a repeated partition': { topicPartitions: [{ topic: 'plain', partitions: [0, 0] }] },
+    'no partitions of a topic': { topicPartitions: [{ topic: 'plain' }] },
     'a negative election type': elect('plain', 0, -1),
   }),
   ...invalid(kafka.alterPartitionReassignments, {
@@ -115,6 +117,7 @@ export const adminRequests = [
     'a negative broker': reassign('plain', 0, [-1]),
     'a repeated broker': reassign('plain', 0, [1, 1]),
     'no brokers': reassign('plain', 0, []),
+    'no partitions of a topic': { topics: [{ name: 'plain' }] },
     'nothing to cancel': reassign('plain', 0, null),
     'no topics': {},
   }),

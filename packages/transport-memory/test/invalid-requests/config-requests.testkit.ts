@@ -78,7 +78,8 @@ const invalidInBoth = {
 
 /** Configs that the real broker of the tests sets, or whose default is lower in memory. */
 const notByDefault = /segment\.bytes$|^min\.insync|dedupe/;
-const namesIn = (configs: ReadonlyMap<string, unknown>): string[] => ['nothing', ...configs.keys()].filter((name) => !notByDefault.test(name));
+const namesIn = (configs: ReadonlyMap<string, unknown>): string[] =>
+  ['nothing', ...configs.keys()].filter((name) => !notByDefault.test(name));
 
 export const configRequests = [
   ...invalid(
@@ -92,7 +93,10 @@ export const configRequests = [
     'an illegal topic name': describe(topic, 'a b'),
     'an empty topic name': describe(topic, ''),
     'an unknown topic config among all others': describe(topic, 'compacted', namesIn(topicConfigs)),
-    'an unknown broker config among all dynamic ones': describe(broker, '1', [...namesIn(dynamicBrokerConfigs), 'transaction.max.timeout.ms']),
+    'an unknown broker config among all dynamic ones': describe(broker, '1', [
+      ...namesIn(dynamicBrokerConfigs),
+      'transaction.max.timeout.ms',
+    ]),
     'an unknown config of all brokers': describe(broker, '', ['nothing']),
     'another broker': describe(broker, '2'),
     'a broker name that is no number': describe(broker, 'one'),

@@ -89,6 +89,7 @@ export const coordinatorRequests = [
     'a long session timeout': join({ sessionTimeoutMs: 2_000_000_000 }),
     'an unknown member': join({ memberId: 'nobody' }),
     'a member of a missing group': join({ groupId: 'absent', memberId: 'nobody' }),
+    'an unknown static member': join({ memberId: 'nobody', groupInstanceId: 'nobody' }),
     'another protocol type': join({ protocolType: 'connect' }),
     'no common protocol': join({ protocols: [{ name: 'other' }] }),
     'no protocols': join({ protocols: [] }),
@@ -111,6 +112,7 @@ export const coordinatorRequests = [
     'an empty group ID': { memberId: 'nobody', members: [{ memberId: 'nobody' }] },
     'a missing group': { groupId: 'absent', memberId: 'nobody', members: [{ memberId: 'nobody' }] },
     'an unknown member': { groupId: 'classic', memberId: 'nobody', members: [{ memberId: 'nobody' }] },
+    'no members': { groupId: 'classic' },
     'an unknown instance ID': { groupId: 'classic', members: [{ groupInstanceId: 'nobody' }] },
     'an unknown member of a consumer group': {
       groupId: 'modern',
@@ -128,6 +130,7 @@ export const coordinatorRequests = [
       ...offsets('absent'),
       ...offsets(),
     ]),
+    'a negative partition': (fixture) => commit(member(fixture), offsets('plain', -1)),
     'long metadata': (fixture) => commit(member(fixture), offsets('plain', 0, 'x'.repeat(5_000))),
   }),
   ...invalid(kafka.offsetFetch, {
@@ -135,6 +138,12 @@ export const coordinatorRequests = [
     'a missing group': fetchOffsets('absent', 'plain', 0),
     'a missing topic': fetchOffsets('classic', 'absent', 0),
     'a missing partition': fetchOffsets('classic', 'plain', 7),
+    'a negative partition': fetchOffsets('classic', 'plain', -1),
+    'no partitions of a topic': {
+      groupId: 'classic',
+      topics: [{ name: 'plain' }],
+      groups: [{ groupId: 'classic', topics: [{ name: 'plain' }] }],
+    },
     'an unknown member': fetchOffsets('modern', 'plain', 0, { memberId: 'nobody', memberEpoch: 1 }),
     'a stale member epoch': fetchOffsets('modern', 'plain', 0, { memberId: 'member', memberEpoch: 9 }),
   }),
@@ -143,6 +152,7 @@ export const coordinatorRequests = [
     'a missing group': { groupId: 'absent', topics: offsets() },
     'a missing topic': { groupId: 'classic', topics: offsets('absent') },
     'a missing partition': { groupId: 'classic', topics: offsets('plain', 7) },
+    'a missing topic and a missing group': { groupId: 'absent', topics: offsets('absent') },
     'a subscribed topic': { groupId: 'classic', topics: offsets() },
   }),
   ...invalid(kafka.consumerGroupHeartbeat, {
@@ -198,6 +208,7 @@ export const coordinatorRequests = [
   ...invalid(kafka.addPartitionsToTxn, {
     ...wrongProducers(addPartitions),
     'a missing topic': (fixture) => addPartitions(idle(fixture), [{ name: 'absent', partitions: [0] }]),
+    'no partitions, and a wrong producer ID': (fixture) => addPartitions({ ...idle(fixture), producerId: 9_999n }, []),
     'a missing partition': (fixture) => addPartitions(idle(fixture), [{ name: 'plain', partitions: [0, 7] }]),
   }),
   ...invalid(
@@ -207,6 +218,10 @@ export const coordinatorRequests = [
   ...invalid(kafka.txnOffsetCommit, {
     ...wrongProducers((producer) => ({ ...producer, groupId: 'simple', topics: offsets() })),
     'a missing topic': (fixture) => ({ ...idle(fixture), groupId: 'simple', topics: offsets('absent') }),
+    'an unknown member': (fixture, version) =>
+      version === 3 || version === 4
+        ? { ...idle(fixture), groupId: 'classic', memberId: 'nobody', generationId: 1, topics: offsets() }
+        : null,
     'a group outside the transaction': (fixture, version) =>
       version < 5 ? { ...idle(fixture), groupId: 'simple', topics: offsets() } : null,
   }),

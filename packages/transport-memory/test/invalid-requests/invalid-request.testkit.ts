@@ -2,13 +2,15 @@ import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 
 /** The values that a broker chose when the shared topics, groups and transactional ID were set up. */
 export interface Fixture {
-  /** The ID of topic `plain`, which has one partition with three records. */
+  /** The ID of topic `plain`, which has one partition with three records of producer 7777 at epoch 1. */
   readonly plainId: string;
   readonly topicIds: Readonly<Record<string, string>>;
   /** The only member of the stable classic group `classic`, in generation 1. */
   readonly memberId: string;
   /** The producer ID of transactional ID `idle`, at epoch 1, which has no open transaction. */
   readonly producerId: bigint;
+  /** A fetch session for `plain`, opened with version 12, that expects epoch 1. */
+  readonly sessionId: number;
 }
 
 export interface InvalidRequest {

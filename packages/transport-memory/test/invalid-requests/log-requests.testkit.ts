@@ -1,5 +1,5 @@
 import * as kafka from '@sendonce/kafka-protocol';
-import { headerAt, writeBatchCrc } from '@sendonce/producer-core/record-batch';
+import { batchHeaderBytes, headerAt, writeBatchCrc } from '@sendonce/producer-core/record-batch';
 import { batchOf } from '../../src/testkit/batches.testkit.ts';
 import { type Fixture, invalid, unknownId } from './invalid-request.testkit.ts';
 
@@ -82,6 +82,36 @@ export const logRequests = [
       changed((batch) => batch.writeInt16BE(0b10_0000, headerAt.attributes)),
     ),
     'a negative sequence number': produce('plain', batchOf({ producerId: 9_999, baseSequence: -1 })),
+    'a gap in the sequence numbers': produce('plain', batchOf({ producerId: 7_777, epoch: 1, baseSequence: 9 })),
+    'an old producer epoch': produce('plain', batchOf({ producerId: 7_777, baseSequence: 3 })),
+    'a new epoch that does not start at 0': produce('plain', batchOf({ producerId: 7_777, epoch: 2, baseSequence: 3 })),
+    'an unknown codec': produce(
+      'plain',
+      changed((batch) => batch.writeInt16BE(7, headerAt.attributes)),
+    ),
+    'records that are not gzip': produce(
+      'plain',
+      changed((batch) => batch.writeInt16BE(1, headerAt.attributes)),
+    ),
+    'a record of the wrong length': produce(
+      'plain',
+      changed((batch) => batch.writeInt8(2, batchHeaderBytes)),
+    ),
+    'magic 9': produce(
+      'plain',
+      changed((batch) => batch.writeInt8(9, headerAt.magic)),
+    ),
+    'a batch length of 1': produce(
+      'plain',
+      changed((batch) => batch.writeInt32BE(1, headerAt.batchLength)),
+    ),
+    'a transactional batch without a transactional ID, for a missing topic': produce(
+      'absent',
+      batchOf({ producerId: 9_999, isTransactional: true }),
+    ),
+    'an empty transactional ID': produce('plain', batchOf({ producerId: 9_999, isTransactional: true }), {
+      transactionalId: '',
+    }),
     'zstd before version 7': (fixture, version) =>
       version < 7
         ? produce(
@@ -124,6 +154,18 @@ export const logRequests = [
     'negative limits': fetch('plain', { partitionMaxBytes: -1 }, { maxBytes: -1, maxWaitMs: -1, minBytes: -1 }),
     'an unknown isolation level': fetch('plain', {}, { isolationLevel: 2 }),
     'an unknown session': since(7, fetch('plain', {}, { sessionId: 12_345, sessionEpoch: 1 })),
+    'a wrong session epoch': (fixture, version) =>
+      version < 7 || version > 12
+        ? null
+        : fetch('plain', {}, { sessionId: fixture.sessionId, sessionEpoch: 5 })(fixture),
+    'topic IDs in a session of names': since(13, (fixture) =>
+      fetch('plain', {}, { sessionId: fixture.sessionId, sessionEpoch: 1 })(fixture),
+    ),
+    'a missing and an existing partition': ({ plainId }) => ({
+      topics: [{ topic: 'plain', topicId: plainId, partitions: [{ partition: 7 }, { partitionMaxBytes: 1_000 }] }],
+    }),
+    'a negative limit at the end of the log': fetch('plain', { partitionMaxBytes: -1, fetchOffset: 3n }),
+    'a negative limit for the response': fetch('plain', {}, { maxBytes: -1 }),
     'a session epoch without a session': since(7, fetch('plain', {}, { sessionId: 0, sessionEpoch: 3 })),
     'no topics': {},
   }),
@@ -132,6 +174,7 @@ export const logRequests = [
     'a missing partition': listOffsets('plain', { partitionIndex: 7 }),
     'a repeated partition': listOffsets('plain', {}, {}),
     'a future leader epoch': listOffsets('plain', { currentLeaderEpoch: 5 }),
+    'a negative leader epoch': listOffsets('plain', { currentLeaderEpoch: -2 }),
     'an unknown special timestamp': listOffsets('plain', { timestamp: -9n }),
     'the maximum timestamp of an empty partition': listOffsets('compacted', { timestamp: -3n }),
     'the local start, which needs version 8': listOffsets('plain', { timestamp: -4n }),
@@ -144,7 +187,8 @@ export const logRequests = [
     'a missing partition': epochEnd('plain', { partition: 7 }),
     'a future current epoch': epochEnd('plain', { currentLeaderEpoch: 5 }),
     'a future epoch': epochEnd('plain', { leaderEpoch: 5 }),
-    'a negative epoch': epochEnd('plain', { leaderEpoch: -1 }),
+    'an undefined epoch': epochEnd('plain', { leaderEpoch: -1 }),
+    'a negative epoch': epochEnd('plain', { leaderEpoch: -2 }),
   }),
   ...invalid(kafka.deleteRecords, {
     'a missing topic': deleteRecords('absent', 0, 0n),
@@ -164,6 +208,7 @@ export const logRequests = [
   ...invalid(kafka.writeTxnMarkers, {
     'a missing topic': { markers: [{ producerId: 9_999n, topics: [{ name: 'absent', partitionIndexes: [0] }] }] },
     'a missing partition': { markers: [{ producerId: 9_999n, topics: [{ name: 'plain', partitionIndexes: [7] }] }] },
+    'an old producer epoch': { markers: [{ producerId: 7_777n, topics: [{ name: 'plain', partitionIndexes: [0] }] }] },
     'no markers': {},
   }),
 ];

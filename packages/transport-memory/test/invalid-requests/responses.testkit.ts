@@ -45,7 +45,7 @@ async function setUp(address: string): Promise<Fixture> {
       () => client.ask(kafka.listOffsets, 1, { replicaId: -1, topics: [{ name, partitions: [{ timestamp: -1n }] }] }),
       (response) => response.topics[0]?.partitions[0]?.errorCode,
     );
-  const records = [batchOf({ count: 3, timestampMs: Date.now() })];
+  const records = [batchOf({ producerId: 7_777, epoch: 1, count: 3, timestampMs: Date.now() })];
   await client.ask(kafka.produce, 9, { acks: 1, topicData: [{ name: 'plain', partitionData: [{ records }] }] });
   const succeed = <T extends { readonly errorCode: number }>(send: () => Promise<T>) =>
     untilReady(send, ({ errorCode }) => errorCode);
@@ -74,7 +74,11 @@ async function setUp(address: string): Promise<Fixture> {
       topicPartitions: [],
     }),
   );
-  return { plainId: topicIds.plain!, topicIds, memberId, producerId };
+  const { sessionId } = await client.ask(kafka.fetch, 12, {
+    sessionEpoch: 0,
+    topics: [{ topic: 'plain', partitions: [{ partitionMaxBytes: 1_000 }] }],
+  });
+  return { plainId: topicIds.plain!, topicIds, memberId, producerId, sessionId };
 }
 
 /** Replaces what brokers choose freely: IDs, ports, clock readings, a regex engine's explanation and the order of lists. */

@@ -22,7 +22,7 @@ export const servedDescribeConfigs = serve({
           value,
           readOnly: isReadOnly,
           configSource: source,
-          isSensitive: type === 'UNKNOWN',
+          isSensitive: type === 'unknown',
           synonyms: includeSynonyms ? synonyms : [],
           configType: configTypes.indexOf(type),
           documentation: null,

@@ -49,7 +49,8 @@ export const servedFetch = serve({
             topic,
             topicId,
             partition,
-            currentLeaderEpoch,
+            // Only in Fetch does any negative epoch mean none.
+            currentLeaderEpoch: Math.max(-1, currentLeaderEpoch),
             fetchOffset: Number(fetchOffset),
             maxBytes: partitionMaxBytes,
           }));

@@ -3,7 +3,7 @@ import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { ClusterReply } from '../../broker/requests.ts';
 import { toInt64 } from '../../config/int64.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
-import { errorAt, groupReply, serve } from './served-api.ts';
+import { byTopic, errorAt, groupReply, serve } from './served-api.ts';
 import { abortableAs } from './transactions.ts';
 
 interface CommittedTopic {
@@ -139,20 +139,27 @@ export const servedOffsetFetch = serve({
       })),
     };
   },
-  respond: (reply, { groups }, _context, version) =>
+  respond: (reply, { topics, groups }, _context, version) =>
     version < firstForSeveral
-      ? fetchedOf(groupReply(reply))
-      : { groups: groups.map(({ groupId }, index) => ({ groupId, ...fetchedOf(groupReply(reply, index)) })) },
+      ? fetchedOf(groupReply(reply), topics)
+      : {
+          groups: groups.map((group, index) => ({
+            groupId: group.groupId,
+            ...fetchedOf(groupReply(reply, index), group.topics),
+          })),
+        },
 });
 
-function fetchedOf(reply: GroupReply) {
+function fetchedOf(reply: GroupReply, requested: readonly { readonly name: string }[] | null) {
   const { NONE, UNKNOWN_SERVER_ERROR } = protocolErrorCodes;
   if (reply.kind !== 'committed')
     return { errorCode: reply.kind === 'error' ? reply.errorCode : UNKNOWN_SERVER_ERROR, topics: [] };
-  const byTopic = Map.groupBy(reply.offsets, ({ topic }) => topic);
   return {
     errorCode: NONE,
-    topics: [...byTopic].map(([name, offsets]) => ({
+    topics: byTopic(
+      reply.offsets,
+      requested?.map(({ name }) => name),
+    ).map(([name, offsets]) => ({
       name,
       partitions: offsets.map(({ partition, offset, leaderEpoch, metadata, errorCode }) => ({
         partitionIndex: partition,

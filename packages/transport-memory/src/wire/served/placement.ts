@@ -4,18 +4,12 @@ import {
   listPartitionReassignments,
   protocolErrorCodes,
 } from '@sendonce/kafka-protocol';
-import type { PartitionName } from '../../broker/requests.ts';
-import { errorOf, serve } from './served-api.ts';
+import { byTopic, errorOf, serve } from './served-api.ts';
 
 /** Election types: 0 is preferred, 1 is unclean. */
 const uncleanElection = 1;
 const isElectionType = (type: number): boolean => type === 0 || type === uncleanElection;
 const { ELECTION_NOT_NEEDED, INVALID_REQUEST } = protocolErrorCodes;
-
-/** Groups partitions by topic, in order. */
-const byTopic = <T extends PartitionName>(partitions: readonly T[]): [string, T[]][] => [
-  ...Map.groupBy(partitions, ({ topic }) => topic),
-];
 
 export const servedElectLeaders = serve({
   api: electLeaders,
@@ -41,7 +35,10 @@ export const servedElectLeaders = serve({
       };
     }
     return {
-      replicaElectionResults: byTopic(reply.partitions).map(([topic, partitions]) => ({
+      replicaElectionResults: byTopic(
+        reply.partitions,
+        topicPartitions?.map(({ topic }) => topic),
+      ).map(([topic, partitions]) => ({
         topic,
         partitionResult: partitions
           // A request for all partitions reports only those that needed an election.
@@ -68,7 +65,10 @@ export const servedAlterPartitionReassignments = serve({
     return {
       allowReplicationFactorChange,
       errorMessage: topics.length === 0 ? '' : null,
-      responses: byTopic(reply.partitions).map(([name, partitions]) => ({
+      responses: byTopic(
+        reply.partitions,
+        topics.map(({ name }) => name),
+      ).map(([name, partitions]) => ({
         name,
         partitions: partitions.map(({ partition, errorCode, errorMessage }) => ({
           partitionIndex: partition,

@@ -1,5 +1,5 @@
-import { protocolErrorCodes as code, produce, zeroUuid } from '@sendonce/kafka-protocol';
-import { readBatchHeader } from '@sendonce/producer-core/record-batch';
+import { protocolErrorCodes as code, produce, type ValueOf, zeroUuid } from '@sendonce/kafka-protocol';
+import { headerAt } from '@sendonce/producer-core/record-batch';
 import type { Acks } from '@sendonce/producer-core/transport';
 import { isOneBatch } from '../../log/batch-check.ts';
 import type { ProducedPartition } from '../../replication/partition.ts';
@@ -19,25 +19,41 @@ const firstWithAbortable = 11;
 
 const firstWithZstd = 7;
 const zstd = 4;
+const codecMask = 0b111;
+const transactionalBit = 0b1_0000;
+
+/** The low byte, read directly: these checks run for every batch. */
+const attributesOf = (batch: Uint8Array): number => batch[headerAt.attributes + 1] ?? 0;
 
 /** Errors that Kafka returns without the log start offset. */
-const withoutLogStart: readonly number[] = [
-  code.CORRUPT_MESSAGE,
-  code.MESSAGE_TOO_LARGE,
-  code.NOT_LEADER_OR_FOLLOWER,
-  code.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
-];
+const withoutLogStart: readonly number[] = [code.CORRUPT_MESSAGE, code.MESSAGE_TOO_LARGE, code.NOT_LEADER_OR_FOLLOWER];
+
+/** A transactional batch without a transactional ID fails the whole request, before any other check. */
+function isUnauthorized({ transactionalId, topicData }: ValueOf<typeof produce.request>): boolean {
+  const isTransactional = (batch: Uint8Array | undefined): boolean =>
+    batch !== undefined && (attributesOf(batch) & transactionalBit) !== 0 && isOneBatch(batch);
+  return (
+    transactionalId === null &&
+    topicData.some(({ partitionData }) => partitionData.some(({ records }) => isTransactional(records?.[0])))
+  );
+}
 
 /** The error for a batch that its request does not allow. A malformed batch gets its own error first. */
 function refusalOf(batch: Uint8Array, acks: number, version: number): number {
-  if (!isOneBatch(batch)) return code.NONE;
-  if (version < firstWithZstd && readBatchHeader(batch).codecId === zstd) return code.UNSUPPORTED_COMPRESSION_TYPE;
-  return acksByNumber.has(acks) ? code.NONE : code.INVALID_REQUIRED_ACKS;
+  const codecId = attributesOf(batch) & codecMask;
+  const isCodecTooNew = version < firstWithZstd && codecId >= zstd;
+  if ((!isCodecTooNew && acksByNumber.has(acks)) || !isOneBatch(batch)) return code.NONE;
+  if (!isCodecTooNew) return code.INVALID_REQUIRED_ACKS;
+  return codecId === zstd ? code.UNSUPPORTED_COMPRESSION_TYPE : code.UNKNOWN_SERVER_ERROR;
 }
 
 /** Kafka explains few errors. The reason for any rejected batch is in the cluster's events. */
-function messageOf({ errorCode, errorMessage, recordErrors }: ProducedPartition, version: number): string | null {
-  if (recordErrors !== undefined) return errorMessage ?? null;
+function messageOf(
+  { errorCode, errorMessage, recordErrors }: ProducedPartition,
+  isMalformed: boolean,
+  version: number,
+): string | null {
+  if (recordErrors !== undefined || (isMalformed && errorCode === code.CORRUPT_MESSAGE)) return errorMessage ?? null;
   const isUnverified = errorCode === code.TRANSACTION_ABORTABLE && version < firstWithAbortable;
   return isUnverified ? 'Partition was not added to the transaction' : null;
 }
@@ -47,7 +63,9 @@ export const servedProduce = serve({
   name: 'produce',
   // As in Kafka, versions 0 to 2 are advertised but rejected: older clients disable compression if they are missing.
   announced: { min: 0, max: 13 },
-  read: ({ transactionalId, acks, timeoutMs, topicData }, { controller }, version) => {
+  read: (body, { controller }, version) => {
+    const { transactionalId, acks, timeoutMs, topicData } = body;
+    const refusal = isUnauthorized(body) ? code.TRANSACTIONAL_ID_AUTHORIZATION_FAILED : null;
     const partitions = topicData.flatMap(({ name, topicId, partitionData }) =>
       partitionData.map(({ index, records }) => ({
         topic: nameOf({ name, topicId }, controller),
@@ -64,20 +82,23 @@ export const servedProduce = serve({
       api: 'produce',
       produce: { acks: acksByNumber.get(acks) ?? 'leader', timeoutMs, partitions, transaction },
       isOwned: true,
-      refusals: partitions.map(({ batch }) => refusalOf(batch, acks, version)),
+      refusals: partitions.map(({ batch }) => refusal ?? refusalOf(batch, acks, version)),
     };
   },
-  respond: (reply, { topicData }, { addressOf, controller }, version) => {
-    const results = reply.api === 'produce' ? reply.results.values() : null;
+  respond: (reply, body, { addressOf, controller }, version) => {
+    const refusal = isUnauthorized(body) ? code.TRANSACTIONAL_ID_AUTHORIZATION_FAILED : null;
+    const results = reply.api === 'produce' && refusal === null ? reply.results.values() : null;
     const leaders = new Set<number>();
-    const responses = topicData.map(({ name, topicId, partitionData }) => ({
+    const responses = body.topicData.map(({ name, topicId, partitionData }) => ({
       name,
       topicId,
       partitionResponses: partitionData.map(({ index, records }) => {
         const result = results?.next().value;
-        if (result === undefined) return { index, errorCode: errorOf(reply), baseOffset: -1n };
+        if (result === undefined) return { index, errorCode: refusal ?? errorOf(reply), baseOffset: -1n };
         const { currentLeader, errorCode, recordErrors } = result;
-        const isMalformed = errorCode === code.INVALID_RECORD && !isOneBatch(records?.[0] ?? new Uint8Array());
+        const isMalformed =
+          (errorCode === code.INVALID_RECORD || errorCode === code.CORRUPT_MESSAGE) &&
+          !isOneBatch(records?.[0] ?? new Uint8Array());
         if (currentLeader !== undefined) leaders.add(currentLeader.brokerId);
         return {
           index,
@@ -89,7 +110,7 @@ export const servedProduce = serve({
             batchIndex,
             batchIndexErrorMessage: message,
           })),
-          errorMessage: messageOf(result, version),
+          errorMessage: messageOf(result, isMalformed, version),
           currentLeader: currentLeader && { leaderId: currentLeader.brokerId, leaderEpoch: currentLeader.leaderEpoch },
         };
       }),
