@@ -81,7 +81,8 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
   if (world.plan.groupProtocol !== 'classic' && !world.turnover.hasNewcomer) return;
   const healths = subscribers.map((member) => member.health());
   coverage.add('standstill: no owner');
-  const isWaiting = ({ standstill, blocked }: ConsumerHealth): boolean =>
+  const isWaiting = ({ state, standstill, blocked }: ConsumerHealth): boolean =>
+    state === 'closing' ||
     standstill?.cause === 'joining' || blocked.some(({ name }) => name === 'the assignment' || name === 'the group');
   if (!healths.some(isWaiting)) ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
 }
