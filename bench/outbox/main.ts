@@ -54,6 +54,7 @@ const quantile = (samples: readonly number[], share: number): number =>
 
 /** Records per second, from the first acknowledgement to the last, so that no relay's start-up counts. */
 async function drain(subject: Subject, rows: number): Promise<number> {
+  console.error(`${subject.name}: ${rows} rows`);
   await subject.prepare(rows);
   const done = Promise.withResolvers<number>();
   let left = rows;
@@ -70,6 +71,7 @@ async function drain(subject: Subject, rows: number): Promise<number> {
 
 /** Milliseconds from sending COMMIT to Kafka's acknowledgement, for one record at a time after a pause of varying length. */
 async function latencies(subject: Subject): Promise<number[]> {
+  console.error(`${subject.name}: ${commits} commits`);
   await subject.prepare(0);
   let acknowledged = Promise.withResolvers<number>();
   const stop = await subject.start(() => acknowledged.resolve(performance.now()));

@@ -120,7 +120,7 @@ export function transactionalOutbox(
     listenerRole: 'postgres',
   } as const;
   const polling = { ...setup, nextMessagesName: 'next_messages' };
-  const logger = peer.getDisabledLogger();
+  const logger = { ...peer.getDisabledLogger(), error: console.error };
   const config = {
     outboxOrInbox: 'outbox',
     dbListenerConfig: { connectionString: url },
@@ -130,6 +130,7 @@ export function transactionalOutbox(
       dbTable: 'outbox',
       enableMaxAttemptsProtection: false,
       enablePoisonousMessageProtection: false,
+      nextMessagesFunctionSchema: 'peer',
       nextMessagesFunctionName: 'next_messages',
       nextMessagesBatchSize: peerConcurrency,
       nextMessagesPollingIntervalInMs: 15,
