@@ -27,7 +27,7 @@ const [backlog, keys, rounds, commits] = (['backlog', 'keys', 'rounds', 'commits
   throw new RangeError(`--${name} must be a positive integer, not ${values[name]}.`);
 }) as [number, number, number, number];
 /** The peer's polling scans its whole backlog for every batch, so it gets a small one, which favours it. */
-const peerBacklog = Math.min(backlog, 2_000);
+const peerBacklog = Math.min(backlog, 1_000);
 
 await using postgres = await startPostgres({
   settings: {
@@ -104,7 +104,7 @@ if (values.only !== 'latency') {
     [ours, backlog * 10],
     ...peers.map((each) => [each, peerBacklog] as const),
   ] as const;
-  for (const [subject, rows] of cases) if (rows <= backlog) await drain(subject, rows);
+  for (const [subject, rows] of cases) if (rows <= backlog) await drain(subject, Math.ceil(rows / 2));
   const samples = cases.map((): number[] => []);
   for (let round = 0; round < rounds; round++) {
     for (const [index, [subject, rows]] of cases.entries()) samples[index]!.push(await drain(subject, rows));
