@@ -85,7 +85,7 @@ export function bareLoop(services: Services): Subject {
         while (!isStopped) {
           const { rows } = await pool.query('SELECT id, event, key, value FROM bare ORDER BY id LIMIT 2000');
           if (rows.length === 0) {
-            await sleep(15);
+            await sleep(10);
             continue;
           }
           await producer.sendBatch(
@@ -133,7 +133,7 @@ export function transactionalOutbox(
       nextMessagesFunctionSchema: 'peer',
       nextMessagesFunctionName: 'next_messages',
       nextMessagesBatchSize: peerConcurrency,
-      nextMessagesPollingIntervalInMs: 15,
+      nextMessagesPollingIntervalInMs: 10,
       dbPublication: 'peer',
       dbReplicationSlot: '',
     },

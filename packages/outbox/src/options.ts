@@ -68,7 +68,7 @@ export interface RelayOptions {
   readonly producer: Producer;
   /**
    * The pause between reads while the active relay has nothing to read.
-   * @defaultValue `15`
+   * @defaultValue `10`
    */
   readonly pollIntervalMs?: number | undefined;
   /**
@@ -129,7 +129,7 @@ function readHooks(given: unknown = {}): OutboxHooks {
 export function resolveRelayOptions(options: RelayOptions): Omit<RelaySettings, 'hooks'> {
   const settings = readOptions<Omit<RelaySettings, 'hooks'>>('startRelay', options, {
     producer: withMethods<Producer>('send', 'enqueue', 'health'),
-    pollIntervalMs: duration(15, { minMs: 1, maxMs: 60_000 }),
+    pollIntervalMs: duration(10, { minMs: 1, maxMs: 60_000 }),
     leaseMs: duration(10_000, { minMs: 100, maxMs: 3_600_000 }),
     maxBufferedRows: wholeNumber(4_000, { min: 1, max: 100_000 }),
     maxBufferedBytes: wholeNumber(16_777_216, { min: 1 }),
