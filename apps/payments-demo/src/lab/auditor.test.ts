@@ -105,3 +105,17 @@ it('books that can’t be read are not balanced; it looks again', async () => {
   await recovered.promise;
   expect(verdicts).toEqual(['The books can’t be read now: the database is down', expect.stringMatching(/^Balanced/)]);
 });
+
+it('the last verdict does not stand while newer books are being read', async () => {
+  const reading = Promise.withResolvers<void>();
+  let looks = 0;
+  const reconcile = (): Promise<Reconciliation> => {
+    if (++looks === 1) return Promise.resolve(sound);
+    reading.resolve();
+    return new Promise(() => {});
+  };
+  const subject = await lookedAt({}, { reconcile });
+  subject.changed();
+  await reading.promise;
+  expect(subject.verdict.verdict).toBe('settling');
+});

@@ -42,7 +42,8 @@ export class Auditor {
         verdict: 'settling',
         verdictText: 'In motion. At the last look nothing was lost, and nothing applied twice.',
       };
-    if (this.#isStale) return { verdict: 'settling', verdictText: 'Everything has arrived. Comparing the books.' };
+    if (this.#isStale || this.#isRunning)
+      return { verdict: 'settling', verdictText: 'Everything has arrived. Comparing the books.' };
     if (last.recordsInLog === 0 && last.accepted === 0)
       return { verdict: 'waiting', verdictText: 'Nothing was sent so far.' };
     return { verdict: 'balanced', verdictText: balanceText(last) };
