@@ -66,7 +66,9 @@ export interface ConsumerOptions<
   /** Handles one message per call. Set either this or `handleBatch`. */
   readonly handle?: MessageHandler<Claim & InTransaction<Transaction>, NoInfer<Value>> | undefined;
   /** Handles a batch of messages from one partition per call. */
-  readonly handleBatch?: BatchHandler<BatchClaim & BatchMarks & InTransaction<Transaction>, NoInfer<Value>> | undefined;
+  readonly handleBatch?:
+    | BatchHandler<BatchClaim & BatchMarks<NoInfer<Value>> & InTransaction<Transaction>, NoInfer<Value>>
+    | undefined;
   /**
    * The maximum number of messages per `handleBatch` call (`max.poll.records`).
    * @defaultValue `500`

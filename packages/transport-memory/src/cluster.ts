@@ -137,7 +137,7 @@ export class MemoryCluster {
       runtime,
       latency,
       events: this.#eventLog,
-      planFaults: (brokerId: number, request: ClusterRequest) => this.faults.plan(brokerId, request),
+      planFaults: (brokerId: number, request: ClusterRequest) => this.faults.planRequest(brokerId, request),
     };
   }
 

@@ -41,14 +41,14 @@ export type MessageHandler<Claim = unknown, Value = Buffer | null> = (
 ) => unknown;
 
 /** Additional context for `handleBatch`. */
-export interface BatchMarks {
+export interface BatchMarks<Value = Buffer | null> {
   /**
    * Marks a message's effect as complete: if the handler then throws, it does not get that message
    * again. With a Redis deduplicator, await the promise, which never rejects, and a crash does not
    * repeat the message either. In a Postgres or Kafka transaction this does nothing, since the
    * effects roll back. A call after the handler has ended is ignored.
    */
-  markDone(message: ConsumerMessage<unknown>): Promise<void>;
+  markDone(message: ConsumerMessage<Value>): Promise<void>;
 }
 
 /**

@@ -2,7 +2,9 @@ import { ConfigError } from '../errors.ts';
 import type { CompressionCodec } from './codecs/codec.ts';
 import { batchHeaderBytes, sealCompressedBatch } from './header.ts';
 
-function compressedBatch(batch: Buffer, codec: Omit<CompressionCodec, 'decompress'>, section: unknown): Buffer {
+type Compressor = Omit<CompressionCodec, 'decompress'> & Partial<Pick<CompressionCodec, 'decompress'>>;
+
+function compressedBatch(batch: Buffer, codec: Compressor, section: unknown): Buffer {
   if (!(section instanceof Uint8Array)) {
     throw new ConfigError(`Compression codec ${codec.name} must return a Uint8Array, or a promise of one.`, [
       'compression',
@@ -21,7 +23,7 @@ function compressedBatch(batch: Buffer, codec: Omit<CompressionCodec, 'decompres
  * sequence. The input must not change until it is done. Errors from the codec are passed on.
  * @throws {ConfigError} if the codec returns anything but bytes.
  */
-export function compressBatch(batch: Buffer, codec: Omit<CompressionCodec, 'decompress'>): Buffer | Promise<Buffer> {
+export function compressBatch(batch: Buffer, codec: Compressor): Buffer | Promise<Buffer> {
   const section = codec.compress(batch.subarray(batchHeaderBytes));
   if (section instanceof Uint8Array) return compressedBatch(batch, codec, section);
   return Promise.resolve(section).then((resolved) => compressedBatch(batch, codec, resolved));

@@ -158,7 +158,8 @@ function isNamed(match: ReadRequestMatch, { topic, partition }: { topic: string;
 
 function topicsOf(request: ClusterRequest): readonly string[] {
   if (request.api === 'createTopics' || request.api === 'createPartitions' || request.api === 'deleteTopics')
-    return request.topics.flatMap(({ name }) => name ?? []);
+    // `Faults.plan` also takes the released forms: a name, or `{ topic }`.
+    return request.topics.map((each) => (each.name ?? (each as { topic?: unknown }).topic ?? each) as string);
   return 'resources' in request ? request.resources.map(({ resourceName }) => resourceName) : [];
 }
 

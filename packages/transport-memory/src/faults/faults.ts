@@ -307,8 +307,16 @@ export class Faults {
     this.#held.clear();
   }
 
-  /** Chooses the faults for a request that is being sent. Returns `null` if there are none. */
-  plan(brokerId: number, request: ClusterRequest): FaultPlan | null {
+  /** @deprecated The cluster plans the faults of its own requests, whose form is not part of the API. */
+  plan(brokerId: number, request: unknown): FaultPlan | null {
+    return this.planRequest(brokerId, request as ClusterRequest);
+  }
+
+  /**
+   * Chooses the faults for a request that is being sent. Returns `null` if there are none.
+   * @internal
+   */
+  planRequest(brokerId: number, request: ClusterRequest): FaultPlan | null {
     if (this.#armed.length === 0 && this.#chance === null) return null;
     let plan: FaultPlan | null = null;
     for (const armed of [...this.#armed]) {
