@@ -21,12 +21,18 @@ const unassigned: Explanation = {
     'The group has assigned no partition to this consumer. It has more members than partitions; dead members count until their sessions expire.',
 };
 
+function countOf(assignment: {
+  readonly topicPartitions: readonly { readonly partitions: readonly number[] }[];
+}): number {
+  return assignment.topicPartitions.reduce((sum, { partitions }) => sum + partitions.length, 0);
+}
+
 /** Tells why a consumer has no partitions, or may lack some. */
 export class AssignmentWait {
   readonly #member: GroupMember;
   readonly #coordinator: Coordinator;
   #still: Still | null = null;
-  /** A member has partitions, or is meant to, and has not caught up with the group's epoch. */
+  /** A member lacks partitions that it is meant to have, or may have to give up some. */
   #isUnsettled = false;
   /** How many partitions this member was meant to have when the group was last described. */
   #targetCount = 0;
@@ -71,13 +77,14 @@ export class AssignmentWait {
       const { body } = await this.#coordinator.request(consumerGroupDescribe, request, { connection: 'describe' });
       const [group] = body.groups;
       if (group?.errorCode !== protocolErrorCodes.NONE) return;
-      this.#isUnsettled = group.members.some(
-        (each) =>
-          each.memberEpoch < group.assignmentEpoch &&
-          [each.assignment, each.targetAssignment].some(({ topicPartitions }) => topicPartitions.length > 0),
+      // A description omits the partitions that a member is still revoking. They show as missing from their next owner.
+      this.#isUnsettled = group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
+        memberEpoch < group.assignmentEpoch
+          ? countOf(assignment) + countOf(targetAssignment) > 0
+          : countOf(assignment) < countOf(targetAssignment),
       );
-      const own = group.members.find((each) => each.memberId === memberId)?.targetAssignment.topicPartitions ?? [];
-      this.#targetCount = own.reduce((sum, { partitions }) => sum + partitions.length, 0);
+      const own = group.members.find((each) => each.memberId === memberId);
+      this.#targetCount = own === undefined ? 0 : countOf(own.targetAssignment);
       if (!this.#isUnsettled) this.#settledIn = generation;
     } catch {
       // Heartbeats report an unreachable coordinator.
