@@ -96,8 +96,9 @@ export interface HealthFacts extends ProgressSample {
 
 /** Partitions that wait for shared resources are not stuck while another has freed some this recently. */
 const starvedAfterMs = 60_000;
+const sharedCauses: readonly StandstillCause[] = ['handler-limit', 'memory-budget', 'transaction-queue'];
 /** Intended, or a consequence of another partition's standstill. */
-const secondaryCauses: readonly StandstillCause[] = ['paused', 'retry-delay', 'handler-limit', 'memory-budget'];
+const secondaryCauses: readonly StandstillCause[] = ['paused', 'retry-delay', ...sharedCauses];
 
 function stateOf(partition: PartitionSample, nowMs: number): PartitionHealth['state'] {
   if (isBlocked(partition, nowMs)) return 'blocked';
@@ -110,8 +111,7 @@ function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefi
   // An open transaction ends by itself, and taking every member out of service would not help.
   const isStopped = (each: PartitionSample): boolean =>
     each.hasLastingError || (isBlocked(each, nowMs) && each.still?.cause !== 'open-transaction');
-  const isStarved = ({ still }: PartitionSample): boolean =>
-    still?.cause === 'memory-budget' || still?.cause === 'handler-limit';
+  const isStarved = ({ still }: PartitionSample): boolean => still !== null && sharedCauses.includes(still.cause);
   const isMoving = partitions.some(({ movedAtMs }) => nowMs - movedAtMs < starvedAfterMs);
   // New messages do not arrive in retry topics, whose errors matter only if they starve the others.
   const forNew = partitions.filter(({ isOfRetryTopic }) => !isOfRetryTopic);

@@ -1,3 +1,4 @@
+import type { FetchSource } from '../partition/partition.ts';
 import { AdaptiveTimeout } from '../time/adaptive-timeout.ts';
 import type { Connections, PlannedFetch } from './fetch-plan.ts';
 import { FetchSession } from './fetch-session.ts';
@@ -13,7 +14,10 @@ const longestThrottleMs = 300_000;
 const reportThrottleEveryMs = 60_000;
 
 /** What the fetcher knows about one broker. */
-export class BrokerState {
+export class BrokerState implements FetchSource {
+  readonly brokerId: number;
+  receivingAtMs = Number.NEGATIVE_INFINITY;
+  overdueAtMs = Number.NEGATIVE_INFINITY;
   readonly session = new FetchSession();
   readonly size = new ResponseSize();
   readonly timeout = new AdaptiveTimeout();
@@ -22,6 +26,10 @@ export class BrokerState {
   readonly #busy = new Map<string, { readonly kind: Use['kind']; readonly waitsUntilMs: number }>();
   #throttledUntilMs = Number.NEGATIVE_INFINITY;
   #throttleReportedAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(brokerId: number) {
+    this.brokerId = brokerId;
+  }
 
   get throttledUntilMs(): number {
     return this.#throttledUntilMs;

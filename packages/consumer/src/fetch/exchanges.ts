@@ -58,7 +58,7 @@ export class Exchanges {
   brokerOf(brokerId: number): BrokerState {
     const known = this.#brokers.get(brokerId);
     if (known !== undefined) return known;
-    const broker = new BrokerState();
+    const broker = new BrokerState(brokerId);
     this.#brokers.set(brokerId, broker);
     return broker;
   }
@@ -107,10 +107,8 @@ export class Exchanges {
     let progressAtMs = Number.NEGATIVE_INFINITY;
     const onLate = (): void => {
       if (runtime.monotonicMs() - progressAtMs > lateAfterMs) void this.#recovery.refreshMetadata();
-      for (const { partition } of states) {
-        partition.receivingAtMs = Math.max(partition.receivingAtMs, progressAtMs);
-        partition.overdueAtMs = runtime.monotonicMs();
-      }
+      broker.receivingAtMs = Math.max(broker.receivingAtMs, progressAtMs);
+      broker.overdueAtMs = runtime.monotonicMs();
       lateTimer = runtime.schedule(lateAfterMs, onLate);
     };
     let lateTimer = runtime.schedule(use.maxWaitMs + lateAfterMs, onLate);

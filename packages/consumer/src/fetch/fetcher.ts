@@ -106,7 +106,9 @@ export class Fetcher {
         if (!state.isInFlight) this.#recovery.hasNoLeader(partition);
         continue;
       }
-      const { throttledUntilMs } = this.#exchanges.brokerOf(state.brokerId);
+      const broker = this.#exchanges.brokerOf(state.brokerId);
+      const { throttledUntilMs } = broker;
+      partition.source = broker;
       partition.throttledUntilMs = throttledUntilMs + throttleLingersMs;
       const waitMs = Math.max(throttledUntilMs - nowMs, partition.evictedForMs);
       if (waitMs > 0) nextInMs = Math.min(nextInMs, waitMs);

@@ -8,7 +8,11 @@ import type { MovedRecord } from '../model/moved-record.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
 import type { ResolvedOptions } from '../options.ts';
+import type { RunningTransaction } from '../partition/partition.ts';
 import { changedContext, partitionOf, withEither } from '../work/context.ts';
+import { producerErrorOf } from './producer-error.ts';
+
+type Work = (tx: OffsetTransaction) => Promise<void>;
 
 /**
  * Runs handlers in transactions that also commit the consumed offsets (rule X7). Partitions run
@@ -59,7 +63,7 @@ class InTransactions {
     const attempt = this.waits.triesOf(first!, context.attempt);
     let run: Promise<Run> | null = null;
     try {
-      await this.run(async (tx) => {
+      await this.#runFor(context, async (tx) => {
         // The partition may have been revoked while this was queued.
         context.signal.throwIfAborted();
         run = runIn(tx, (signal) => handle(changedContext(context, { attempt, signal, tx })), context.signal);
@@ -87,7 +91,7 @@ class InTransactions {
     await cluster.refresh();
     const fault = cluster.faultOf(topic);
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
-    await this.run(async (tx) => {
+    await this.#runFor(context, async (tx) => {
       context.signal.throwIfAborted();
       await tx.send(record);
       tx.consumed(context.group, [message]);
@@ -95,10 +99,34 @@ class InTransactions {
     noteCommitted(context, message);
   }
 
-  run(...[work, options]: Parameters<TransactionRunner['transaction']>): Promise<unknown> {
+  /** Shows the transaction on its partition, so that health can tell a wait for Kafka from one for the handler. */
+  async #runFor(context: MessageContext, work: Work): Promise<void> {
+    const partition = partitionOf(context);
+    const running: RunningTransaction = { phase: 'queued', producerError: () => producerErrorOf(this.#transactions) };
+    if (partition !== undefined) partition.transaction = running;
+    const watched: Work = async (tx) => {
+      running.phase = 'open';
+      try {
+        await work(tx);
+      } finally {
+        running.phase = 'ending';
+      }
+    };
+    try {
+      await this.run(watched, undefined, () => {
+        running.phase = 'beginning';
+      });
+    } finally {
+      if (partition?.transaction === running) partition.transaction = null;
+    }
+  }
+
+  /** `onTurn` is called when it leaves the queue of a single producer. A pool does not show that. */
+  run(work: Work, options?: { readonly background?: boolean }, onTurn?: () => void): Promise<unknown> {
     const transactions = this.#transactions;
     const isSingle = transactions.begin !== undefined;
     const transact = async (): Promise<void> => {
+      if (isSingle) onTurn?.();
       let isCommitting = false;
       try {
         await transactions.transaction(

@@ -20,6 +20,22 @@ import { untilDueMs } from './until-due.ts';
  */
 export type PartitionState = 'starting' | 'running' | 'ending' | 'gone';
 
+/** Times are on the monotonic clock. */
+export interface FetchSource {
+  readonly brokerId: number;
+  /** When bytes of a late response last arrived: a slow link is not a stall. */
+  readonly receivingAtMs: number;
+  /** When a response was last found to be late, which is checked every second. */
+  readonly overdueAtMs: number;
+}
+
+export interface RunningTransaction {
+  /** `queued`: it waits for a producer. `open`: its handler runs. */
+  phase: 'queued' | 'beginning' | 'open' | 'ending';
+  /** Why the producer cannot write its pending records. */
+  readonly producerError: () => string | undefined;
+}
+
 const transitions: Readonly<Record<PartitionState, readonly PartitionState[]>> = {
   starting: ['running', 'ending', 'gone'],
   running: ['starting', 'ending', 'gone'],
@@ -80,6 +96,8 @@ export class Partition implements TopicPartition {
    * finished.
    */
   isInOrder = true;
+  /** The transaction that the consumer runs for its messages. */
+  transaction: RunningTransaction | null = null;
   /** The consumer's own commit for it is in flight. */
   isCommitting = false;
   /** The broker to which a fetch for it is in flight. */
@@ -95,10 +113,8 @@ export class Partition implements TopicPartition {
   throttledUntilMs = Number.NEGATIVE_INFINITY;
   /** The memory budget has no room for its next batch. */
   isWaitingToFetch = false;
-  /** When bytes of a pending fetch response for it last arrived, on the monotonic clock: a slow link is not a stall. */
-  receivingAtMs = Number.NEGATIVE_INFINITY;
-  /** When a fetch response for it was last found to be late, which is checked every second. */
-  overdueAtMs = Number.NEGATIVE_INFINITY;
+  /** The broker that it is fetched from. A late response there also holds up partitions that wait for its connection. */
+  source: FetchSource | null = null;
   logStartOffset = -1;
   /** Set if a deduplicator stores offsets. Each start and seek creates a new one. */
   reading: Reading | null = null;

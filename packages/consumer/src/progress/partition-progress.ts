@@ -37,6 +37,7 @@ export class PartitionProgress {
   #fineAtMs: number;
   #last: { readonly cause: Explanation['cause']; readonly sinceMs: number } | null = null;
   #explainedAtMs = Number.NEGATIVE_INFINITY;
+  #otherCauseAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(nowMs: number, fetchWaitMs: number) {
     this.#fetchWaitMs = fetchWaitMs;
@@ -87,8 +88,10 @@ export class PartitionProgress {
   }
 
   #explain(facts: PartitionFacts, nowMs: number): Explanation {
-    const mayBeHeldBack = facts.inFlightBroker !== null && nowMs - this.#sinceMs! < this.#fetchWaitMs;
-    const explanation = explain(facts, mayBeHeldBack);
+    // After another cause, such as a pause, it may have to wait for the poll that it missed, and then for its own.
+    const heldUntilMs = Math.max(this.#sinceMs! + this.#fetchWaitMs, this.#otherCauseAtMs + 2 * this.#fetchWaitMs);
+    const explanation = explain(facts, this.#fetchWaitMs > 0 && nowMs < heldUntilMs);
+    if (explanation.cause !== 'unknown' && explanation.cause !== 'fetch-wait') this.#otherCauseAtMs = nowMs;
     if (explanation.cause !== 'unknown') this.#explainedAtMs = nowMs;
     else if (nowMs - this.#explainedAtMs <= resumeMs)
       return { cause: 'resuming', reason: 'What held up the partition has just ended, and it is being fetched.' };

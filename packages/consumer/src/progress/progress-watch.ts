@@ -132,7 +132,7 @@ export class ProgressWatch {
     const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, this.#dependencies.fetchWaitMs);
     this.#progress.set(partition.name, progress);
     progress.noteFetched(partition, nowMs);
-    const { state, handledTo: position } = partition;
+    const { state, handledTo: position, source, transaction } = partition;
     const [place, fetchingPlace] = [placeOf(partition), fetchingPlaceOf(partition)];
     const isWaitingForCommit = partition.isHeldByCommit || (partition.isInTransactions && partition.committedTo < 0);
     const facts: PartitionFacts = {
@@ -145,14 +145,16 @@ export class ProgressWatch {
       fetchError: errors.find(fetchingPlace)?.reason,
       startError: errors.find(startPlace)?.reason,
       isInHandler: partition.isBusy || (state === 'running' && partition.readTo > position),
+      transactionPhase: transaction?.phase,
+      producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
       isWaitingForSlot: partition.slotsAwaited > 0 && partition.slotsHeld === 0,
       isWaitingForPredecessor: !partition.hasWorker,
       isWaitingForCommit: isWaitingForCommit === true && partition.hasWork,
       isWaitingForMemory: partition.isWaitingForMemory,
       dueInMs: partition.isWaiting ? partition.dueInMs : 0,
       isThrottled: partition.throttledUntilMs > nowMs,
-      isReceiving: nowMs - partition.receivingAtMs < receivingMs,
-      isOverdue: nowMs - partition.overdueAtMs < overdueMs,
+      isReceiving: source !== null && nowMs - source.receivingAtMs < receivingMs,
+      overdueBroker: source !== null && nowMs - source.overdueAtMs < overdueMs ? source.brokerId : null,
       inFlightBroker: partition.inFlightBroker,
     };
     const still = progress.sample(facts, nowMs);

@@ -45,6 +45,8 @@ const rules: Partial<Record<StandstillCause, Rule>> = {
   handler: { afterMs: 60_000, code: 'HANDLER_SILENT' },
   'handler-limit': { ...stuck, afterMs: 60_000, place: 'the handler limit' },
   'memory-budget': { ...stuck, afterMs: 60_000, place: 'the memory budget' },
+  'transaction-queue': { ...stuck, afterMs: 60_000, place: 'the transactional producer' },
+  transaction: { ...stuck, afterMs: 10_000 },
   starting: stuck,
   commit: stuck,
   'no-response': stuck,

@@ -1,3 +1,5 @@
+import type { RunningTransaction } from '../partition/partition.ts';
+
 /**
  * Why nothing is being handled. Of the consumer:
  * - `joining`: it waits for its assignment.
@@ -11,6 +13,8 @@
  * - `error`: a message, a fetch or the start offset lookup fails.
  * - `handler`: a handler has not returned.
  * - `handler-limit`: other partitions use all of `maxConcurrentHandlers`.
+ * - `transaction`: its transaction waits for Kafka, to begin, to write its records or to end.
+ * - `transaction-queue`: its transaction waits for a producer, which other transactions use.
  * - `retry-delay`: the next message of a retry topic is not due yet.
  * - `commit`: an offset commit has to finish first.
  * - `memory-budget`: other partitions hold the memory for fetched records.
@@ -32,6 +36,8 @@ export type StandstillCause =
   | 'error'
   | 'handler'
   | 'handler-limit'
+  | 'transaction'
+  | 'transaction-queue'
   | 'retry-delay'
   | 'commit'
   | 'memory-budget'
@@ -65,6 +71,9 @@ export interface PartitionFacts {
   readonly startError: string | undefined;
   /** Messages were passed on to be handled, and have no outcome yet. */
   readonly isInHandler: boolean;
+  readonly transactionPhase: RunningTransaction['phase'] | undefined;
+  /** Why the producer of its transaction cannot write. */
+  readonly producerError: string | undefined;
   readonly isWaitingForSlot: boolean;
   /** A handler from its previous assignment to this consumer is still running. */
   readonly isWaitingForPredecessor: boolean;
@@ -74,13 +83,31 @@ export interface PartitionFacts {
   readonly dueInMs: number;
   readonly isThrottled: boolean;
   readonly isReceiving: boolean;
-  readonly isOverdue: boolean;
+  /** Its broker, if a fetch response from it is late. */
+  readonly overdueBroker: number | null;
   /** The broker to which a fetch is in flight. */
   readonly inFlightBroker: number | null;
 }
 
 export const quotaReason =
   'A broker throttles this consumer to enforce a quota. Raise consumer_byte_rate or request_percentage for its user or client ID, or consume less.';
+
+/** `null` without a transaction, or if it waits for its handler. */
+function explainTransaction({ transactionPhase: phase, producerError, position }: PartitionFacts): Explanation | null {
+  if (phase === 'queued')
+    return {
+      cause: 'transaction-queue',
+      reason:
+        'The partition waits for a transactional producer, which runs one transaction at a time. Use a larger pool, or add consumers.',
+    };
+  const because = (wait: string): Explanation => ({
+    cause: 'transaction',
+    reason: `The transaction at offset ${position} ${wait}`,
+  });
+  if (producerError !== undefined) return because(`cannot write to ${producerError}`);
+  if (phase === 'beginning') return because('waits for the producer to begin it.');
+  return phase === 'ending' ? because('waits to be committed or aborted. Check the brokers and their replicas.') : null;
+}
 
 /** Why a partition does not advance. What holds up its next message comes before what holds up later ones. */
 export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanation {
@@ -100,6 +127,8 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
     return because('handler', 'A handler has not returned since before the partition was assigned again.');
   if (facts.isWaitingForSlot)
     return because('handler-limit', 'Other partitions use all of maxConcurrentHandlers. Raise it, or add consumers.');
+  const ofTransaction = explainTransaction(facts);
+  if (ofTransaction !== null) return ofTransaction;
   if (facts.isInHandler)
     return because('handler', `A handler has not returned, blocking the partition at offset ${position}.`);
   if (dueInMs > 0) return because('retry-delay', `The next retry is due in ${Math.ceil(dueInMs / 1_000)} s.`);
@@ -118,8 +147,8 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
     );
   if (facts.isThrottled) return because('throttled', quotaReason);
   if (facts.isReceiving) return because('slow-link', 'A fetch response is still arriving: the link is slow.');
-  if (facts.isOverdue && facts.inFlightBroker !== null)
-    return because('no-response', `Broker ${facts.inFlightBroker} has not responded to a fetch.`);
+  if (facts.overdueBroker !== null)
+    return because('no-response', `Broker ${facts.overdueBroker} has not responded to a fetch.`);
   if (mayBeHeldBack) return because('fetch-wait', 'The broker waits for fetchMinBytes, for up to fetchMaxWaitMs.');
   const available = lag === null ? 'The end of the partition is unknown' : `${lag} offsets are available`;
   const fetch = facts.inFlightBroker === null ? 'No fetch is' : `A fetch from broker ${facts.inFlightBroker} is`;

@@ -1,8 +1,9 @@
-import { listOffsets } from '@sendonce/kafka-protocol';
+import { consumerGroupHeartbeat, listOffsets } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
 import type { Consumer } from '../index.ts';
+import type { OffsetTransaction } from '../model/transaction-runner.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -267,6 +268,120 @@ describe('H1: health names the cause of a standstill:', () => {
       expect(consumer.assignment).toHaveLength(1);
       expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [{ name: 'the assignment' }] });
       await group.until(() => consumer.assignment.length === 5 && consumer.health().blocked.length === 0);
+    });
+  });
+
+  test('a dead member that was to give up all its partitions, with the consumer protocol', async () => {
+    const group = new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });
+    await group.play(async () => {
+      const transport = group.cluster.transport();
+      const request: ProtocolTransport['request'] = (brokerId, api, body, options) =>
+        transport.request(
+          brokerId,
+          api,
+          isUnsubscribing && api.key === consumerGroupHeartbeat.key ? { ...body, subscribedTopicNames: [] } : body,
+          options,
+        );
+      let isUnsubscribing = false;
+      const options = { groupProtocol: 'consumer', handle: () => {} } as const;
+      const stuck = Promise.withResolvers<void>();
+      await group.send(['stuck']);
+      const dying = { hooks: {}, logger: () => {}, handle: () => stuck.promise };
+      await group.consume({ ...options, ...dying, transport: changedTransport(transport, { request }) });
+      await group.pause(5_000);
+      isUnsubscribing = true;
+      await group.pause(6_000);
+      await transport.close();
+      const consumer = await group.consume({ ...options, topics: ['payments', 'refunds'] });
+      await group.pause(28_000);
+      expect(consumer.assignment).toEqual([{ topic: 'refunds', partition: 0 }]);
+      expect(consumer.health()).toMatchObject({ blocked: [{ name: 'the assignment' }] });
+      stuck.resolve();
+      await group.until(() => consumer.assignment.length === 2 && consumer.health().blocked.length === 0);
+    });
+  });
+
+  test.each([
+    ['commit', 'endTxn', 'to be committed or aborted'],
+    ['send', 'produce', 'partition results-0'],
+  ] as const)('a transaction whose %s gets no response, and the queue behind it', async (_, api, reason) => {
+    const group = new SimulatedGroup(2, { topics: { payments: { partitions: 2 }, results: {} } });
+    await group.play(async () => {
+      const producer = await transactionalProducer(group);
+      const consumer = await group.consume({
+        transactions: producer,
+        handle: async ({ value }, { tx }) => {
+          if (String(value) === 'stuck') loss ??= group.cluster.faults.loseRequest({ api, times: always });
+          await (tx as OffsetTransaction).send({ topic: 'results', key: null, value, headers: [] });
+        },
+      });
+      let loss: { cancel(): void } | undefined;
+      await group.pause(5_000);
+      for (const partition of [0, 1]) await group.send(['first'], partition);
+      await group.pause(5_000);
+      consumer.pause();
+      for (const partition of [0, 1]) await group.send(['stuck'], partition);
+      consumer.resume();
+      await group.pause(28_000);
+      expect(causes(consumer).toSorted()).toEqual(['transaction', 'transaction-queue']);
+      expect(consumer.health()).toMatchObject({
+        standstill: { cause: 'transaction' },
+        blocked: [{ reason: expect.stringContaining(reason) }],
+      });
+      loss!.cancel();
+      await group.until(() => consumer.health().lag === 0 && consumer.health().blocked.length === 0);
+      await producer.close();
+    });
+  });
+
+  test('a handler that does not return, while other partitions wait for its transactional producer', async () => {
+    const group = new SimulatedGroup(2);
+    await group.play(async () => {
+      const producer = await transactionalProducer(group);
+      const stuck = Promise.withResolvers<void>();
+      const consumer = await group.consume({ transactions: producer, handle: () => stuck.promise });
+      await group.pause(5_000);
+      for (const partition of [0, 1]) await group.send(['stuck'], partition);
+      await group.pause(80_000);
+      expect(causes(consumer)).toEqual(['handler', 'transaction-queue']);
+      expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('not returned') });
+      stuck.resolve();
+      await group.until(() => consumer.health().lag === 0);
+      await producer.close();
+    });
+  });
+
+  test('a resumed partition that waits for connections on which fetches get no response', async () => {
+    const group = new SimulatedGroup(3, { brokers: 1, topics: { payments: { partitions: 3 } } });
+    await group.play(async () => {
+      const consumer = await group.consume({ requestTimeoutMs: 120_000, handle: () => {} });
+      await group.pause(5_000);
+      const [, ...others] = consumer.assignment;
+      consumer.pause(others);
+      await group.pause(2_000);
+      group.cluster.faults.loseRequest({ api: 'fetch', times: always });
+      await group.pause(2_000);
+      for (const { partition } of others) await group.send(['waits'], partition);
+      consumer.resume(others);
+      await group.pause(30_000);
+      expect(causes(consumer)).toEqual([null, 'no-response', 'no-response']);
+    });
+  });
+
+  test('a resumed partition that waits for a poll with fetchMinBytes, which is no problem', async () => {
+    const group = new SimulatedGroup(2, { brokers: 1, topics: { payments: { partitions: 2 } } });
+    await group.play(async () => {
+      const consumer = await group.consume({ fetchMinBytes: 100_000, fetchMaxWaitMs: 60_000, handle: () => {} });
+      await group.pause(5_000);
+      const paused = consumer.assignment.slice(1);
+      consumer.pause(paused);
+      await group.pause(60_000);
+      await group.send(['small'], 1);
+      await group.pause(60_000);
+      consumer.resume(paused);
+      await group.pause(125_000);
+      expect(group.committed(1)).toBe(1);
+      expect(group.warnings).toEqual([]);
     });
   });
 

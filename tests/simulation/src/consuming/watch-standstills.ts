@@ -83,7 +83,8 @@ function check(world: ConsumingWorld, partition: PartitionLedger, state: Watched
   coverage.add('standstill: no owner');
   const isWaiting = ({ state, standstill, blocked }: ConsumerHealth): boolean =>
     state === 'closing' ||
-    standstill?.cause === 'joining' || blocked.some(({ name }) => name === 'the assignment' || name === 'the group');
+    standstill?.cause === 'joining' ||
+    blocked.some(({ name }) => name === 'the assignment' || name === 'the group');
   if (!healths.some(isWaiting)) ledger.report(explained, `${partition.name} has no owner: ${JSON.stringify(healths)}`);
 }
 
@@ -107,8 +108,12 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
     case 'revoking':
       return isRevoking;
     case 'handler':
-      // The transaction or the database around a handler counts as part of it.
-      return running > 0 || (plan.effects !== 'none' && isDisturbed(world));
+      // The database transaction around a handler counts as part of it.
+      return running > 0 || (plan.effects === 'database' && isDisturbed(world));
+    case 'transaction':
+      return plan.effects === 'transactions' && isDisturbed(world);
+    case 'transaction-queue':
+      return plan.effects === 'transactions' && running === 0;
     case 'handler-limit':
       return running === 0 && member.running.length >= plan.maxConcurrentHandlers;
     case 'error':
