@@ -144,3 +144,20 @@ it('sends every row once and in key order, within its limits, through stalls, re
     expect([seed, model.table.size, model.buffer.rows, model.buffer.bytes]).toEqual([seed, 0, 0, 0]);
   }
 });
+
+it.each([
+  ['has responded before', 1],
+  ['has not responded yet', 0],
+])('keeps sending other keys of a topic that %s while one record gets no response', (_, acknowledged) => {
+  const buffer = new RowBuffer(limits);
+  const send = (id: number, nowMs: number): Lane | undefined => {
+    buffer.reviewTopics(nowMs);
+    const request = buffer.request(null)!;
+    const row = { id, stamp: '', topic: 't', key: `k${id}`, bytes: 1, record: () => ({ topic: 't', value: null }) };
+    buffer.received(null, request, request.exceptTopics.includes('t') ? [] : [row], id, nowMs);
+    return buffer.next(buffer.topics.get('t')!, nowMs);
+  };
+  for (let id = 1; id <= acknowledged; id++) buffer.acknowledged(send(id, 0)!, 0);
+  expect(send(2, 0)?.name).toBe('k2');
+  expect(send(3, 30_000)?.name).toBe('k3');
+});

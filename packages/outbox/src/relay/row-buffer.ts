@@ -8,7 +8,7 @@ export interface BufferLimits {
 }
 
 export const retryPolicy = { retryBackoffMs: 100, retryBackoffMaxMs: 2_000 };
-/** A topic without progress for this long gives up its room. */
+/** A topic without progress for this long gives up its room, if that is scarce. */
 const stalledAfterMs = 1_000;
 const idleTopicMs = 60_000;
 /** A key keeps at most this share of the buffer, and is then read separately. Further such keys wait in line. */
@@ -173,12 +173,15 @@ export class RowBuffer {
     return { acknowledged, refused, written };
   }
 
-  /** Leaves a stalled topic's rows in the table, except those in flight or one to probe with, until the topic makes progress. */
+  /**
+   * Leaves a stalled topic's rows in the table, except those in flight or one to probe with, until the topic makes progress. While there
+   * is room no topic counts as stalled: the cause may be one partition, and rows for the others can be sent.
+   */
   reviewTopics(nowMs: number): void {
     for (const topic of this.topics.values()) {
       const idleMs = nowMs - topic.progressAtMs;
-      const isStalled = topic.rows > 0 && idleMs >= stalledAfterMs;
       const cursor = this.#stalled.get(topic);
+      const isStalled = topic.rows > 0 && idleMs >= stalledAfterMs && (cursor !== undefined || !this.hasRoom);
       if (isStalled && cursor === undefined) {
         this.#stalled.set(topic, this.#cursor);
         this.#shed(topic, topic.sendingRows === 0);

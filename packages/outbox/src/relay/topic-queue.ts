@@ -30,6 +30,8 @@ export function blameOf(error: Error): Blame {
   return batchErrors.has(error.code) ? 'batch' : 'none';
 }
 
+const maxProbes = 8;
+
 /** Decides which lane of a topic is sent next. */
 export class TopicQueue {
   readonly name: string;
@@ -37,7 +39,7 @@ export class TopicQueue {
   rows = 0;
   sendingRows = 0;
   sendingBytes = 0;
-  /** Until then one record at a time is sent, so that a missing topic takes up no room in the producer. */
+  /** Until then only `maxProbes` records are in flight, so that a missing topic takes up little room in the producer. */
   hasResponded = false;
   /** When a row last left it, or it last ceased to be empty. */
   progressAtMs = 0;
@@ -73,7 +75,8 @@ export class TopicQueue {
     if (this.#trial?.unsent.length) return this.#trial.unsent.shift();
     if (this.sendingRows === 0) return this.#nextTrial() ?? this.#ready.shift();
     const isIsolating = this.#trial !== null || this.#suspects.length > 0;
-    return hasRoom && this.hasResponded && !isIsolating ? this.#ready.shift() : undefined;
+    const isProbed = !this.hasResponded && this.sendingRows >= maxProbes;
+    return hasRoom && !isProbed && !isIsolating ? this.#ready.shift() : undefined;
   }
 
   /** Starts the order of sending again from the lanes that are left. */
