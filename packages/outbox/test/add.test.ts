@@ -130,6 +130,10 @@ describe('add', () => {
     onTestFinished(() => db.close());
     const { outbox, relay, sent, backlog } = await setUp(pool, {}, { pool: undefined, db });
     await expect(outbox.add(db, record('outside'))).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
+    // A relay shares the one session, where it would see uncommitted rows.
+    await db.exec('BEGIN');
+    await expect(outbox.add(db, record('after BEGIN'))).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
+    await db.exec('ROLLBACK');
     await relay();
     await db.transaction((tx) => outbox.add(tx, record('rolled back')).then(() => tx.rollback()));
     await db.transaction((tx) => outbox.add(tx, record('1')));
@@ -249,6 +253,20 @@ describe('migrations', () => {
     ]);
   });
 
+  it('run again after all tables were dropped', async () => {
+    const { outbox, table, commit } = await setUp(pool);
+    await pool.query(`DROP TABLE ${table}, ${table}_lease, ${table}_versions`);
+    await outbox.ensureSchema();
+    await commit(record('1'));
+    expect((await pool.query(`SELECT id FROM ${table}`)).rows).toEqual([{ id: '1' }]);
+  });
+
+  it('do not adopt another table of the same name', async () => {
+    const table = newTable();
+    await pool.query(`CREATE TABLE ${table} (id int)`);
+    await expect(createOutbox({ pool, table }).ensureSchema()).rejects.toThrow('already exists');
+  });
+
   it('leave the documented grants sufficient', async () => {
     const role = newTable();
     await pool.query(`CREATE SCHEMA ${role}; CREATE ROLE ${role}; GRANT USAGE ON SCHEMA ${role} TO ${role}`);
@@ -261,7 +279,8 @@ describe('migrations', () => {
     const { commit, relay, sent, backlog } = await setUp(limited, {}, { table });
     await commit(record('1'));
     await pool.query(
-      `GRANT SELECT, UPDATE, DELETE ON ${name('')}, ${name('_lease')} TO ${role}; GRANT SELECT ON ${name('_commit_seq')} TO ${role}`,
+      `GRANT SELECT, UPDATE, DELETE ON ${name('')} TO ${role}; GRANT SELECT, INSERT, UPDATE ON ${name('_lease')} TO ${role};
+      GRANT SELECT ON ${name('_commit_seq')} TO ${role}`,
     );
     await relay();
     await backlog(0);

@@ -40,6 +40,22 @@ describe('order', () => {
     expect(sent).toEqual(['first', 'second']);
   });
 
+  it('holds in a session with session_replication_role = replica', async () => {
+    const { outbox, table, commit, relay, sent, backlog } = await setUp(pool, smallTopics);
+    const asReplica = (work: (client: pg.PoolClient) => Promise<unknown>): Promise<unknown> =>
+      inTransaction(pool, (client) =>
+        client.query('SET LOCAL session_replication_role = replica').then(() => work(client)),
+      );
+    await commit(tooLarge('k'), record('k', '1'));
+    await asReplica((client) => outbox.add(client, record('k', '2')));
+    const running = await relay();
+    await eventually(() => expect(running.health()).toMatchObject({ failedRows: 1, bufferedRows: 0 }));
+    await asReplica((client) => client.query(`DELETE FROM ${table} WHERE failed_at IS NOT NULL`));
+    await commit(record('k', '3'));
+    await backlog(0);
+    expect(sent).toEqual(['1', '2', '3']);
+  });
+
   it.each([
     ['is slow to commit', 'SET CONSTRAINTS ALL IMMEDIATE', 'COMMIT'],
     ['is prepared', "PREPARE TRANSACTION 'slow'", "COMMIT PREPARED 'slow'"],
@@ -273,14 +289,25 @@ describe('a relay', () => {
   });
 
   it('sends rows that were committed with triggers disabled', async () => {
-    const { outbox, commit, relay, sent, backlog } = await setUp(pool);
+    const { table, commit, relay, sent, backlog } = await setUp(pool);
     await commit(record('k', '1'));
     await relay();
     await backlog(0);
-    const client = await begin(pool, 'BEGIN; SET LOCAL session_replication_role = replica');
-    await outbox.add(client, record('k', '2'));
-    await client.query('COMMIT');
+    await pool.query(`ALTER TABLE ${table} DISABLE TRIGGER USER`);
+    await commit(record('k', '2'));
     await backlog(0);
+    expect(sent).toEqual(['1', '2']);
+  });
+
+  it('continues after all tables were emptied, as by a test cleanup or a schema-only dump', async () => {
+    const { outbox, table, commit, relay, sent, backlog } = await setUp(pool);
+    await commit(record('k', '1'));
+    await relay();
+    await backlog(0);
+    for (const suffix of ['', '_lease', '_versions']) await pool.query(`TRUNCATE ${table}${suffix} RESTART IDENTITY`);
+    await commit(record('k', '2'));
+    await backlog(0);
+    await outbox.ensureSchema();
     expect(sent).toEqual(['1', '2']);
   });
 

@@ -42,6 +42,8 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
   }
   // pg's Pool, which could also wait for the connection that the caller holds.
   if (typeof client.totalCount === 'number') throw noTransactionError();
+  // PGlite itself. After a plain BEGIN, a relay's statements would run in that transaction and see its rows.
+  if (has('execProtocol')) throw noTransactionError();
   // pg, PGlite and TypeORM
   if (has('query')) return (sql, parameters) => client.query!(sql, parameters);
   throw new ConfigError(

@@ -45,10 +45,14 @@ export class OutboxTable {
 
   /** Takes or renews the lease, by the database's clock. Resolves to whether `holder` has it. */
   async lease(holder: string, leaseMs: number): Promise<boolean> {
-    const [rows] = await this.#run(`UPDATE ${this.names.lease}
+    const { lease } = this.names;
+    const [, rows] = await this.#run(
+      `INSERT INTO ${lease} DEFAULT VALUES ON CONFLICT DO NOTHING`,
+      `UPDATE ${lease}
       SET holder = '${holder}', expires_at = clock_timestamp() + interval '1 millisecond' * ${leaseMs},
         revision = revision + (holder IS DISTINCT FROM '${holder}')::int
-      WHERE holder = '${holder}' OR expires_at <= clock_timestamp() RETURNING holder`);
+      WHERE holder = '${holder}' OR expires_at <= clock_timestamp() RETURNING holder`,
+    );
     return rows!.length > 0;
   }
 
