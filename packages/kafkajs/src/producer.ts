@@ -16,6 +16,7 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
   let session: Session | null = null;
   let isConnected = false;
   let closing: Promise<void> | null = null;
+  let disconnectCalls = 0;
   /** The session that has an open transaction. */
   let transacting: Session | null = null;
 
@@ -42,7 +43,9 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
     }),
 
     async connect() {
+      const disconnectCallsBefore = disconnectCalls;
       if (closing !== null) await closing;
+      if (disconnectCalls > disconnectCallsBefore) throw disconnected();
       let current = session;
       try {
         current ??= session = new Session(config, partitionerFor, logger, emitter.onRequest);
@@ -57,6 +60,7 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
     },
 
     async disconnect() {
+      disconnectCalls++;
       closing ??= close().finally(() => {
         closing = null;
       });

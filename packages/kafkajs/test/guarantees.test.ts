@@ -94,6 +94,16 @@ describe('one write per message', () => {
     await producer.disconnect();
     await rejected;
   });
+
+  test('disconnect() ends a connect() that waits for an earlier disconnect()', async () => {
+    const { connect } = await start();
+    const producer = await connect();
+    const calls = await Promise.allSettled([producer.disconnect(), producer.connect(), producer.disconnect()]);
+    expect(calls.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
+    await expect(producer.send(message('a'))).rejects.toThrow('The producer is disconnected');
+    await Promise.all([producer.disconnect(), producer.connect()]);
+    await producer.send(message('b'));
+  });
 });
 
 describe('transactions', () => {
