@@ -1,6 +1,7 @@
 import { Worker } from 'node:worker_threads';
 import { describe, expect, test } from 'vitest';
 import { type BrokenConsumer, brokenConsumers } from './broken-consumers.ts';
+import { runConsumingSeed } from './run-seed.ts';
 import type { ConsumingRangeResult } from './seed-range.ts';
 
 /** Runs seeds in a thread of its own, in which the sources are loaded with the patches on. */
@@ -21,6 +22,8 @@ describe('H8: the simulation can fail: it notices when', () => {
     async (broken) => {
       const { seeds, failed } = await simulate(broken);
       expect(failed, `${seeds} seeds ran, and none failed`).not.toBeNull();
+      const unpatched = await runConsumingSeed(failed!.seed, broken.mode);
+      expect(unpatched.violations, `seed ${failed!.seed} also fails without the patches`).toEqual([]);
       const properties = new Set(failed!.violations.map(({ property }) => property));
       console.log(`"${broken.name}" is caught by seed ${failed!.seed}: ${[...properties].join('; ')}`);
     },
