@@ -37,10 +37,12 @@ const breaking: readonly (readonly [string, string])[] = [
   ['export const X: «number→string»', 'X may now be string'],
   ['export type X = "a"« | "b"→»', 'X no longer accepts "b"'],
   ['export interface X { a: 1; «→b: 1» }', 'X.b is now required'],
+  ['export interface X«→<T = string | null>» { a: «string→T» }', 'X.a may now be null'],
 ];
 
 const compatible: readonly string[] = [
   '«→export function X(): void»',
+  'export interface X«→<T = string>» { a: «string→T» }',
   'export function X(a: string«→ | number», «→b?: 1»): void',
   '«→export function X(a: number): 1;» export function X(a: string): void',
   'export function X(o: { a«→?»: 1; «→b?: 1» }): void',

@@ -1,4 +1,4 @@
-import { isParameterDeclaration } from 'typescript/unstable/ast/is';
+import { isParameterDeclaration, isTypeParameterDeclaration } from 'typescript/unstable/ast/is';
 import {
   type Checker,
   type Symbol as Declared,
@@ -104,6 +104,9 @@ export class TypeComparison {
     }
     // A type parameter returns what the program passed in.
     if (direction === 'output' && released.isTypeParameter() && current.isTypeParameter()) return [];
+    // A released program passes no argument for a new type parameter, so it gets the default.
+    const byDefault = released.isTypeParameter() ? undefined : this.#defaultOf(current);
+    if (byDefault !== undefined) return this.#compare(released, byDefault, direction, at);
     const [before, after] = [this.#constraintOf(released), this.#constraintOf(current)];
     const [source, target] = direction === 'input' ? [before, after] : [after, before];
     if (target.flags & (TypeFlags.Any | TypeFlags.Unknown | TypeFlags.Void)) return [];
@@ -155,6 +158,12 @@ export class TypeComparison {
     if (membersOf(target).includes(source)) return true;
     if (source.isLiteralType() && target.isLiteralType()) return source.value === target.value;
     return this.#checker.isTypeAssignableTo(source, target);
+  }
+
+  #defaultOf(type: Type): Type | undefined {
+    const node = type.isTypeParameter() ? type.getSymbol()?.declarations[0]?.resolve() : undefined;
+    const given = node !== undefined && isTypeParameterDeclaration(node) ? node.defaultType : undefined;
+    return given && this.#checker.getTypeFromTypeNode(given);
   }
 
   #constraintOf(type: Type): Type {

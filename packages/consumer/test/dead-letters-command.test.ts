@@ -79,7 +79,7 @@ async function startSilentBroker() {
 
 test('list prints a table, leaves out aborted records, and commits nothing', async () => {
   const { cluster, environment } = await start([
-    letter(7, { 'error-code': 'E1' }),
+    letter(7, { 'error-code': 'NA' }),
     { topic: 'dlq', partition: 1, value: null, timestamp: 0 },
   ]);
   await using producer = await createProducer({ transport: cluster.transport(), transactionalId: 't', logger });
@@ -89,7 +89,7 @@ test('list prints a table, leaves out aborted records, and commits nothing', asy
   expect(listed).toEqual({
     code: 0,
     out: `POSITION  TIME                      ORIGIN        GROUP   ATTEMPTS  KEY  CODE  ERROR
-0:0       1970-01-01T00:00:00.000Z  payments:0:7  ledger  3         k7   E1    Error: No account
+0:0       1970-01-01T00:00:00.000Z  payments:0:7  ledger  3         k7   NA    Error: No account
 1:0       1970-01-01T00:00:00.000Z  -             -       -         -    -     -
 `,
     err: 'Listed 2 of 2 messages.\n',
@@ -113,18 +113,18 @@ test('control characters are escaped in both formats, and JSON loses no bytes', 
 test('each filter selects its messages', async () => {
   const { environment } = await start([
     letter(0),
-    letter(1, { error: 'Timed out', 'error-code': 'E1' }),
+    letter(1, { error: 'Timed out', 'error-code': 'NA' }),
     letter(2, { group: 'audit', topic: 'refunds' }),
   ]);
   const expected = {
     '--error ACCOUNT': ['v0', 'v2'],
-    '--code E1': ['v1'],
+    '--code NA': ['v1'],
     '--origin payments': ['v0', 'v1'],
     '--origin payments:0:1': ['v1'],
     '--group audit': ['v2'],
     '--key k0': ['v0'],
     '--header parked-group=ledger --header parked-offset=1': ['v1'],
-    '--code E1 --key k0': [],
+    '--code NA --key k0': [],
   };
   for (const [filter, values] of Object.entries(expected)) {
     const { out } = await command(`list dlq --json ${filter}`, environment);

@@ -78,7 +78,7 @@ export const afterMicrotasks = (callback: () => void): void => nextTick(callback
 const faked: { clock: unknown; readMs: number; advancedMs: number } = { clock: null, readMs: 0, advancedMs: 0 };
 
 export function monotonicMs(): number {
-  const clock = performance;
+  const clock: { now(): number } = performance;
   // Fake timers carry a `clock`; jsdom replaces `performance` with a real one.
   if (clock !== realPerformance && 'clock' in setTimeout) {
     const readMs = clock.now();
