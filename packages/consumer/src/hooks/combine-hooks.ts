@@ -1,5 +1,5 @@
+import { guarded, runWrapped } from '../model/guarded.ts';
 import type { AttemptWatch } from '../model/watch.ts';
-import { guarded, runWrapped } from './guarded.ts';
 import type { ConsumerHooks, ConsumerWatch } from './hooks.ts';
 
 /**

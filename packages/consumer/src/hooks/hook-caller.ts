@@ -1,6 +1,6 @@
+import { guarded } from '../model/guarded.ts';
 import type { AttemptInfo, AttemptWatch } from '../model/watch.ts';
 import type { ConsumerEvent } from '../observe/events.ts';
-import { guarded } from './guarded.ts';
 import type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks.ts';
 
 /** Calls one consumer's hooks and the watch that they returned for it. Never throws. */

@@ -1,4 +1,4 @@
-import { guarded, runWrapped } from '../hooks/guarded.ts';
+import { guarded, runWrapped } from '../model/guarded.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { AttemptPreview, AttemptWatch } from '../model/watch.ts';

@@ -1,4 +1,5 @@
 import { type AnyLogger, inOneLine, type LogDetails, writeLog } from '@sendonce/producer-core/transport';
+import { guarded } from '../model/guarded.ts';
 import type { ConsumerEvent, EventHooks } from './events.ts';
 
 const lineMax = 2_000;
@@ -25,7 +26,7 @@ export class Observer {
   }
 
   event(event: ConsumerEvent): void {
-    this.#guard(() => this.#hooks.onEvent?.(event));
+    guarded(() => this.#hooks.onEvent?.(event));
   }
 
   info(message: string, details: LogDetails = {}): void {
@@ -40,15 +41,6 @@ export class Observer {
   }
 
   #log(level: 'info' | 'warn', line: string, details: LogDetails): void {
-    this.#guard(() => this.#logger && writeLog(this.#logger, level, line, { groupId: this.#groupId, ...details }));
-  }
-
-  #guard(call: () => unknown): void {
-    try {
-      const returned = call();
-      if (returned instanceof Promise) returned.catch(() => {});
-    } catch {
-      // A failing hook must not affect the consumer.
-    }
+    guarded(() => this.#logger && writeLog(this.#logger, level, line, { groupId: this.#groupId, ...details }));
   }
 }
