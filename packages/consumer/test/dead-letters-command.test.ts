@@ -151,6 +151,17 @@ test('a dry run writes nothing; a replay returns the selected messages once, and
   expect([await valuesIn('payments'), await valuesIn('dlq')]).toEqual([['v0', 'v1'], ['v2']]);
 });
 
+test('a replay with nothing to replay writes nothing, so that naming the original topic does not duplicate it', async () => {
+  const { environment } = await start([letter(0), { topic: 'payments', value: 'paid' }]);
+  const runs = [await command('replay payments', environment), await command('replay dlq --code typo', environment)];
+  expect(runs).toMatchObject([
+    { code: 3, out: expect.stringContaining('Replayed 0 of 1') },
+    { code: 0, out: expect.stringContaining('Replayed 0 of 1') },
+  ]);
+  for (const topic of ['payments', 'dlq'])
+    expect((await command(`list ${topic} --all`, environment)).err).toBe('Listed 1 of 1 messages.\n');
+});
+
 test('a message that only fits compressed is replayed with --compression', async () => {
   const { environment } = await start([letter(0, {}, { value: Buffer.alloc(2_000_000) })]);
   const refused = await command('replay dlq', environment);

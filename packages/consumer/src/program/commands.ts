@@ -27,9 +27,21 @@ const reportEveryMs = 1_000;
 
 /** Prints the selected messages. For a dry run, only those that have an origin, and returns what a replay would count. */
 export async function list(args: Arguments, session: Session): Promise<ReturnedCounts> {
-  const { command, topic, groupId, isAll, isJson, select } = args;
+  const format = args.isJson ? jsonLines : table();
+  const { counts, isAtEnd } = await scan(args, session, (messages) => session.print(format(messages)));
+  if (!isAtEnd) return counts;
+  const listed = `Listed ${counts.returned} of ${counts.returned + counts.left} messages.`;
+  session.report(args.command === 'list' ? listed : summaryOf('Would replay', counts));
+  return counts;
+}
+
+/** Passes each page's selected messages to `take`, until that returns false. Writes nothing. */
+async function scan(
+  { command, topic, groupId, isAll, select }: Arguments,
+  session: Session,
+  take: (messages: readonly ConsumerMessage[]) => boolean | Promise<boolean>,
+): Promise<{ readonly counts: ReturnedCounts; readonly isAtEnd: boolean }> {
   const { signal } = session;
-  const format = isJson ? jsonLines : table();
   const counts = { returned: 0, left: 0, withoutOrigin: 0 };
   const transport = session.createTransport();
   const hasOrigin = originChecker(transport);
@@ -53,17 +65,13 @@ export async function list(args: Arguments, session: Session): Promise<ReturnedC
       const shown: ConsumerMessage[] = [];
       for (const message of page) {
         if (!select(message)) counts.left++;
-        else if (command === 'dry-run' && !(await hasOrigin(message))) counts.withoutOrigin++;
+        else if (command !== 'list' && !(await hasOrigin(message))) counts.withoutOrigin++;
         else shown.push(message);
       }
       counts.returned += shown.length;
-      if (shown.length > 0 && !(await session.print(format(shown)))) return counts;
+      if (shown.length > 0 && !(await take(shown))) return { counts, isAtEnd: false };
     }
-    const total = counts.returned + counts.left;
-    session.report(
-      command === 'list' ? `Listed ${counts.returned} of ${total} messages.` : summaryOf('Would replay', counts),
-    );
-    return counts;
+    return { counts, isAtEnd: true };
   } finally {
     await transport.close();
   }
@@ -97,17 +105,13 @@ export async function replay(args: Arguments, session: Session): Promise<Returne
     reportedAtMs = performance.now();
     session.report(summaryOf('So far: replayed', counts));
   };
+  // A redrive copies what it leaves to the end of the topic, which would duplicate a topic that was named by mistake.
+  const found = await scan(args, session, () => false);
   try {
-    const counts = await returnParked({
-      transport: session.createTransport(),
-      producer,
-      topic,
-      groupId,
-      select,
-      onProgress,
-      logger,
-      signal,
-    });
+    const redrive = { producer, topic, groupId, select, onProgress, logger, signal };
+    const counts = found.isAtEnd
+      ? found.counts
+      : await returnParked({ ...redrive, transport: session.createTransport() });
     await session.print([isJson ? JSON.stringify(counts) : summaryOf('Replayed', counts)]);
     return counts;
   } catch (error) {
