@@ -25,7 +25,11 @@ export function withCopies(options: ResolvedOptions): ResolvedOptions {
   const renewValues = decode !== undefined && dedup !== undefined ? valueRenewer(options) : null;
   return {
     ...options,
-    handle: handle && ((message, context) => handle(copyOf(message), context)),
+    handle:
+      handle &&
+      (renewValues === null
+        ? (message, context) => handle(copyOf(message), context)
+        : (message, context) => renewValues([message]).then(() => handle(copyOf(message), context))),
     handleBatch:
       handleBatch &&
       (async (messages, context) => {
@@ -53,7 +57,7 @@ function undecodedCopyOf({ decodedValue: _, ...message }: DecodedMessage): Consu
   return deepCopyOf(message);
 }
 
-/** A deduplicator may retry the messages of a failed batch within one attempt. The handler may have changed their values by then. */
+/** A deduplicator may retry a transaction or a failed batch within one attempt. The handler may have changed the values by then. */
 function valueRenewer(options: ResolvedOptions): (messages: readonly DecodedMessage[]) => Promise<void> {
   const delivered = new WeakSet<DecodedMessage>();
   return async (messages) => {

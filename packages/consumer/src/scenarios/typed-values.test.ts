@@ -283,3 +283,18 @@ test('messages can be passed to JSON.stringify: in a handler, decoded, in a poli
     [{ amount: '7' }, bytes('7'), bytes('7')].map((value) => ({ ...common, value })),
   );
 });
+
+test('a handler that a deduplicator calls again, as after a serialization failure, gets an unchanged value', async () => {
+  const group = new SimulatedGroup(1, { topics });
+  const amounts: number[] = [];
+  const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n', key: { jsonPointer: '/id' } });
+  const process = dedup.process.bind(dedup);
+  dedup.process = (message, handle, at) =>
+    process(message, (...given) => Promise.resolve(handle(...given)).then(() => handle(...given)), at);
+  await group.play(async () => {
+    await sendAll(group, [payment('a')]);
+    await group.consume({ decode: Payment, dedup, handle: ({ value }) => amounts.push(value.amount++) });
+    await group.until(() => group.committed() === 1);
+  });
+  expect(amounts).toEqual([1, 1]);
+});
