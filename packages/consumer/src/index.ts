@@ -1,6 +1,6 @@
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
 export { type DelayThenParkOptions, delayThenPark } from './failure/delay-then-park.ts';
-export type { RedactOptions, Redactor } from './failure/reason.ts';
+export type { RedactOptions } from './failure/reason.ts';
 export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-park.ts';
 export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth, Standstill } from './health.ts';
 export { combineConsumerHooks } from './hooks/combine-hooks.ts';
@@ -18,6 +18,7 @@ export type { DelayTopic } from './model/delay-topic.ts';
 export {
   type Failure,
   type FailurePolicy,
+  type Redactor,
   type RetryBackoff,
   retryForever,
   type Verdict,

@@ -31,7 +31,7 @@ import type { ConsumerHooks } from './hooks/hooks.ts';
 import type { DecodeFunction, Decoder } from './model/decoder.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
 import { type DelayTopic, delayTopics } from './model/delay-topic.ts';
-import { type FailurePolicy, retryForever } from './model/failure-policy.ts';
+import { type FailurePolicy, type Redactor, retryForever } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 import type { AttemptPreview } from './model/watch.ts';
@@ -259,6 +259,9 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> 
   readonly topics: readonly string[];
   readonly patterns: readonly RegExp[];
   readonly deadLetterTopic: string | undefined;
+  /** The failure policy is the application's own, and names no dead-letter topic. */
+  readonly mayHideDeadLetters: boolean;
+  readonly redact: Redactor | undefined;
   /** The failure policy's retry topics, which `topics` includes. */
   readonly delays: readonly DelayTopic[];
 }
@@ -441,6 +444,7 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   const reliesOnClassic = options.sessionTimeoutMs !== undefined || options.groupInstanceId !== undefined;
   const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
   const hooks = new HookCaller(resolved.hooks);
+  const { deadLetterTopic, redact } = resolved.onFailure;
   return {
     ...resolved,
     hooks,
@@ -448,7 +452,9 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
     delays,
     topics: [...resolved.topics.filter((each) => typeof each === 'string'), ...delays.map(({ topic }) => topic)],
     patterns: resolved.topics.filter(isRegExp),
-    deadLetterTopic: resolved.onFailure.deadLetterTopic,
+    deadLetterTopic,
+    mayHideDeadLetters: resolved.onFailure !== retryForever && deadLetterTopic === undefined,
+    redact,
   };
 }
 

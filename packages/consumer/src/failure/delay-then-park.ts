@@ -29,7 +29,7 @@ export interface DelayThenParkOptions extends RedactOptions {
   readonly topic: string;
 }
 
-const readers: FieldReaders<Resolved<DelayThenParkOptions>> = {
+const readers: FieldReaders<Resolved<Omit<DelayThenParkOptions, 'redact'>> & RedactOptions> = {
   delays: (given, field) => {
     const delays = delayTopics(given, field);
     if (delays.length > 0) return delays;
@@ -66,5 +66,5 @@ export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
     await moveTo(delay?.topic ?? topic, failure, producer, redact);
     return delay === undefined ? { outcome: 'parked' } : { outcome: 'delayed', afterMs: delay.afterMs };
   };
-  return Object.assign(policy, { delays, deadLetterTopic: topic });
+  return Object.assign(policy, { delays, deadLetterTopic: topic, redact });
 }

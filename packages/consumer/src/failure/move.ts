@@ -1,9 +1,9 @@
 import { SendonceError } from '@sendonce/producer-core/transport';
-import type { Failure } from '../model/failure-policy.ts';
+import type { Failure, Redactor } from '../model/failure-policy.ts';
 import type { MovedRecord, ParkingProducer } from '../model/moved-record.ts';
 import { causesOf, fieldOf } from '../model/thrown.ts';
 import { movedRecords } from './dead-letter-record.ts';
-import { type Redactor, reasonsOf } from './reason.ts';
+import { reasonsOf } from './reason.ts';
 
 /** At most this much for a batch's header and a record's own fields, and for the lengths of a header. */
 const recordOverheadBytes = 100;
@@ -17,7 +17,7 @@ export async function moveTo(
   topic: string,
   failure: Failure,
   producer: ParkingProducer,
-  redact: Redactor,
+  redact: Redactor | undefined,
 ): Promise<void> {
   const records = movedRecords(topic, failure, await reasonsOf(failure.error, redact));
   let cause: unknown;

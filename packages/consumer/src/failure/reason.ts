@@ -1,24 +1,23 @@
-import { callback, type FieldReader, withDefault } from '@sendonce/producer-core/option-reader';
+import { callback, type FieldReader, optional } from '@sendonce/producer-core/option-reader';
+import type { Redactor } from '../model/failure-policy.ts';
 import { causesOf, messageOf, namedMessageOf } from '../model/thrown.ts';
-
-/** Returns what may be written of an error's text. */
-export type Redactor = (text: string, error: unknown) => string | Promise<string>;
+import { reasonMax, textOf } from '../observe/error-text.ts';
 
 export interface RedactOptions {
   /**
-   * Removes sensitive data from the `parked-error` and `delayed-error` headers. Called for the error and for each of its causes, before their
-   * texts are shortened. If it throws or returns no string, the message is moved without the reason.
+   * Removes sensitive data from the `parked-error` and `delayed-error` headers, logs and `health()`. Called for the error and for each of its
+   * causes, before their texts are shortened. If it throws or returns no string, the message is moved without the reason.
    * @defaultValue no redaction
    */
   readonly redact?: Redactor | undefined;
 }
 
-export const redactor: FieldReader<Redactor> = withDefault<Redactor>((text) => text, callback('(text, error) => text'));
+export const redactor: FieldReader<Redactor | undefined> = optional(callback<Redactor>('(text, error) => text'));
 
 const separator = '; caused by: ';
 
 /** The redacted texts of an error and its causes, without those that a wrapper has quoted. */
-export async function reasonsOf(thrown: unknown, redact: Redactor): Promise<string[]> {
+export async function reasonsOf(thrown: unknown, redact: Redactor = (text) => text): Promise<string[]> {
   const texts: string[] = [];
   const redacted = new Set<string>();
   for (const error of [thrown, ...causesOf(thrown)]) {
@@ -35,6 +34,11 @@ export async function reasonsOf(thrown: unknown, redact: Redactor): Promise<stri
     }
   }
   return [...redacted];
+}
+
+/** A handler's error as one line, for logs and health. */
+export async function loggedReasonOf(thrown: unknown, redact: Redactor | undefined): Promise<string> {
+  return textOf(redact === undefined ? thrown : joinedReasons(await reasonsOf(thrown, redact), reasonMax));
 }
 
 /** Joins reasons within `max` characters. The longest are shortened first, so that a quoted query does not push out its cause. */

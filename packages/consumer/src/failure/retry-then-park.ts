@@ -30,7 +30,7 @@ export interface RetryThenParkOptions extends RetryBackoff, RedactOptions {
   readonly topic: string;
 }
 
-const readers: FieldReaders<Resolved<RetryThenParkOptions>> = {
+const readers: FieldReaders<Resolved<Omit<RetryThenParkOptions, 'redact'>> & RedactOptions> = {
   attempts: wholeNumber(10, { min: 1 }),
   retryBackoffMs: duration(retryBackoff.firstMs),
   retryBackoffMaxMs: duration(retryBackoff.longestMs),
@@ -54,5 +54,5 @@ export function retryThenPark(options: RetryThenParkOptions): FailurePolicy {
     await moveTo(topic, failure, producer, redact);
     return { outcome: 'parked' };
   };
-  return Object.assign(policy, { deadLetterTopic: topic });
+  return Object.assign(policy, { deadLetterTopic: topic, redact });
 }

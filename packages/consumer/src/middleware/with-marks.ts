@@ -1,7 +1,8 @@
 import { ConfigError } from '@sendonce/producer-core/transport';
+import { loggedReasonOf } from '../failure/reason.ts';
+import type { Redactor } from '../model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { textOf } from '../observe/error-text.ts';
 import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { changedContext, partitionOf } from '../work/context.ts';
@@ -25,7 +26,7 @@ export function withMarks(options: ResolvedOptions): ResolvedOptions {
   const done = new WeakSet<object>();
   return {
     ...options,
-    handleBatch: markedInMemory(handleBatch, done, observer),
+    handleBatch: markedInMemory(handleBatch, done, observer, options.redact),
     previewAttempt: (given, attempt) => {
       const messages = given.filter((message) => !done.has(message));
       return messages.length === 0 ? null : { messages, attempt };
@@ -60,7 +61,12 @@ function markedInStore(handle: BatchHandler, observer: Observer): BatchHandler {
   };
 }
 
-function markedInMemory(handle: BatchHandler, done: WeakSet<object>, observer: Observer): BatchHandler {
+function markedInMemory(
+  handle: BatchHandler,
+  done: WeakSet<object>,
+  observer: Observer,
+  redact: Redactor | undefined,
+): BatchHandler {
   return async (messages, context) => {
     const partition = partitionOf(context)!;
     const { interruptions } = partition;
@@ -81,7 +87,7 @@ function markedInMemory(handle: BatchHandler, done: WeakSet<object>, observer: O
       if (next === undefined) {
         const what = 'handleBatch threw after it had marked all its messages as done, so they count as handled';
         const { topic, partition: index, offset } = open[0]!;
-        observer.warn(`${what}: ${textOf(error)}`, 'SENDONCE_FAILED_AFTER_DONE', {
+        observer.warn(`${what}: ${await loggedReasonOf(error, redact)}`, 'SENDONCE_FAILED_AFTER_DONE', {
           topic,
           partition: index,
           offset,

@@ -13,8 +13,9 @@ interface Matches {
  * dead-lettered again, for ever. The first one ends the subscription to that topic, and stays uncommitted.
  */
 export function withoutOwnDeadLetters(options: ResolvedOptions, matches: Matches): ResolvedOptions {
-  const { patterns, groupId, handle, handleBatch } = options;
-  if (patterns.length === 0) return options;
+  const { patterns, mayHideDeadLetters, groupId, handle, handleBatch } = options;
+  // Any producer can write these headers, so they are trusted only where nothing else tells.
+  if (patterns.length === 0 || !mayHideDeadLetters) return options;
   const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
     headers.length > 0 &&
     headers.get('parked-group')?.toString() === groupId &&

@@ -72,7 +72,12 @@ export interface FailurePolicy {
   readonly delays?: readonly DelayTopic[] | undefined;
   /** The dead-letter topic that it writes to. The consumer warns at its start if that does not exist, and no pattern matches it. */
   readonly deadLetterTopic?: string | undefined;
+  /** The consumer applies it to the errors of messages that it quotes in logs and in `health()`. */
+  readonly redact?: Redactor | undefined;
 }
+
+/** Returns what may be written of an error's text. */
+export type Redactor = (text: string, error: unknown) => string | Promise<string>;
 
 /**
  * The default policy: retries in place indefinitely. No message is skipped, and the blocked

@@ -1,7 +1,7 @@
 import { inOneLine } from '@sendonce/producer-core/transport';
 import { causesOf, messageOf } from '../model/thrown.ts';
 
-const reasonMax = 500;
+export const reasonMax = 500;
 
 /** An error's message, shortened to one line: a handler's error may quote a whole record. */
 export function textOf(error: unknown): string {

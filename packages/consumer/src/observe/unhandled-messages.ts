@@ -1,7 +1,6 @@
 import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
-import { textOf } from './error-text.ts';
 import type { Observer } from './observer.ts';
 
 const summaryAfterMs = 60_000;
@@ -11,6 +10,7 @@ type Action = 'dead-lettered' | 'skipped';
 interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offset'> {
   readonly action: Action;
   readonly error: unknown;
+  readonly reason: string;
 }
 
 /**
@@ -32,8 +32,8 @@ export class UnhandledMessages {
     this.#observer = observer;
   }
 
-  report({ topic, partition, offset }: ConsumerMessage, action: Action, error: unknown): void {
-    const unhandled = { topic, partition, offset, action, error };
+  report({ topic, partition, offset }: ConsumerMessage, action: Action, error: unknown, reason: string): void {
+    const unhandled = { topic, partition, offset, action, error, reason };
     if (this.#timer === null) this.#warn('The message', unhandled);
     else {
       this.#last = unhandled;
@@ -57,9 +57,9 @@ export class UnhandledMessages {
     if (last !== null) this.#warn(`Messages since the last warning: ${counts}. The latest`, last);
   }
 
-  #warn(subject: string, { action, error, ...at }: Unhandled): void {
+  #warn(subject: string, { action, error, reason, ...at }: Unhandled): void {
     if (!this.#isClosed) this.#timer = this.#runtime.schedule(summaryAfterMs, () => this.#summarize());
-    const line = `${subject} at offset ${at.offset} of ${nameOf(at)} was ${action}: ${textOf(error)}`;
+    const line = `${subject} at offset ${at.offset} of ${nameOf(at)} was ${action}: ${reason}`;
     this.#observer.warn(line, 'SENDONCE_PUT_ASIDE', { ...at, err: error });
   }
 }

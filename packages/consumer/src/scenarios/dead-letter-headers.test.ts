@@ -85,6 +85,31 @@ test.for<[string, Redactor]>([
   expect(await reasonFor(new Error(iban), redact)).toMatch(/^The reason is withheld: redact [a-z ]+\.$/);
 });
 
+test.for(['dlq', 'missing'])('redact also applies to logs and health (dead-letter topic: %s)', async (topic) => {
+  const group = new SimulatedGroup(1, { topics });
+  const shown: unknown[] = [];
+  const log = (...line: unknown[]): void => void shown.push(line);
+  const redact: Redactor = async (text) => text.replaceAll(iban, '***');
+  await group.play(async () => {
+    await group.send(['one', 'two']);
+    const consumer = await group.consume({
+      handleBatch: async (messages, { markDone }) => {
+        if (messages[0]!.offset === 1n) await markDone(messages[0]!);
+        throw new Error(`No account ${iban}`, { cause: new Error(`Key ${iban}`) });
+      },
+      onFailure: retryThenPark({ producer: await group.producer(), topic, attempts: 3, redact }),
+      logger: { info: log, warn: log },
+    });
+    for (let seconds = 0; seconds < 150; seconds++) {
+      await group.pause(1_000);
+      shown.push(consumer.health());
+    }
+  });
+  const text = JSON.stringify([shown, group.eventsOf('trouble').map(({ reason }) => reason)]);
+  expect(text).toContain('No account ***');
+  expect(text.includes(iban)).toBe(false);
+});
+
 test("the sender's headers survive a retry topic, dead-lettering and redrives, whatever their names", async () => {
   const fields = ['topic', 'partition', 'offset', 'timestamp', 'group', 'attempts', 'error', 'error-code', 'at'];
   const own: [string, string | null][] = [

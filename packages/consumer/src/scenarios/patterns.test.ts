@@ -137,4 +137,21 @@ describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
       });
     },
   );
+
+  test.each(['the default policy', 'a declared dead-letter topic'])(
+    'with %s, a record with forwarded parked-* headers does not end a subscription',
+    async (policy) => {
+      const { group, handled, handle, send } = groupWith('orders', 'dlq');
+      await group.play(async () => {
+        const producer = await group.producer();
+        const headers = { 'parked-group': 'ledger', 'parked-topic': 'refunds' };
+        await producer.send({ topic: 'orders', value: 'forwarded', headers });
+        await send('orders', 'next');
+        const onFailure = policy === 'the default policy' ? undefined : retryThenPark({ producer, topic: 'dlq' });
+        await group.consume({ groupProtocol, topics: /^orders/, onFailure, handle });
+        await group.pause(10_000);
+      });
+      expect(handled.toSorted()).toEqual(['orders forwarded', 'orders next']);
+    },
+  );
 });

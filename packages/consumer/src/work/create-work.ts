@@ -64,6 +64,7 @@ export function createWork(
       groupId,
       delays,
       onFailure,
+      redact: options.redact,
       runsTransactions,
       runtime,
       observer,

@@ -1,8 +1,9 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import { readVerdict } from '../failure/read-verdict.ts';
+import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
-import type { Failure, FailurePolicy, Verdict } from '../model/failure-policy.ts';
+import type { Failure, FailurePolicy, Redactor, Verdict } from '../model/failure-policy.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { printed } from '../model/thrown.ts';
@@ -19,6 +20,7 @@ export interface FailureHandlerDependencies {
   readonly groupId: string;
   readonly delays: readonly DelayTopic[];
   readonly onFailure: FailurePolicy;
+  readonly redact: Redactor | undefined;
   /** Whether the option `transactions` is set. */
   readonly runsTransactions: boolean;
   readonly runtime: Runtime;
@@ -100,7 +102,7 @@ export class FailureHandler {
     interruptions: number,
     retry: (context: MessageContext) => unknown,
   ): Promise<boolean> {
-    const { delays, groupId, observer, unhandled, runtime } = this.#dependencies;
+    const { delays, groupId, observer, unhandled, runtime, redact } = this.#dependencies;
     const { topic, partition, offset } = message;
     const { triesBefore, topicId } = this.#partition;
     let error = firstError;
@@ -112,9 +114,11 @@ export class FailureHandler {
         this.#partition.resetToCommitted();
         return false;
       }
+      const reason = await loggedReasonOf(error, redact);
+      if (this.#partition.interruptions !== interruptions) return false;
       const context = contextOf(this.#partition, attempt);
       const failure = { message, error, attempt, groupId, topicId, delays, context };
-      const result = await this.#runPolicy(failure, interruptions);
+      const result = await this.#runPolicy(failure, reason, interruptions);
       if (result === null) return false;
       const valid = readVerdict(result.returned);
       const verdict = valid ?? { outcome: 'retry' };
@@ -129,14 +133,14 @@ export class FailureHandler {
         const type = verdict.outcome === 'parked' ? 'message-parked' : 'message-skipped';
         const action = verdict.outcome === 'parked' ? 'dead-lettered' : 'skipped';
         observer.event({ type, topic, partition, offset, attempts: attempt, error });
-        unhandled.report(message, action, error);
+        unhandled.report(message, action, error, reason);
         return true;
       }
       if (this.#partition.interruptions !== interruptions) return false;
       const { retryBackoffMs, retryBackoffMaxMs = retryBackoff.longestMs } = verdict;
       const retryInMs = verdict.afterMs ?? backoffMs(failures, retryBackoffMaxMs, runtime, retryBackoffMs);
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
-      const what = `The message at offset ${offset} failed: ${textOf(error)}`;
+      const what = `The message at offset ${offset} failed: ${reason}`;
       if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error, offset);
       else this.#failed(`${what}. ${invalidVerdictText(result.returned)}`, 'INVALID_VERDICT', error, offset);
       // Without a timer, a handler that keeps failing would starve the event loop.
@@ -166,19 +170,23 @@ export class FailureHandler {
    * Calls the policy until it returns, since a dead-letter topic may be missing for a while. `null`
    * if the partition was interrupted first.
    */
-  async #runPolicy(failure: Failure, interruptions: number): Promise<{ readonly returned: unknown } | null> {
+  async #runPolicy(
+    failure: Failure,
+    reason: string,
+    interruptions: number,
+  ): Promise<{ readonly returned: unknown } | null> {
     for (let failures = 1; ; failures++) {
       try {
         const verdict = this.#dependencies.onFailure(failure);
         // On later calls the cause has already been reported.
-        return { returned: await (failures === 1 ? this.#reportIfSlow(verdict, failure) : verdict) };
+        return { returned: await (failures === 1 ? this.#reportIfSlow(verdict, failure, reason) : verdict) };
       } catch (error) {
         if (this.isOutcomeUnknown(error)) {
           // The message may have been moved. The group's offset shows whether it was.
           if (!this.#isInterrupted(interruptions, error)) this.#partition.resetToCommitted();
           return null;
         }
-        const what = `The message at offset ${failure.message.offset} failed (${textOf(failure.error)}), and onFailure also failed: ${textOf(error)}`;
+        const what = `The message at offset ${failure.message.offset} failed (${reason}), and onFailure also failed: ${textOf(error)}`;
         if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions, failure.message.offset)))
           return null;
       }
@@ -186,12 +194,16 @@ export class FailureHandler {
   }
 
   /** A producer retries for a minute or two before it reports a missing or unavailable topic. */
-  async #reportIfSlow(verdict: Verdict | Promise<Verdict>, { message, error }: Failure): Promise<Verdict> {
+  async #reportIfSlow(
+    verdict: Verdict | Promise<Verdict>,
+    { message, error }: Failure,
+    reason: string,
+  ): Promise<Verdict> {
     const { runtime } = this.#dependencies;
     const timer = runtime.schedule(slowVerdictMs, () => {
       // A revoked partition's errors are left to its next owner.
       if (!this.#partition.isWorkedOn) return;
-      const what = `The message at offset ${message.offset} failed (${textOf(error)}) and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
+      const what = `The message at offset ${message.offset} failed (${reason}) and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
       this.#failed(what, 'NOT_PARKED', error, message.offset);
     });
     try {
