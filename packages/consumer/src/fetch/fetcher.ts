@@ -14,6 +14,7 @@ export interface FetcherOptions extends ExchangeOptions, PlanOptions, MemoryLimi
 /** Under a steady quota, requests succeed between throttle times. The partitions count as throttled throughout. */
 const throttleLingersMs = 5_000;
 const poolStuckAfterMs = 2_000;
+const evictEveryMs = 500;
 
 /** Finds the partitions that can be fetched, has the scheduler plan their requests, and sends those (rule H7). */
 export class Fetcher {
@@ -70,7 +71,7 @@ export class Fetcher {
 
   #dispatch(): void {
     const nowMs = this.#runtime.monotonicMs();
-    const { candidates, unvalidated } = this.#survey(nowMs);
+    const { candidates, unvalidated, nextInMs } = this.#survey(nowMs);
     for (const [brokerId, states] of Map.groupBy(unvalidated, (state) => state.brokerId))
       this.#exchanges.validate(brokerId, states);
     const connections = new Map<number, Connections>();
@@ -82,14 +83,17 @@ export class Fetcher {
     const { fetches, waitingForMemory } = planFetches(candidates, connectionsOf, this.budget, this.#options);
     for (const planned of fetches) this.#exchanges.fetch(planned);
     for (const { partition } of waitingForMemory) partition.isWaitingToFetch = true;
-    if (waitingForMemory.length > 0) for (const partition of this.#partitions.values()) partition.evictIfIdle();
+    const isMemoryShort = waitingForMemory.length > 0 || this.budget.isAnyWaitingToDecompress;
+    if (isMemoryShort) for (const partition of this.#partitions.values()) partition.evictIfIdle();
+    // Nothing wakes the fetcher when a paused partition's handler returns, after which it can be evicted.
+    this.#wakeIn(isMemoryShort ? Math.min(nextInMs, evictEveryMs) : nextInMs);
     this.#recovery.proceed();
     // Only now, so that the brokers work on the next requests while the handlers run.
     for (const { alarm } of this.#exchanges.takeFilled()) alarm.ring();
   }
 
-  /** Routes each partition, and sets the timer for those that only time holds back. */
-  #survey(nowMs: number): { readonly candidates: FetchState[]; readonly unvalidated: FetchState[] } {
+  /** Routes each partition. `nextInMs` is for those that only time holds back. */
+  #survey(nowMs: number): { candidates: FetchState[]; unvalidated: FetchState[]; nextInMs: number } {
     const candidates: FetchState[] = [];
     const unvalidated: FetchState[] = [];
     this.#poolExhaustedAtMs = this.budget.canFetchBatch ? null : (this.#poolExhaustedAtMs ?? nowMs);
@@ -115,8 +119,7 @@ export class Fetcher {
       else if (!state.needsValidation) candidates.push(state);
       else if (!state.isInFlight) unvalidated.push(state);
     }
-    this.#wakeIn(nextInMs);
-    return { candidates, unvalidated };
+    return { candidates, unvalidated, nextInMs };
   }
 
   #wakeIn(ms: number): void {

@@ -45,10 +45,9 @@ export class BatchBuffer {
     return room > this.#exceedsBytes ? room : 0;
   }
 
-  /** The next batch did not fit in `room`. The partition is woken when it is its turn. */
-  waitToDecompress(room: number): void {
+  /** The next batch did not fit in `room` when decompressed. */
+  exceeds(room: number): void {
     this.#exceedsBytes = Math.max(this.#exceedsBytes, room);
-    this.budget.waitToDecompress(this.account);
   }
 
   /** Adds the batches of one response. */

@@ -62,6 +62,10 @@ export class MemoryBudget {
     return fetched + decompressed < fetchUntil * this.#poolBytes || fetched < guaranteed * this.#poolBytes;
   }
 
+  get isAnyWaitingToDecompress(): boolean {
+    return this.#queue.size > 0;
+  }
+
   open(wake: () => void): MemoryAccount {
     const account = { fetchedBytes: 0, decompressedBytes: 0, wake };
     this.#accounts.add(account);

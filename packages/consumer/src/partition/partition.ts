@@ -81,6 +81,8 @@ export class Partition implements TopicPartition {
   #lastHandled: ConsumerMessage | null = null;
   /** The handler is processing its messages. */
   isBusy = false;
+  /** Whether a handler has started on any message from `handledTo` on, which reading them again would repeat. */
+  hasStartedMessages = (): boolean => this.isBusy;
   /** False while a handler from an earlier assignment keeps its worker from starting. */
   hasWorker = false;
   /** Its handler calls that have, and that wait for, a slot of `maxConcurrentHandlers`. */
@@ -405,11 +407,18 @@ export class Partition implements TopicPartition {
   /** Gives back borrowed memory if it is paused or its records are not due. They are fetched again when needed. */
   evictIfIdle(): void {
     const { account, budget, next } = this.buffer;
-    if (next === undefined || account.fetchedBytes <= budget.shareBytes) return;
-    const { dueInMs } = this;
-    if (dueInMs === 0 || this.handledTo < this.#bufferedFrom) return;
-    this.refetch(this.#bufferedFrom);
-    if (!this.isPaused) this.#evictedUntilMs = this.#runtime.wallClockMs() + dueInMs;
+    if (Math.max(account.fetchedBytes, account.decompressedBytes) <= budget.shareBytes) return;
+    const { dueInMs, handledTo } = this;
+    if (this.isPaused) {
+      if (this.#state !== 'running' || handledTo >= this.#fetchOffset || this.hasStartedMessages()) return;
+      this.refetch(handledTo);
+      this.#readTo = handledTo;
+      // Its worker lets go of a partly handled batch.
+      this.#interrupt();
+    } else if (next !== undefined && dueInMs > 0 && handledTo >= this.#bufferedFrom) {
+      this.refetch(this.#bufferedFrom);
+      this.#evictedUntilMs = this.#runtime.wallClockMs() + dueInMs;
+    }
   }
 
   /** The time until its evicted records are due, before which it is not fetched; 0 if there are none. */

@@ -109,6 +109,63 @@ test('H7: a partition whose records have become small does not wait for a pool t
   expect(refunds).toBe(21);
 });
 
+test('H7: a partition that is blocked before a compressed batch does not keep its turn to decompress', async () => {
+  const group = new SimulatedGroup(partitions, cluster);
+  const last = partitions - 1;
+  let handled = 0;
+  await group.play(async () => {
+    await group.send(['uncompressed'], last);
+    await fill(group, 2, 'gzip');
+    await group.consume({
+      ...limits,
+      handle: async ({ partition }) => {
+        if (partition === last) throw new Error('poison');
+        await group.pause(100);
+        handled++;
+      },
+    });
+    await group.pause(30_000);
+  });
+  expect(handled).toBe(2 * last);
+});
+
+test.each([
+  ['none', 'handle', 1],
+  ['gzip', 'handle', 1],
+  ['gzip', 'handle', 8],
+  ['gzip', 'handleBatch', 1],
+] as const)(
+  'H7: partitions that are paused within a batch give back its memory, and resume in place (%s, %s, concurrency %i)',
+  async (compression, form, concurrency) => {
+    const group = new SimulatedGroup(partitions, cluster);
+    const offsets = numbers(partitions).map((): number[] => []);
+    await group.play(async () => {
+      await using producer = await createProducer({
+        transport: group.cluster.transport(),
+        runtime: group.runtime,
+        compression: compression === 'gzip' ? { ...gzip, compress: (bytes) => gzipSync(bytes) } : 'none',
+      });
+      const record = { topic: 'payments', key: 'k', value: Buffer.alloc(valueBytes / 2) };
+      for (const partition of offsets.keys())
+        await Promise.all(numbers(3).map(() => producer.send({ ...record, partition })));
+      const handle = ({ topic, partition, offset }: ConsumerMessage): void => {
+        offsets[partition]!.push(Number(offset));
+        if (offset === 0n) consumer.pause([{ topic, partition }]);
+      };
+      const consumer = await group.consume({
+        ...limits,
+        ...(form === 'handle' ? { handle, concurrency } : { handleBatch: (all) => all.forEach(handle) }),
+        maxBatchMessages: 1,
+      });
+      await group.pause(30_000);
+      expect(offsets).toEqual(offsets.map(() => [0]));
+      consumer.resume();
+      await group.pause(10_000);
+    });
+    expect(offsets).toEqual(offsets.map(() => [0, 1, 2]));
+  },
+);
+
 test('H7: records that wait in a retry topic give their memory to those that can be handled', async () => {
   const topics = { payments: {}, later: { partitions }, failed: {} };
   const group = new SimulatedGroup(0, { ...cluster, topics });

@@ -59,7 +59,7 @@ export class BatchReader {
     const header = readBatchHeader(bytes);
     const roomBytes = header.codecId === 0 ? Number.POSITIVE_INFINITY : buffer.decompressionRoom;
     if (roomBytes < bytes.length) {
-      buffer.waitToDecompress(roomBytes);
+      buffer.exceeds(roomBytes);
       return 'no-memory';
     }
     if (header.magic !== recordBatchMagic) {
@@ -105,7 +105,7 @@ export class BatchReader {
     } catch (error) {
       // Codecs report an exceeded limit in different ways. A corrupt batch fails again when there is room.
       if (roomBytes >= maxDecompressedBytes || decompressedBytes > 0) throw error;
-      buffer.waitToDecompress(roomBytes);
+      buffer.exceeds(roomBytes);
       return 'no-memory';
     }
   }

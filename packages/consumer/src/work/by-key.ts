@@ -61,6 +61,7 @@ export class ByKey implements Handling {
   ) {
     this.#partition = partition;
     partition.isInOrder = false;
+    partition.hasStartedMessages = () => this.#begunTo > partition.handledTo;
     this.#handle = handle;
     this.#failureHandler = failureHandler;
     this.#slicer = slicer;
@@ -74,6 +75,8 @@ export class ByKey implements Handling {
     const partition = this.#partition;
     const { interruptions } = partition;
     if (this.#open.length > 0 && this.#open[0]!.interruptions !== interruptions) await this.end();
+    // A seek may have moved back.
+    if (this.#open.length === 0) this.#begunTo = -1;
     for (const message of messages) {
       // A message that keeps failing must not let the others run ahead without bound.
       while (partition.interruptions === interruptions && (partition.isPaused || this.#isFull))

@@ -15,6 +15,7 @@ export class InOrder implements Handling {
   readonly #slicer: TimeSlicer;
   readonly #onHandled: () => void;
   readonly #firstAttempt: MessageContext;
+  #isWaitingForResume = false;
 
   constructor(
     partition: Partition,
@@ -24,6 +25,7 @@ export class InOrder implements Handling {
     onHandled: () => void,
   ) {
     this.#partition = partition;
+    partition.hasStartedMessages = () => partition.isBusy && !this.#isWaitingForResume;
     this.#handle = handle;
     this.#failureHandler = failureHandler;
     this.#slicer = slicer;
@@ -42,7 +44,9 @@ export class InOrder implements Handling {
     for (let index = 0; index < messages.length; index++) {
       const message = messages[index]!;
       if (partition.changes !== changes) {
+        this.#isWaitingForResume = true;
         while (partition.isPaused && partition.interruptions === interruptions) await partition.alarm.wait();
+        this.#isWaitingForResume = false;
         if (partition.interruptions !== interruptions) return;
         changes = partition.changes;
       }

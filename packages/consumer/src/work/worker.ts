@@ -107,6 +107,9 @@ export class Worker {
       if (partition.interruptions !== interruptions || this.#next !== batch) continue;
       const read = error === null ? this.#read() : { batch, error };
       if (read === null) {
+        // Only with nothing else to do: a partition that is first in the queue and in a handler would stall all others.
+        partition.buffer.budget.waitToDecompress(partition.buffer.account);
+        this.#onRoom();
         await partition.alarm.wait();
         continue;
       }
