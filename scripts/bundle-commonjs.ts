@@ -1,3 +1,4 @@
+import { writeFileSync } from 'node:fs';
 import { rolldown } from 'rolldown';
 import { entryPointsOf, readManifest } from './workspaces.ts';
 
@@ -19,3 +20,7 @@ await built.write({
   dynamicImportInCjs: false,
   cleanDir: true,
 });
+// One set of declarations serves both, so that a class is the same type in either.
+for (const { esm, commonjs } of entries) {
+  writeFileSync(commonjs.replace(/\.cjs$/, '.d.cts'), `export * from '${esm.replace('./dist/', '../')}';\n`);
+}

@@ -57,7 +57,7 @@ async function problemsOf({ folder, manifest }: Workspace, packFolder: string): 
       join(repositoryRoot, 'node_modules/@arethetypeswrong/cli/dist/index.js'),
       tarball,
       '--profile',
-      'esm-only',
+      'node16',
       '--no-color',
       '--no-emoji',
     ],

@@ -1,6 +1,13 @@
 import { existsSync, globSync, readFileSync } from 'node:fs';
 import { join, relative, resolve } from 'node:path';
 
+interface ExportConditions {
+  readonly '@sendonce/source'?: string;
+  readonly types: string | { readonly require: string; readonly default: string };
+  readonly require?: string;
+  readonly default: string;
+}
+
 /** The parts of a package.json that the scripts read. */
 export interface Manifest {
   readonly name: string;
@@ -9,7 +16,7 @@ export interface Manifest {
   readonly files?: readonly string[];
   readonly bin?: Readonly<Record<string, string>>;
   readonly scripts?: Readonly<Record<string, string>>;
-  readonly exports?: Readonly<Record<string, string | Readonly<Record<string, string>>>>;
+  readonly exports?: Readonly<Record<string, string | ExportConditions>>;
   /** Doors inside the package: by the conditions, which file a name such as `#platform` means. */
   readonly imports?: Readonly<Record<string, Readonly<Record<string, Readonly<Record<string, string>>>>>>;
   readonly dependencies?: Readonly<Record<string, string>>;
@@ -41,7 +48,7 @@ export interface EntryPoint {
 /** The modules that a package exports, with their built files. */
 export function entryPointsOf({ exports = {} }: Manifest): EntryPoint[] {
   return Object.entries(exports).flatMap(([subpath, target]) =>
-    typeof target === 'string' ? [] : [{ subpath, esm: target.default!, commonjs: target.require ?? target.default! }],
+    typeof target === 'string' ? [] : [{ subpath, esm: target.default, commonjs: target.require ?? target.default }],
   );
 }
 

@@ -17,12 +17,16 @@ export interface EntryPoint {
 
 export function entryPointsOf({ folder, manifest }: Workspace): EntryPoint[] {
   return Object.entries(manifest.exports ?? {}).flatMap(([subpath, target]) => {
-    if (typeof target === 'string' || target.types === undefined || target.default === undefined) return [];
+    if (typeof target === 'string') return [];
     return {
       folder,
       name: subpath === '.' ? 'index' : subpath.slice(2).replaceAll('/', '-'),
       specifier: posix.join(manifest.name, subpath),
-      declarations: join(repositoryRoot, folder, target.types),
+      declarations: join(
+        repositoryRoot,
+        folder,
+        typeof target.types === 'string' ? target.types : target.types.default,
+      ),
       module: join(repositoryRoot, folder, target.default),
     };
   });

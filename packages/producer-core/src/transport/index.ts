@@ -1,7 +1,6 @@
 /** The transport contract, for implementers of transports. */
 
 export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-export { afterMicrotasks, type OutsideCallers, outsideCallers } from '#platform';
 export { ConfigError, ProtocolError, SendonceError, TransportError, type TransportErrorKind } from '../errors.ts';
 export { withIdempotencyKey } from '../idempotency-key.ts';
 export type { LoggedError } from '../log/logged-error.ts';
@@ -12,6 +11,7 @@ export { scheduleLastCall } from '../time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
 export { type CoordinatorKey, lookUpCoordinator } from './coordinator-lookup.ts';
 export { inOneLine } from './in-one-line.ts';
+export { afterMicrotasks, outsideCallers } from './platform-calls.ts';
 export { type NextStartAttempt, StartAttempts, type StartAttemptsOptions } from './start-attempts.ts';
 export type {
   Acks,
