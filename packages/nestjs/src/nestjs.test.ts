@@ -1,8 +1,10 @@
+import { setImmediate } from 'node:timers/promises';
 import { PGlite } from '@electric-sql/pglite';
 import { Controller, type DynamicModule, Inject, Module, Scope, UseFilters, UseGuards } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import {
   type AsyncMicroserviceOptions,
+  CONTEXT,
   Ctx,
   EventPattern,
   MessagePattern,
@@ -202,8 +204,28 @@ describe('SendonceStrategy', () => {
   });
 
   test('fails if one of several handlers of a topic does', async () => {
-    const { deliver } = await start([controller(() => EMPTY), controller(fail(poison))]);
+    const failLater = () => setImmediate().then(fail(poison));
+    const { deliver } = await start([controller(() => EMPTY), controller(failLater)]);
     expect(await deliver({})).toEqual([expect.stringContaining('no amount')]);
+  });
+
+  test('gives the handlers of one message one request scope', async () => {
+    const seen: unknown[] = [];
+    const scoped = () => {
+      const Orders = controller(() => {}, undefined, Scope.REQUEST);
+      class Scoped extends Orders {
+        constructor(request: unknown) {
+          super();
+          seen.push(request);
+        }
+      }
+      Inject(CONTEXT)(Scoped, undefined, 0);
+      return Scoped as typeof Orders;
+    };
+    await (await start([scoped(), scoped()])).deliver({});
+    expect(seen).toHaveLength(2);
+    expect(seen[0]).toBe(seen[1]);
+    expect(seen[0]).toMatchObject({ pattern: 'orders', data: { id: 1 } });
   });
 
   test.each<[string, Partial<SendonceStrategyOptions>, unknown]>([

@@ -7,6 +7,7 @@ import {
   Server,
   Transport,
 } from '@nestjs/microservices';
+import { RequestContextHost } from '@nestjs/microservices/context/request-context-host.js';
 import {
   type Consumer,
   type ConsumerMessage,
@@ -66,6 +67,11 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
     checkFields('parser', parser, ['keepBinary', 'maxMessageSize']);
     this.#options = options;
     this.#parser = new KafkaParser(options.decode === undefined ? parser : { ...parser, keepBinary: true });
+    if (parser.maxMessageSize !== undefined && !('maxMessageSize' in this.#parser)) {
+      throw new ConfigError('This version of Nest has no parser.maxMessageSize. Remove it, or upgrade Nest.', [
+        'parser',
+      ]);
+    }
     this.#deserializer = optional(withMethods<ConsumerDeserializer>('deserialize'))(deserializer, 'deserializer');
   }
 
@@ -77,7 +83,9 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
   ): void {
     if (pattern instanceof RegExp) this.#expressions.set(String(pattern), pattern);
     if (!isEventHandler) this.#requestPatterns.push(String(pattern));
-    super.addHandler(pattern instanceof RegExp ? String(pattern) : pattern, handler, isEventHandler, extras);
+    // Nest chains the handlers of one pattern, and each calls the next. Wrapped, they leave that to `rejectionsOfChain`.
+    const link: MessageHandler = (...args) => handler(...args);
+    super.addHandler(pattern instanceof RegExp ? String(pattern) : pattern, link, isEventHandler, extras);
   }
 
   /** Connects. Nest calls it. */
@@ -144,7 +152,7 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
     const thrown = collectExceptions(context);
     const rejected = await new Promise<unknown[]>((resolve) => {
       this.onProcessingStartHook(this.transportId, context, () =>
-        rejectionsOf(() => handler(data, context)).then(resolve),
+        rejectionsOfChain(handler, pattern, data, context).then(resolve),
       );
     });
     this.onProcessingEndHook?.(this.transportId, context);
@@ -173,6 +181,24 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
       `No @EventPattern handler matches ${JSON.stringify(pattern)}. Add one, then replay the message.`,
     );
   }
+}
+
+/** Runs all handlers of a pattern to their end. Nest 11 would stop waiting as soon as one fails or completes without a value. */
+async function rejectionsOfChain(
+  first: MessageHandler,
+  pattern: string,
+  data: unknown,
+  context: SendonceContext,
+): Promise<unknown[]> {
+  if (first.next === undefined) return rejectionsOf(() => first(data, context));
+  // As the first argument, it gives request-scoped controllers one scope.
+  const args = [RequestContextHost.create(pattern, data, context), data, context];
+  const running: Promise<unknown[]>[] = [];
+  for (let next: MessageHandler | undefined = first; next !== undefined; next = next.next) {
+    const handler = next;
+    running.push(rejectionsOf(() => Reflect.apply(handler, undefined, args)));
+  }
+  return (await Promise.all(running)).flat();
 }
 
 /** Waits for the handler and for the end of an Observable that it returns. The list has its error, if any. */
