@@ -38,6 +38,7 @@ export class AssignmentWait {
   #targetCount = 0;
   /** The epoch in which the group was last found settled. */
   #settledIn = -1;
+  #epoch = { generation: -1, sinceMs: 0 };
   #isDescribing = false;
 
   constructor(member: GroupMember, coordinator: Coordinator) {
@@ -49,8 +50,13 @@ export class AssignmentWait {
   sample(assigned: number, nowMs: number): Still | null {
     const before = this.#still;
     const explanation = this.#explain(assigned);
-    const causeSinceMs = before !== null && before.cause === explanation?.cause ? before.causeSinceMs : nowMs;
-    this.#still = explanation && { ...explanation, sinceMs: before?.sinceMs ?? nowMs, causeSinceMs };
+    const { generation } = this.#member;
+    if (generation !== this.#epoch.generation) this.#epoch = { generation, sinceMs: nowMs };
+    // The rebalance began with the epoch, however late a description shows it.
+    const beganMs = explanation === awaitingOthers ? this.#epoch.sinceMs : nowMs;
+    const causeSinceMs = before !== null && before.cause === explanation?.cause ? before.causeSinceMs : beganMs;
+    const sinceMs = Math.min(before?.sinceMs ?? nowMs, causeSinceMs);
+    this.#still = explanation && { ...explanation, sinceMs, causeSinceMs };
     return this.#still;
   }
 

@@ -254,22 +254,26 @@ describe('H1: health names the cause of a standstill:', () => {
     });
   });
 
-  test('waiting for more partitions than it has, with the consumer protocol', async () => {
-    const group = new SimulatedGroup(4);
-    await group.play(async () => {
-      const transport = group.cluster.transport();
-      const options = { groupProtocol: 'consumer', handle: () => {} } as const;
-      await group.consume({ ...options, transport, hooks: {}, logger: () => {} });
-      await group.pause(5_000);
-      await transport.close();
-      const consumer = await group.consume(options);
-      group.cluster.addPartitions('payments', 5);
-      await group.pause(30_000);
-      expect(consumer.assignment).toHaveLength(1);
-      expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [{ name: 'the assignment' }] });
-      await group.until(() => consumer.assignment.length === 5 && consumer.health().blocked.length === 0);
-    });
-  });
+  test.each([0, 2])(
+    'waiting for more partitions than it has, with the consumer protocol and %i lost descriptions',
+    async (lost) => {
+      const group = new SimulatedGroup(4);
+      await group.play(async () => {
+        const transport = group.cluster.transport();
+        const options = { groupProtocol: 'consumer', handle: () => {} } as const;
+        await group.consume({ ...options, transport, hooks: {}, logger: () => {} });
+        await group.pause(5_000);
+        await transport.close();
+        if (lost > 0) group.cluster.faults.loseRequest({ api: 'consumerGroupDescribe', times: lost });
+        const consumer = await group.consume(options);
+        group.cluster.addPartitions('payments', 5);
+        await group.pause(30_000);
+        expect(consumer.assignment).toHaveLength(1);
+        expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [{ name: 'the assignment' }] });
+        await group.until(() => consumer.assignment.length === 5 && consumer.health().blocked.length === 0);
+      });
+    },
+  );
 
   test('a dead member that was to give up all its partitions, with the consumer protocol', async () => {
     const group = new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });
