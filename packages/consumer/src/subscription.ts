@@ -84,7 +84,7 @@ export class Subscription implements SubscribedTopics {
 
   /**
    * If the group has committed before this consumer joins, a match without commits was created since it started, perhaps while no member was
-   * running. Later that could not be told, since the members of a new group commit one topic after another.
+   * running. That cannot be determined later, since the members of a new group commit one topic after another.
    */
   async #initialOf(found: readonly string[]): Promise<readonly string[]> {
     const { from, groupId } = this.#options;

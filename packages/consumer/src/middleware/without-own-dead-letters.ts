@@ -14,7 +14,7 @@ interface Matches {
  */
 export function withoutOwnDeadLetters(options: ResolvedOptions, matches: Matches): ResolvedOptions {
   const { patterns, mayHideDeadLetters, groupId, handle, handleBatch } = options;
-  // Any producer can write these headers, so they are trusted only where nothing else tells.
+  // Any producer can write these headers, so they are trusted only if the policy names no such topic.
   if (patterns.length === 0 || !mayHideDeadLetters) return options;
   const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
     headers.length > 0 &&
