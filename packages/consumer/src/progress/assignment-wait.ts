@@ -84,11 +84,14 @@ export class AssignmentWait {
       const [group] = body.groups;
       if (group?.errorCode !== protocolErrorCodes.NONE) return;
       // A description omits the partitions that a member is still revoking. They show as missing from their next owner.
-      this.#isUnsettled = group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
-        memberEpoch < group.assignmentEpoch
-          ? countOf(assignment) + countOf(targetAssignment) > 0
-          : countOf(assignment) < countOf(targetAssignment),
-      );
+      // The targets are recomputed only with the next heartbeat.
+      this.#isUnsettled =
+        group.assignmentEpoch < group.groupEpoch ||
+        group.members.some(({ memberEpoch, assignment, targetAssignment }) =>
+          memberEpoch < group.assignmentEpoch
+            ? countOf(assignment) + countOf(targetAssignment) > 0
+            : countOf(assignment) < countOf(targetAssignment),
+        );
       const own = group.members.find((each) => each.memberId === memberId);
       this.#targetCount = own === undefined ? 0 : countOf(own.targetAssignment);
       if (!this.#isUnsettled) this.#settledIn = generation;

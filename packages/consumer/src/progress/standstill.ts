@@ -133,7 +133,7 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
     return because('handler', `A handler has not returned, blocking the partition at offset ${position}.`);
   if (dueInMs > 0) return because('retry-delay', `The next retry is due in ${Math.ceil(dueInMs / 1_000)} s.`);
   if (facts.isWaitingForCommit)
-    return because('commit', 'An offset commit has to succeed before the next transaction begins.');
+    return because('commit', 'An offset commit has to finish before the next message is handled.');
   if (fetchError !== undefined) return because('error', fetchError);
   if (lag === 0 && behindTransaction !== null && behindTransaction > 0)
     return because(

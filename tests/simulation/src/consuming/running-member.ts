@@ -12,6 +12,8 @@ export interface RunningMember {
   readonly paused: ReadonlySet<PartitionLedger>;
   /** When it started or last thawed; in the future while it is frozen. */
   readonly awakeSinceMs: number;
+  /** Partitions of which a handler has got a message since they were assigned. */
+  readonly begun: ReadonlySet<PartitionLedger>;
   health(): ConsumerHealth;
   /** False once its revocation has begun. */
   isAssigned(partition: PartitionLedger): boolean;

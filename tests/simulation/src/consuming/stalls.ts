@@ -43,6 +43,7 @@ async function openTransaction(world: ConsumingWorld, at: TopicPartition): Promi
     transactionalId: 'slow',
     transactionTimeoutMs: 900_000,
     maxBlockMs: 600_000,
+    waitForBrokersMs: 600_000,
     deliveryTimeoutMs: 600_000,
     logger: quiet,
   });

@@ -132,7 +132,8 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
     case 'no-response':
       return running === 0 && isDisturbed(world);
     case 'commit':
-      return plan.effects === 'transactions' && isDisturbed(world);
+      // Before its first message, the consumer cannot know whether the handler uses transactions.
+      return (plan.effects === 'transactions' || !member.begun.has(partition)) && isDisturbed(world);
     case 'slow-link':
       return world.network !== null;
     case 'resuming':
