@@ -15,7 +15,7 @@ import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { parseArgs } from 'node:util';
-import { inTurn, TurnTaker, withPackagesOf } from '../side-by-side/turns.ts';
+import { TurnTaker, withPackagesOf } from '../side-by-side/turns.ts';
 import { bars } from './bars.ts';
 import { BatchCounter, cpuSeconds } from './broker-work.ts';
 import { DelayingProxy } from './delaying-proxy.ts';
@@ -101,7 +101,8 @@ async function runRound(topic: string, load: Load, round: number, report: (name:
   const batches = target.kafka && new BatchCounter(target.kafka.logDir(1), topic);
   batches?.recordsPerBatch();
   for (let turn = 0; turn < Number(seconds); turn++) {
-    for (const [name, client] of inTurn(turn, clients)) {
+    // Always in the same order: going back and forth would give the first and the last two turns in a row, which favours them.
+    for (const [name, client] of clients) {
       const [cpuBefore, startedMs] = [cpuSeconds(target.pids), performance.now()];
       const figures = await client.measure(1_000);
       const records = (figures.recordsPerSecond * (performance.now() - startedMs)) / 1_000;

@@ -65,17 +65,16 @@ export class TurnTaker<Figures> implements Disposable {
   }
 }
 
-/** Back and forth, so that none always follows the same one. */
-export const inTurn = <T>(turn: number, programs: readonly T[]): readonly T[] =>
-  turn % 2 === 0 ? programs : programs.toReversed();
-
 /** Each command's speed over all of its turns, which add up to `seconds`. */
 export async function takeTurns(commands: readonly (readonly string[])[], seconds: number): Promise<Speed[]> {
   using running = new DisposableStack();
   const programs: { readonly taker: TurnTaker<Speed>; readonly turns: Speed[] }[] = [];
   for (const command of commands) programs.push({ taker: running.use(await TurnTaker.start(command)), turns: [] });
   for (let turn = 0; turn * turnMs < seconds * 1_000; turn++) {
-    for (const { taker, turns } of inTurn(turn, programs)) turns.push(await taker.measure(turnMs));
+    // Back and forth, so that none always follows the same one.
+    for (const { taker, turns } of turn % 2 === 0 ? programs : programs.toReversed()) {
+      turns.push(await taker.measure(turnMs));
+    }
   }
   return programs.map(({ turns }) => overall(turns));
 }
