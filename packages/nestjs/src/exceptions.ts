@@ -1,4 +1,4 @@
-import type { ArgumentsHost } from '@nestjs/common';
+import { type ArgumentsHost, BadRequestException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
 import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js';
 import { UnprocessableError } from '@sendonce/consumer';
@@ -35,6 +35,14 @@ function unwrapped(exception: unknown): unknown {
   return inner instanceof Error ? inner : exception;
 }
 
+/** Pipes throw a `BadRequestException`, which no retry cures, and whose message omits what is wrong. */
+function classified(error: unknown): unknown {
+  if (!(error instanceof BadRequestException)) return error;
+  const { message = error.message } = error.getResponse() as { readonly message?: unknown };
+  const reasons = [message].flat().map((each) => (typeof each === 'string' ? each : JSON.stringify(each)));
+  return new UnprocessableError(reasons.join('; '), { code: 'INVALID_VALUE', cause: error });
+}
+
 /**
  * The error with which an attempt failed, or null. `thrown` is what went into the filters and `rejected` what came out. A filter may turn
  * an exception into an `UnprocessableError`, but not the reverse. It may recover from one only if `canRecover`.
@@ -47,5 +55,5 @@ export function failureOf(
   const errors = [...thrown, ...rejected].map(unwrapped);
   const unprocessable = errors.find((error) => error instanceof UnprocessableError);
   if (unprocessable !== undefined) return { error: unprocessable };
-  return errors.length === 0 || (canRecover && rejected.length === 0) ? null : { error: errors[0] };
+  return errors.length === 0 || (canRecover && rejected.length === 0) ? null : { error: classified(errors[0]) };
 }

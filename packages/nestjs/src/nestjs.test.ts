@@ -1,6 +1,15 @@
 import { setImmediate } from 'node:timers/promises';
 import { PGlite } from '@electric-sql/pglite';
-import { Controller, type DynamicModule, Inject, Module, Scope, UseFilters, UseGuards } from '@nestjs/common';
+import {
+  BadRequestException,
+  Controller,
+  type DynamicModule,
+  Inject,
+  Module,
+  Scope,
+  UseFilters,
+  UseGuards,
+} from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import {
   type AsyncMicroserviceOptions,
@@ -15,7 +24,7 @@ import {
 import { type Consumer, delayThenPark, retryThenPark, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
-import { Producer } from '@sendonce/producer-core';
+import { Producer, ProducerClosedError } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { concat, EMPTY, of, Subject, throwError } from 'rxjs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -145,6 +154,7 @@ describe('SendonceStrategy', () => {
     ['a filter that replaces it', fail(poison), filtered(() => throwError(() => 'hidden'))],
     ['a filter that swallows it', fail(poison), filtered(() => EMPTY)],
     ['a filter that makes it', fail(new Error('other')), filtered(() => throwError(() => poison))],
+    ['a pipe’s BadRequestException', fail(new BadRequestException(['no id', 'no amount']))],
     ['a guard', () => {}, [onEvent('orders'), UseGuards({ canActivate: fail(poison) })]],
   ])('dead-letters an UnprocessableError at once, through %s', async (_, handler, decorators, scope) => {
     const { cluster, deliver } = await start([controller(handler, decorators, scope)]);
@@ -288,6 +298,19 @@ describe('SendonceModule', () => {
     expect(cluster.committedOffset('shop', 'orders', 0)).toBe(1);
     expect(cluster.records('refunds')).toHaveLength(2);
     expect(producer.state).toBe('closed');
+  });
+
+  test('gives up on pending records after closeTimeoutMs', async () => {
+    const imports = [SendonceModule.forRoot({ transport: createMemoryCluster().transport(), closeTimeoutMs: 1 })];
+    const app = await NestFactory.createApplicationContext(moduleOf({ imports }), {
+      logger: false,
+      abortOnError: false,
+    });
+    const refused = expect(app.get(Producer).send({ topic: 'missing', value: 'a' })).rejects.toThrow(
+      ProducerClosedError,
+    );
+    await app.close();
+    await refused;
   });
 
   test('takes its options from other providers, and provides the producer to every module', async () => {

@@ -127,7 +127,7 @@ export class AssignedPartitions {
     for (const partition of busy) this.#undrained.add(partition);
     this.#errors.happened(
       groupPlace,
-      `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. Make handlers observe context.signal, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
+      `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
       'SENDONCE_DRAIN_TIMEOUT',
     );
   }
