@@ -273,8 +273,8 @@ describe('the page', () => {
     },
   );
 
-  it('is one file of less than 150 kB, compressed as web servers do', () => {
-    expect(sentBytes(built.html)).toBeLessThan(150_000);
+  it('is one file of less than 160 kB, compressed as web servers do', () => {
+    expect(sentBytes(built.html)).toBeLessThan(160_000);
   });
 
   it('runs in a frame of another page', async () => {

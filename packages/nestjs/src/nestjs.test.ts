@@ -24,7 +24,7 @@ import {
 import { type Consumer, delayThenPark, retryThenPark, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
-import { Producer, ProducerClosedError } from '@sendonce/producer-core';
+import { Producer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { concat, EMPTY, of, Subject, throwError } from 'rxjs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
@@ -306,9 +306,9 @@ describe('SendonceModule', () => {
       logger: false,
       abortOnError: false,
     });
-    const refused = expect(app.get(Producer).send({ topic: 'missing', value: 'a' })).rejects.toThrow(
-      ProducerClosedError,
-    );
+    const refused = expect(app.get(Producer).send({ topic: 'missing', value: 'a' })).rejects.toMatchObject({
+      code: 'PRODUCER_CLOSED',
+    });
     await app.close();
     await refused;
   });

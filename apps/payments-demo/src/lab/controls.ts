@@ -96,7 +96,7 @@ export const controls = [
     label: 'Freeze all brokers',
     needs: 'brokers',
     expect: ({ deliveryTimeoutMs }) =>
-      `For ${seconds(deliveryTimeoutMs)}, longer than a send may take. Nobody knows then whether it is stored, so the outbox sends it again.`,
+      `For ${seconds(deliveryTimeoutMs)}, longer than a send may take. Nobody knows whether it is stored, so the outbox resends it.`,
   },
 ] as const satisfies readonly Control[];
 
