@@ -51,6 +51,13 @@ export interface ProduceTerms extends Pick<ProduceRequest, 'acks' | 'timeoutMs' 
 
 export type ProducedPartition = PartitionResult & Pick<BatchFault, 'recordErrors'>;
 
+/** Errors that Kafka returns without the log start offset. */
+const withoutLogStart: readonly number[] = [
+  protocolErrorCodes.CORRUPT_MESSAGE,
+  protocolErrorCodes.MESSAGE_TOO_LARGE,
+  protocolErrorCodes.NOT_LEADER_OR_FOLLOWER,
+];
+
 /** Completes one partition of a Produce request. Called once, possibly synchronously, unless the broker dies. */
 export type ProduceDone = (result: ProducedPartition) => void;
 
@@ -488,7 +495,8 @@ export class Partition {
       errorMessage,
       baseOffset: -1n,
       logAppendTimeMs: -1,
-      logStartOffset: member === undefined ? -1n : BigInt(member.replica.log.logStartOffset),
+      logStartOffset:
+        member === undefined || withoutLogStart.includes(errorCode) ? -1n : BigInt(member.replica.log.logStartOffset),
     };
   }
 

@@ -25,9 +25,6 @@ const transactionalBit = 0b1_0000;
 /** The low byte, read directly: these checks run for every batch. */
 const attributesOf = (batch: Uint8Array): number => batch[headerAt.attributes + 1] ?? 0;
 
-/** Errors that Kafka returns without the log start offset. */
-const withoutLogStart: readonly number[] = [code.CORRUPT_MESSAGE, code.MESSAGE_TOO_LARGE, code.NOT_LEADER_OR_FOLLOWER];
-
 /** A transactional batch without a transactional ID fails the whole request, before any other check. */
 function isUnauthorized({ transactionalId, topicData }: ValueOf<typeof produce.request>): boolean {
   const isTransactional = (batch: Uint8Array | undefined): boolean =>
@@ -105,7 +102,7 @@ export const servedProduce = serve({
           errorCode: abortableAs(unknownById(errorCode, topicId, controller), version >= firstWithAbortable),
           baseOffset: result.baseOffset,
           logAppendTimeMs: BigInt(result.logAppendTimeMs),
-          logStartOffset: isMalformed || withoutLogStart.includes(errorCode) ? -1n : result.logStartOffset,
+          logStartOffset: isMalformed ? -1n : result.logStartOffset,
           recordErrors: recordErrors?.map(({ batchIndex, message }) => ({
             batchIndex,
             batchIndexErrorMessage: message,
