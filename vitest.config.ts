@@ -10,7 +10,6 @@ const chaosTest = 'tests/chaos/test/storm.test.ts';
 const patient = [
   chaosTest,
   'packages/transport-kafka/test/conformance.test.ts',
-  'packages/transport-kafka/test/consume-process-produce.test.ts',
   'packages/consumer-dedup/test/conformance.test.ts',
   'packages/consumer-dedup/test/redis-sentinel.test.ts',
 ];

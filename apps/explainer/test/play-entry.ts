@@ -2,7 +2,7 @@ import { breakIt } from '../src/chapters/double-payment.ts';
 import { play } from '../src/story/play.ts';
 import type { Accident } from '../src/story/story.ts';
 
-// Bundled for a browser by `page.test.ts`, to compare what producer and broker do there with what they do in Node.
+// Bundled for a browser by `page.long.test.ts`, to compare what producer and broker do there with what they do in Node.
 
 const accidents: readonly Accident[] = [
   { what: 'lose-reply', nth: 2, atMs: 4_000 },
