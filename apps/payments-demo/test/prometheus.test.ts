@@ -1,3 +1,4 @@
+import { once } from 'node:events';
 import { readFileSync } from 'node:fs';
 import { fileURLToPath } from 'node:url';
 import { type Prometheus, startPrometheus } from '@sendonce/test-services/observability';
@@ -29,17 +30,14 @@ beforeAll(async () => {
     notifications: 'memory',
     port: 0,
     logger: false,
-    times: { requestTimeoutMs: 200, deliveryTimeoutMs: 5_000, retryBackoffMs: 10 },
+    times: { retryBackoffMs: 10 },
   });
   prometheus = await startPrometheus({
     targets: [new URL(system.url).host],
     ruleFiles: [rulesFile],
     intervalMs: 250,
   });
-  for (let number = 0; number < payments; number++) {
-    if (number % 10 === 5) cluster.faults.loseReply();
-    await pay(`payment-${number}`);
-  }
+  for (let number = 0; number < payments; number++) await pay(`payment-${number}`, number % 10 === 5);
 });
 
 afterAll(async () => {
@@ -47,16 +45,21 @@ afterAll(async () => {
   await system?.close();
 });
 
-async function pay(key: string): Promise<void> {
+/** Waits until the relay has sent the payment, so that each request holds one record and meets at most one fault. */
+async function pay(key: string, losesResponse: boolean): Promise<void> {
+  // A reset needs no short request timeout, which a busy machine would also exceed.
+  if (losesResponse) cluster.faults.resetConnection({ topic: 'payments' }, 'after');
+  const stored = once(system.events, 'payment-stored');
   const response = await fetch(`${system.url}/payments`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', 'idempotency-key': key },
     body: JSON.stringify({ from: 'account-1', to: 'account-2', amountMinor: 100, currency: 'EUR' }),
   });
   expect(response.status).toBe(201);
+  await stored;
 }
 
-async function answerTo(expression: string): Promise<number> {
+async function queryValue(expression: string): Promise<number> {
   const [sample] = await prometheus.query(expression);
   return sample?.value ?? 0;
 }
@@ -71,7 +74,7 @@ test('Prometheus scrapes the payment system: what was sent, sent again and appli
   };
   const read = async () =>
     Object.fromEntries(
-      await Promise.all(Object.keys(expected).map(async (query) => [query, await answerTo(query)] as const)),
+      await Promise.all(Object.keys(expected).map(async (query) => [query, await queryValue(query)] as const)),
     );
   await expect.poll(read, { timeout: 20_000 }).toEqual(expected);
 });
@@ -82,8 +85,7 @@ test('and every recording rule of @sendonce/otel finds its metrics there', async
   let more = 0;
   const missing = async () => {
     // Rates and ratios are of what is going on.
-    cluster.faults.loseReply();
-    await pay(`more-${more++}`);
+    await pay(`more-${more++}`, true);
     await system.resend({ client: 'account-1', key: 'payment-0' });
     const known = await prometheus.metricNames();
     return recorded.filter((name) => !known.includes(name));

@@ -101,18 +101,18 @@ it('a payment sent again by a restarted producer is stored twice and applied onc
 it('a payment whose reply was lost when the API died is stored again by the next relay, and applied once', async () => {
   const before = await settledBooks(system);
   cluster.faults.loseReply({ topic: 'payments' });
-  const stored = new Promise<void>((resolve) => {
+  // Restarts as soon as the batch is stored, before the request times out and is retried.
+  const restarted = new Promise<void>((resolve) => {
     const stop = cluster.onEvent(({ type }) => {
       if (type !== 'batch-stored') return;
       stop();
       resolve();
     });
-  });
+  }).then(() => system.producer.restartProducer());
   const failed = once(system.events, 'payment-failed');
   const duplicate = recognised(system, 'lost');
   expect((await post(system, order, { 'idempotency-key': 'lost' })).status).toBe(201);
-  await stored;
-  await system.producer.restartProducer();
+  await restarted;
   expect((await failed)[0]).toMatchObject({ key: 'lost', fate: 'unknown' });
   await duplicate;
   expect(await settledBooks(system)).toMatchObject({
