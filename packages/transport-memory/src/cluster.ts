@@ -177,7 +177,12 @@ export class MemoryCluster {
    * @throws {ConsumerError} `NOT_CONSUMED` after `timeoutMs`, naming the partitions that are behind.
    */
   async untilConsumed(groupId: string, options: UntilConsumedOptions = {}): Promise<void> {
-    const cluster = { controller: this.#controller, groups: this.#groups, runtime: this.#settings.runtime };
+    const cluster = {
+      controller: this.#controller,
+      groups: this.#groups,
+      codecs: this.#codecs,
+      runtime: this.#settings.runtime,
+    };
     await untilConsumed(cluster, text(groupId, 'groupId'), options);
   }
 

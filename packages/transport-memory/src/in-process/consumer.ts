@@ -7,7 +7,7 @@ import {
   readOptions,
   text,
 } from '@sendonce/producer-core/option-reader';
-import { type DecodedRecord, decodeRecords } from '@sendonce/producer-core/record-batch';
+import type { DecodedRecord } from '@sendonce/producer-core/record-batch';
 import { SendonceError } from '@sendonce/producer-core/transport';
 import type { PartitionName } from '../broker/requests.ts';
 import type { Codecs } from '../config/codecs.ts';
@@ -16,8 +16,8 @@ import { isTopicName } from '../config/options.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';
 import type { OffsetToCommit } from '../group/group-requests.ts';
 import { ResidentMember } from '../group/resident-member.ts';
-import type { LogBatch } from '../log/log-batch.ts';
 import type { Partition } from '../replication/partition.ts';
+import { readBatches } from './read-batches.ts';
 
 /** A consumed record with its topic and partition. Key and value are views of the stored bytes: do not modify them. */
 export interface ConsumedRecord extends DecodedRecord {
@@ -208,20 +208,17 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
   /** Fetches one batch, round-robin across partitions. Returns false if there is none. */
   #fetch(): boolean {
     for (const assigned of this.#assigned) {
-      const batch = this.#batchFor(assigned);
-      if (batch === null) continue;
-      // The broker validated this batch, so its codec is loaded.
-      const records = decodeRecords(batch.bytes, batch.header, { codecs: this.#surroundings.codecs.loaded });
-      const { position } = assigned;
-      assigned.position = batch.nextOffset;
+      const records = this.#read(assigned);
+      if (records === null) continue;
       this.#assigned = [...this.#assigned.filter((other) => other !== assigned), assigned];
-      this.#fetched = { from: assigned, records: records.filter(({ offset }) => offset >= position), next: 0 };
+      this.#fetched = { from: assigned, records, next: 0 };
       return true;
     }
     return false;
   }
 
-  #batchFor(assigned: Assigned): LogBatch | null {
+  /** Moves the position past the next batch that has records, and returns them. */
+  #read(assigned: Assigned): readonly DecodedRecord[] | null {
     const partition = this.#surroundings.partition(assigned.name);
     partition?.cleaner.runDueChecks();
     const replica = partition?.leader?.replica;
@@ -229,10 +226,9 @@ export class MemoryConsumer implements AsyncIterable<ConsumedRecord>, AsyncDispo
     const { logStartOffset, logEndOffset } = replica.log;
     if (assigned.position < logStartOffset) this.#reset(assigned, logStartOffset);
     if (assigned.position > logEndOffset) this.#reset(assigned, logEndOffset);
-    for (const batch of replica.log.batchesFrom(assigned.position)) {
-      if (batch.nextOffset > replica.lastStableOffset) return null;
-      if (!batch.header.isControl && !replica.isAborted(batch)) return batch;
-      assigned.position = batch.nextOffset;
+    for (const { records, nextOffset } of readBatches(replica, this.#surroundings.codecs, assigned.position)) {
+      assigned.position = nextOffset;
+      if (records.length > 0) return records;
     }
     return null;
   }

@@ -1,9 +1,9 @@
 import { oneOf, readOptions } from '@sendonce/producer-core/option-reader';
-import { decodeRecords } from '@sendonce/producer-core/record-batch';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { Codecs } from '../config/codecs.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { ConsumedRecord } from './consumer.ts';
+import { readBatches } from './read-batches.ts';
 
 /** A record whose key and headers are UTF-8 text. Of a repeated header it has the last value. */
 export interface TextRecord<Value = string> {
@@ -49,11 +49,8 @@ export function readRecords(
 
 function committedRecords({ topic, index, cleaner, shown: { replica } }: Partition, codecs: Codecs): ConsumedRecord[] {
   cleaner.runDueChecks();
-  const { log, lastStableOffset } = replica;
-  return [...log.batches()]
-    .filter((batch) => batch.nextOffset <= lastStableOffset && !batch.header.isControl && !replica.isAborted(batch))
-    .flatMap(({ bytes, header }) => decodeRecords(bytes, header, { codecs: codecs.loaded }))
-    .filter(({ offset }) => offset >= log.logStartOffset)
+  return [...readBatches(replica, codecs, 0)]
+    .flatMap(({ records }) => records)
     .map((record) => ({ topic, partition: index, ...record }));
 }
 

@@ -91,6 +91,16 @@ describe('cluster.untilConsumed()', () => {
     await runtime.runUntilSettled(cluster.untilConsumed('ledger'));
   });
 
+  test('does not overlook a subscribed topic while the coordinator is down', async () => {
+    const { cluster, runtime } = await withTransaction();
+    const consumer = cluster.consumer({ groupId: 'ledger', topics: ['other', 'payments'] });
+    await runtime.runUntilSettled(consumer[Symbol.asyncIterator]().next());
+    await runtime.runUntilSettled(consumer.commit());
+    expect(cluster.committedOffset('ledger', 'other', 0)).toBe(1);
+    cluster.broker(1).kill();
+    await expect(runtime.runUntilSettled(cluster.untilConsumed('ledger'))).rejects.toThrow('has no coordinator');
+  });
+
   test('says what is missing when its time is up', async () => {
     const { cluster, runtime } = await withTransaction();
     cluster.consumer({ groupId: 'ledger', topics: ['payments'] });

@@ -1,10 +1,12 @@
 import { duration, readOptions } from '@sendonce/producer-core/option-reader';
 import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Codecs } from '../config/codecs.ts';
 import { isInternal, offsetsTopic } from '../config/internal-topics.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';
 import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
 import { ConsumerError } from './consumer.ts';
+import { readBatches } from './read-batches.ts';
 
 export interface UntilConsumedOptions {
   /**
@@ -17,6 +19,7 @@ export interface UntilConsumedOptions {
 interface Cluster {
   readonly controller: Controller;
   readonly groups: GroupCoordinators;
+  readonly codecs: Codecs;
   readonly runtime: Runtime;
 }
 
@@ -27,8 +30,9 @@ export async function untilConsumed(cluster: Cluster, groupId: string, options: 
   const { timeoutMs } = readOptions<{ timeoutMs: number }>('untilConsumed', options, { timeoutMs: duration(4_500) });
   const { runtime } = cluster;
   const deadlineMs = runtime.monotonicMs() + timeoutMs;
-  for (let missing = whatIsMissing(cluster, groupId); missing !== null; missing = whatIsMissing(cluster, groupId)) {
+  while (!whatIsMissing(cluster, groupId).next().done) {
     if (runtime.monotonicMs() >= deadlineMs) {
+      const missing = [...whatIsMissing(cluster, groupId)].slice(0, partitionsNamedMax).join(', ');
       throw new ConsumerError(
         `After ${timeoutMs} ms, group "${groupId}" ${missing}. Check its consumer's health(), or raise timeoutMs.`,
         { code: 'NOT_CONSUMED' },
@@ -38,9 +42,13 @@ export async function untilConsumed(cluster: Cluster, groupId: string, options: 
   }
 }
 
-/** Null when the group has committed everything in the topics that it subscribes to or, without members, has offsets for. */
-function whatIsMissing({ controller, groups }: Cluster, groupId: string): string | null {
-  const shard = controller.partitionsOf(offsetsTopic).length === 0 ? null : groups.shardOf(groupId);
+/**
+ * Yields nothing when the group has committed everything in the topics that it subscribes to or, without members, has
+ * offsets for. Lazy, because each partition that is behind costs the decoding of a batch.
+ */
+function* whatIsMissing({ controller, groups, codecs }: Cluster, groupId: string): Generator<string, void, undefined> {
+  const shard = controller.partitionsOf(offsetsTopic).length === 0 ? undefined : groups.shardOf(groupId);
+  if (shard === null) return yield 'has no coordinator';
   const topics = controller.topicNames.filter((topic) => !isInternal(topic));
   const committed = ({ topic, index }: Partition): number | null =>
     groups.committed(groupId, { topic, partition: index });
@@ -48,22 +56,14 @@ function whatIsMissing({ controller, groups }: Cluster, groupId: string): string
   if (consumed.length === 0) {
     consumed = topics.filter((topic) => controller.partitionsOf(topic).some((each) => committed(each) !== null));
   }
-  if (consumed.length === 0) return 'subscribes to no existing topic';
-  const behind = consumed
-    .flatMap((topic) => controller.partitionsOf(topic))
-    .flatMap((partition) => {
-      const offset = firstRecordFrom(partition, committed(partition) ?? 0);
-      return offset === null ? [] : [`${partition.topic}-${partition.index} from offset ${offset}`];
-    });
-  return behind.length === 0 ? null : `has not committed ${behind.slice(0, partitionsNamedMax).join(', ')}`;
-}
-
-/** Records of open transactions count: their commit may be on its way. */
-function firstRecordFrom({ shown: { replica } }: Partition, committedOffset: number): number | null {
-  const from = Math.max(committedOffset, replica.log.logStartOffset);
-  for (const batch of replica.log.batchesFrom(from)) {
-    const { isControl, recordCount, baseOffset } = batch.header;
-    if (!isControl && recordCount > 0 && !replica.isAborted(batch)) return Math.max(from, Number(baseOffset));
+  if (consumed.length === 0) return yield 'subscribes to no existing topic';
+  for (const partition of consumed.flatMap((topic) => controller.partitionsOf(topic))) {
+    const { replica } = partition.shown;
+    // Records of open transactions count: their commit may be on its way.
+    for (const { records } of readBatches(replica, codecs, committed(partition) ?? 0, replica.log.logEndOffset)) {
+      if (records.length === 0) continue;
+      yield `has not committed ${partition.topic}-${partition.index} from offset ${records[0]!.offset}`;
+      break;
+    }
   }
-  return null;
 }

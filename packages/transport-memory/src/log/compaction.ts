@@ -12,7 +12,8 @@ export interface CompactionContext {
   readonly nowMs: number;
   readonly deleteRetentionMs: number;
   readonly decompress: Decompress;
-  readonly isAborted: (batch: LogBatch) => boolean;
+  /** Whether the batch is a marker, or its transaction was aborted. */
+  readonly isHidden: (batch: LogBatch) => boolean;
   /** Whether the batch holds a known producer's last sequence number or epoch. */
   readonly isLastOfProducer: (batch: LogBatch) => boolean;
 }
@@ -30,11 +31,11 @@ const codecMask = 0b111;
  * - The last batch stays, even if empty, so that a consumer's position reaches the end.
  */
 export function compact(batches: readonly LogBatch[], context: CompactionContext): Map<LogBatch, LogBatch | null> {
-  const { nowMs, deleteRetentionMs, decompress, isAborted, isLastOfProducer } = context;
+  const { nowMs, deleteRetentionMs, decompress, isHidden, isLastOfProducer } = context;
   const records = new Map<LogBatch, RawRecord[]>();
   const latest = new Map<string, RawRecord>();
   for (const batch of batches) {
-    if (batch.header.isControl || isAborted(batch)) continue;
+    if (isHidden(batch)) continue;
     records.set(batch, recordsOf(batch.bytes, batch.header, decompress));
     for (const record of records.get(batch)!)
       if (record.key !== null) latest.set(record.key.toString('base64url'), record);

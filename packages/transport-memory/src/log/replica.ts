@@ -61,9 +61,10 @@ export class Replica {
     this.#state.expirationMs = config.producerIdExpirationMs;
   }
 
-  /** No open transaction has records below this offset. */
+  /** No open transaction has records below this offset. Its first ones may have been deleted. */
   get lastStableOffset(): number {
-    return Math.min(this.highWatermark, this.#state.firstUnstableOffset(this.highWatermark));
+    const { highWatermark, log } = this;
+    return Math.min(highWatermark, Math.max(log.logStartOffset, this.#state.firstUnstableOffset(highWatermark)));
   }
 
   /**
@@ -84,13 +85,11 @@ export class Replica {
     return this.#aborted.filter(({ firstOffset, markerOffset }) => markerOffset >= from && firstOffset < upTo);
   }
 
-  /** Whether a batch belongs to a transaction that was aborted. */
-  isAborted({ baseOffset, header: { isTransactional, producerId } }: LogBatch): boolean {
-    return (
-      isTransactional &&
-      this.#aborted.some(
-        (each) => each.producerId === producerId && each.firstOffset <= baseOffset && baseOffset < each.markerOffset,
-      )
+  /** Whether `read_committed` consumers skip the batch: it is a marker, or its transaction was aborted. */
+  isHidden({ baseOffset, header: { isControl, isTransactional, producerId } }: LogBatch): boolean {
+    if (isControl || !isTransactional) return isControl;
+    return this.#aborted.some(
+      (each) => each.producerId === producerId && each.firstOffset <= baseOffset && baseOffset < each.markerOffset,
     );
   }
 
@@ -163,7 +162,7 @@ export class Replica {
       nowMs,
       decompress,
       deleteRetentionMs: this.#config.deleteRetentionMs,
-      isAborted: (batch) => this.isAborted(batch),
+      isHidden: (batch) => this.isHidden(batch),
       isLastOfProducer: ({ header, lastOffset }) => {
         const entry = this.findProducer(header.producerId);
         return entry?.lastOffset === lastOffset || entry?.batches.at(-1)?.lastOffset === lastOffset;
@@ -288,7 +287,8 @@ export class Replica {
       const entries = this.#readSnapshot(offset);
       if (entries === null) continue;
       for (const [producerId, entry] of entries) state.restore(producerId, entry);
-      replayFrom = Math.max(replayFrom, offset);
+      // Even if below the log start: the segment still has those batches, and the snapshot is stale without them.
+      replayFrom = offset;
       break;
     }
     for (const batch of this.log.batchesFrom(replayFrom)) state.note(batch);

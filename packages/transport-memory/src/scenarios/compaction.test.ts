@@ -199,6 +199,52 @@ describe('without a call', () => {
   });
 });
 
+it('counts a group as done although the last records of a batch are gone', async () => {
+  const { write, partition, cluster, runtime } = scene({ 'delete.retention.ms': 0 });
+  await write('a=1 b=1 b');
+  for (let pass = 0; pass < 2; pass++) partition.compact();
+  const consumer = cluster.consumer({ groupId: 'ledger', topics: ['payments'] });
+  await runtime.runUntilSettled(consumer[Symbol.asyncIterator]().next());
+  await runtime.runUntilSettled(consumer.commit());
+  await runtime.runUntilSettled(cluster.untilConsumed('ledger'));
+  expect([cluster.committedOffset('ledger', 'payments', 0), partition.logEndOffset]).toEqual([1, 3]);
+});
+
+describe('after records are deleted', () => {
+  it('the last stable offset is not below the log start', async () => {
+    const { begin, write, read, partition } = scene();
+    const end = await begin('one', 'a=1 b=1');
+    await write('c=1');
+    partition.deleteRecordsBefore(1);
+    expect(partition.lastStableOffset).toBe(1);
+    await end(true);
+    expect(read()).toBe('1:b=1 2:c=1');
+  });
+
+  it('a crash does not reopen a transaction whose marker was among them', async () => {
+    const { begin, write, read, partition, cluster } = scene();
+    const end = await begin('one', 'a=1');
+    cluster.broker(1).restart();
+    await end(true);
+    partition.deleteRecordsBefore(2);
+    cluster.broker(1).kill();
+    cluster.broker(1).restart();
+    await write('b=1');
+    expect(read()).toBe('2:b=1');
+  });
+
+  it('a crash does not take a producer back to an earlier sequence number', async () => {
+    const { write, partition, cluster } = scene();
+    await write('a=1', { producerId: 7 });
+    cluster.broker(1).restart();
+    await write('a=2', { producerId: 7, baseSequence: 1 });
+    partition.deleteRecordsBefore(2);
+    cluster.broker(1).kill();
+    cluster.broker(1).restart();
+    expect(await write('a=3', { producerId: 7, baseSequence: 2 })).toMatchObject({ errorCode: 0 });
+  });
+});
+
 it('never changes the latest value of a key, through transactions, restarts and elections', async () => {
   const text = fc.array(fc.constantFrom('a=1', 'a=2', 'a', 'b=1', 'b=2', 'b', 'c=1'), { minLength: 1, maxLength: 3 });
   const step = fc.tuple(fc.constantFrom('write', 'commit', 'abort', 'compact', 'compact', 'restart', 'elect'), text);
