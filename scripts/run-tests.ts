@@ -19,7 +19,7 @@ process.env.NODE_COMPILE_CACHE = join(repositoryRoot, 'node_modules/.cache/compi
 
 const args = process.argv.slice(2);
 const project = /--project[= ](\S+)/.exec(args.join(' '))?.[1];
-const missing = project === 'unit' ? [] : setUpMachine();
+const missing = project === 'unit' ? [] : setUpMachine(project === 'long');
 // While the unit tests run, so that no test's time limit holds a download.
 const fetching =
   args.length === 0

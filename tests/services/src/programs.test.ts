@@ -79,6 +79,11 @@ describe('programs that tests start', () => {
     expect(findProgram(programs.java)).toBe(join(folder, 'java'));
   });
 
+  it('one that only the long tests start is not missing for the others', () => {
+    expect(missingPrograms(true)).toContain(programs.python);
+    expect(missingPrograms()).not.toContain(programs.python);
+  });
+
   it('a Docker engine takes the place of Kafka’s and Postgres’s programs', () => {
     expect(missingPrograms()).toContain(programs.maven);
     add('docker');

@@ -25,6 +25,8 @@ export interface Program {
   readonly docker?: true;
   /** Whoever needs it unpacks Debian's package and installs nothing: an installed one would start as a service. */
   readonly unpacked?: true;
+  /** Only the long tests and the benchmarks start it, so `npm test` does without. */
+  readonly long?: true;
 }
 
 /** How Chromium is started: without a window, and without talking to anyone but the page. */
@@ -112,6 +114,7 @@ export const programs = {
     // Ubuntu's `chromium-browser` only says that a snap is missing.
     suits: (file) => spawnSync(file, ['--version'], { stdio: 'ignore' }).status === 0,
     instead: 'install Google Chrome (Ubuntu has Chromium as a snap only, which containers can’t install)',
+    long: true,
   },
   go: {
     names: ['go'],
@@ -119,6 +122,7 @@ export const programs = {
     debian: ['golang-go'],
     homebrew: 'go',
     folders: () => ['/usr/local/go/bin'],
+    long: true,
   },
   python: {
     names: ['python3'],
@@ -126,6 +130,7 @@ export const programs = {
     debian: ['python3-pip'],
     homebrew: 'python',
     suits: (file) => spawnSync(file, ['-m', 'pip', '--version'], { stdio: 'ignore' }).status === 0,
+    long: true,
   },
   openssl: {
     names: ['openssl'],
@@ -157,9 +162,11 @@ export function providePrograms(wanted: readonly Program[]): void {
 }
 
 /** Those that neither this machine nor its Docker engine has, nor whoever needs them fetches. */
-export function missingPrograms(): readonly Program[] {
+export function missingPrograms(withLong = false): readonly Program[] {
   const all: readonly Program[] = Object.values(programs);
-  const missing = all.filter((program) => findProgram(program) === null && !(program.unpacked && hasApt()));
+  const missing = all
+    .filter(({ long }) => withLong || !long)
+    .filter((program) => findProgram(program) === null && !(program.unpacked && hasApt()));
   return missing.some(({ docker }) => docker) && dockerAnswers() ? missing.filter(({ docker }) => !docker) : missing;
 }
 
