@@ -124,7 +124,7 @@ describe('a visitor', () => {
     await desk.says(/^No\. Stored again/);
     await desk.shows(page.locator('.soft').filter({ hasText: 'too much' }));
     // And can send that to somebody else.
-    expect(page.url()).toMatch(/#break-it\?numbers=off&lose-reply=1@1800&kill-broker=1@9000$/);
+    expect(await desk.address()).toMatch(/#break-it\?numbers=off&lose-reply=1@1800&kill-broker=1@9000$/);
   });
 
   it('goes on to another chapter, and the browser’s way back leads into the own game, where it was', async () => {
@@ -144,13 +144,13 @@ describe('a visitor', () => {
     const { page } = desk;
     const entries = await page.evaluate(() => history.length);
     await desk.says('Its reply gets lost.');
-    expect(page.url()).toMatch(/#lost-reply$/);
+    expect(await desk.address()).toMatch(/#lost-reply$/);
     await page.locator('#play').click();
-    expect(page.url()).toMatch(/#lost-reply\/2$/);
+    expect(await desk.address()).toMatch(/#lost-reply\/2$/);
     await page.keyboard.press('ArrowRight');
-    expect(page.url()).toMatch(/#lost-reply\/3$/);
+    expect(await desk.address()).toMatch(/#lost-reply\/3$/);
     await page.locator('#time').fill('0');
-    expect(page.url()).toMatch(/#lost-reply$/);
+    expect(await desk.address()).toMatch(/#lost-reply$/);
     expect(await page.evaluate(() => history.length)).toBe(entries);
   });
 
@@ -189,7 +189,7 @@ describe('a visitor', () => {
       await desk.says('Its reply gets lost.');
       await desk.says('So the service sends it again.');
     }
-    expect(page.url()).toMatch(/#lost-reply\/2$/);
+    expect(await desk.address()).toMatch(/#lost-reply\/2$/);
   });
 
   it('reads what became of the own accident, and goes to a moment of that', async () => {
@@ -198,7 +198,7 @@ describe('a visitor', () => {
     await page.locator('#menu').tap();
     await page.getByRole('link', { name: 'Stored again' }).tap();
     await phone.says('Stored again');
-    expect(page.url()).toMatch(/#break-it\/3\?numbers=off&lose-reply=1@1800$/);
+    expect(await phone.address()).toMatch(/#break-it\/3\?numbers=off&lose-reply=1@1800$/);
   });
 
   it('closes the chapters by their button, and the film goes on', async () => {

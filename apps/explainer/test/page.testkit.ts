@@ -97,6 +97,11 @@ export class ShownPage implements AsyncDisposable {
     await this.page.locator('.sprite').first().waitFor();
   }
 
+  /** Read in the page: `page.url()` follows `history.replaceState` only when the browser's event has arrived. */
+  address(): Promise<string> {
+    return this.page.evaluate(() => location.hash);
+  }
+
   /** Stops the film at a time of its own clock. */
   async stopAt(filmMs: number): Promise<void> {
     await this.page.evaluate((ms) => {
