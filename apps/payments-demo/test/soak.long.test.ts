@@ -11,4 +11,4 @@ it('while brokers, consumers, the API and the databases are killed in turn, ever
   expect(failed, lines.join('\n')).toEqual([]);
   expect(new Set(report.troubles.map(({ name }) => name)).size).toBe(7);
   expect(report.payments).toBeGreaterThan(1_000);
-}, 400_000);
+}, 900_000);

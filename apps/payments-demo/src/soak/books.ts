@@ -12,7 +12,7 @@ export interface ComparedBooks {
   readonly acceptedNotApplied: readonly string[];
 }
 
-const settleTimeoutMs = 60_000;
+const stallTimeoutMs = 60_000;
 const pollMs = 500;
 
 /** Reconciles when everything in the log was read, and compares with what clients were told. */
@@ -36,12 +36,14 @@ export async function compareBooks(
   }
 }
 
-/** The books as they are in the end, or when that takes too long. */
+/** The books once nothing is waiting, or once the backlog has stopped shrinking. A slow machine only takes longer. */
 async function settled(read: () => Promise<Reconciliation>): Promise<Reconciliation> {
-  const deadlineMs = performance.now() + settleTimeoutMs;
+  let least = { waiting: Number.POSITIVE_INFINITY, sinceMs: 0 };
   for (;;) {
     const books = await read();
-    if (books.waitingForLedger + books.waitingForNotification === 0 || performance.now() > deadlineMs) return books;
+    const waiting = books.waitingForLedger + books.waitingForNotification;
+    if (waiting < least.waiting) least = { waiting, sinceMs: performance.now() };
+    if (waiting === 0 || performance.now() - least.sinceMs > stallTimeoutMs) return books;
     await sleep(pollMs);
   }
 }
