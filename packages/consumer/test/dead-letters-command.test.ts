@@ -98,6 +98,19 @@ test('list prints a table, leaves out aborted records, and commits nothing', asy
   expect(cluster.committedOffset('dlq.return', 'dlq', 0)).toBeNull();
 });
 
+test('list reads a compacted topic, whose batches have gaps or no record left', async () => {
+  const { cluster, environment } = await start([]);
+  cluster.createTopic('compacted', { configs: { 'cleanup.policy': 'compact', 'delete.retention.ms': 0 } });
+  await using producer = await createProducer({ transport: cluster.transport(), logger });
+  await producer.sendBatch(['a', 'b', 'a', 'c'].map((key) => ({ topic: 'compacted', key, value: key })));
+  await producer.send({ topic: 'compacted', key: 'c', value: null });
+  const partition = cluster.partition('compacted', 0);
+  for (let pass = 0; pass < 3; pass++) partition.compact();
+  expect(partition.log().map(({ count }) => count)).toEqual([2, 0]);
+  const { code, out, err } = await command('list compacted --json', environment);
+  expect([code, err, linesOf(out).map(({ offset }) => offset)]).toEqual([0, 'Listed 2 of 2 messages.\n', ['1', '2']]);
+});
+
 test('control characters are escaped in both formats, and JSON loses no bytes', async () => {
   const hostile = 'a\x1b[2J\r\n\x7f\x9b\u202e\u2028\u{e0001}b';
   const fields = Object.fromEntries(

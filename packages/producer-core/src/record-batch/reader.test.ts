@@ -63,6 +63,16 @@ describe('decodeRecordBatch', () => {
     expect(records[0]).toMatchObject({ offset: 5n, key: null, value: null });
   });
 
+  test('accepts a compacted batch, which keeps its last offset delta and may have no record left', () => {
+    const compacted = changed((copy) => copy.writeInt32BE(9, 23));
+    const emptied = changed((copy) => copy.writeInt32BE(49, 8) && copy.writeInt32BE(0, 57), compacted.subarray(0, 61));
+    const counts = Array.from(
+      decodeRecordBatches(Buffer.concat([compacted, emptied])),
+      ({ records }) => records.length,
+    );
+    expect(counts).toEqual([4, 0]);
+  });
+
   test('reads timestamp deltas of any size that a number can hold', () => {
     // 2^50 as a varlong, and base + delta.
     const { records } = decodeRecordBatch(batchOfRecord(0, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x80, 0x04, 0, 1, 1, 0));
@@ -92,11 +102,11 @@ describe('M3: bytes that are not a sound batch are a typed error that names the 
       'crc',
     ],
     ['bytes after the batch', () => Buffer.concat([batch.bytes, Buffer.alloc(1)]), 'TRAILING_BYTES', 'batchLength'],
-    ['record count 0', () => changed((copy) => copy.writeInt32BE(0, 57)), 'INVALID_COUNT', 'recordCount'],
+    ['record count 0 with records', () => changed((copy) => copy.writeInt32BE(0, 57)), 'TRAILING_BYTES', 'records'],
     ['record count -1', () => changed((copy) => copy.writeInt32BE(-1, 57)), 'INVALID_COUNT', 'recordCount'],
     [
-      'a last offset delta of its own',
-      () => changed((copy) => copy.writeInt32BE(4, 23)),
+      'more records than offsets',
+      () => changed((copy) => copy.writeInt32BE(2, 23)),
       'INVALID_COUNT',
       'lastOffsetDelta',
     ],

@@ -88,8 +88,9 @@ function checkFrame(bytes: Buffer, at: number): number {
   return sizeBytes;
 }
 
+/** Compaction removes records from a batch, even all of them, and keeps its last offset delta. */
 function checkCounts({ recordCount, lastOffsetDelta }: RecordBatchHeader): void {
-  if (recordCount < 1) {
+  if (recordCount < 0) {
     throw new RecordBatchError(
       'INVALID_COUNT',
       'recordCount',
@@ -97,7 +98,7 @@ function checkCounts({ recordCount, lastOffsetDelta }: RecordBatchHeader): void 
       `a record count of ${recordCount}`,
     );
   }
-  if (lastOffsetDelta !== recordCount - 1) {
+  if (lastOffsetDelta < Math.max(0, recordCount - 1)) {
     throw new RecordBatchError(
       'INVALID_COUNT',
       'lastOffsetDelta',
