@@ -159,14 +159,12 @@ export class ClassicMember implements GroupMember {
   }
 
   async heartbeat(): Promise<boolean> {
-    const { groupId } = this.#options;
-    const generation = this.#generation;
-    const { body } = await this.#coordinator.request(heartbeat, {
-      groupId,
-      generationId: generation,
-      memberId: this.#memberId,
-      groupInstanceId: this.groupInstanceId,
-    });
+    const { groupId, memberId, groupInstanceId, generation } = this;
+    const { body } = await this.#coordinator.request(
+      heartbeat,
+      { groupId, generationId: generation, memberId, groupInstanceId },
+      { timeoutMs: this.#coordinator.heartbeatTimeoutMs(this.#options.sessionTimeoutMs) },
+    );
     // A response for an earlier generation is stale, and a member that is already rejoining needs
     // no prompt.
     if (this.#state !== 'stable' || generation !== this.#generation) return false;

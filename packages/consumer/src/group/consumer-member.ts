@@ -160,8 +160,9 @@ export class ConsumerMember implements GroupMember {
   /** Resolves with whether the response changed the target assignment. */
   async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
     const { groupId, memberId, groupInstanceId: instanceId } = this;
+    const timeoutMs = this.#coordinator.heartbeatTimeoutMs(this.#options.sessionTimeoutMs);
     const { body } = await this.#coordinator
-      .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId })
+      .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId }, { timeoutMs })
       .catch((error) => {
         this.#mayHaveMissed = true;
         return rethrowUnsupported(error);

@@ -60,6 +60,11 @@ export class Coordinator {
     }
   }
 
+  /** Leaves time to retry a lost heartbeat before the session expires, however long other requests may take. */
+  heartbeatTimeoutMs(sessionTimeoutMs: number): number {
+    return Math.min(this.#timeoutMs, Math.max(requestTimeoutMs, sessionTimeoutMs / 2));
+  }
+
   /**
    * For a final request, which nothing later would repeat. An attempt without a response may only be slow, so the next one runs beside it, on a
    * connection of its own.

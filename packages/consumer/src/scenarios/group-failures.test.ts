@@ -157,3 +157,20 @@ test('H1: by KIP-848 a topic that may not be read holds up no other, and is read
     expect([consumer.assignment.length, consumer.health().blocked]).toEqual([2, []]);
   });
 });
+
+test.each([
+  ['classic', 'heartbeat'],
+  ['consumer', api],
+] as const)(
+  'H5: a lost heartbeat is retried within the session, although requestTimeoutMs is longer (%s)',
+  async (groupProtocol, api) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await (await group.consume({ groupProtocol, requestTimeoutMs: 60_000, handle })).ready();
+      await group.pause(5_000);
+      const fault = group.cluster.faults.loseRequest({ api });
+      await group.pause(120_000);
+      expect([fault.strikes, group.eventsOf('partitions-lost')]).toEqual([1, []]);
+    });
+  },
+);
