@@ -42,3 +42,22 @@ test('REBOOTSTRAP_REQUIRED from the bootstrap broker itself is a retriable error
   broker.onRequest = ({ reply }) => reply(naming(broker));
   expect((await transport.metadata([])).brokers).toHaveLength(1);
 });
+
+test('a request that starts just before a rebootstrap does not fail as if the transport were closed', async () => {
+  await using broker = await startScriptedBroker({ metadataVersion: 13 });
+  let isRequired = false;
+  let other: Promise<unknown> | undefined;
+  broker.onRequest = ({ reply }) => reply(isRequired ? rebootstrap : naming(broker));
+  const transport = createKafkaTransport({
+    brokers: [`${broker.host}:${broker.port}`],
+    // Called after the response has arrived, and before the transport acts on it.
+    onRequest: () => {
+      if (isRequired) other ??= transport.metadata([]).catch((error: unknown) => error);
+    },
+  });
+  onTestFinished(() => transport.close());
+  await transport.connect();
+  isRequired = true;
+  await transport.request(null, metadata, {}, options);
+  expect(await other).toMatchObject({ code: 'CONNECTION_LOST', sent: 'no', retriable: true });
+});

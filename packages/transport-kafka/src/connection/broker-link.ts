@@ -62,7 +62,7 @@ export class BrokerLink {
   submit(call: Call, timeoutMs: number): void {
     const state = this.#state;
     if (state.name === 'closed') {
-      call.fail(closedError());
+      call.fail(state.error);
       return;
     }
     const deadlineMs = this.#options.runtime.monotonicMs() + timeoutMs;
@@ -85,7 +85,7 @@ export class BrokerLink {
 
   /** Resolves once connected; rejects with the connection error. */
   connect(): Promise<void> {
-    if (this.#state.name === 'closed') return Promise.reject(closedError());
+    if (this.#state.name === 'closed') return Promise.reject(this.#state.error);
     if (this.#connection) return Promise.resolve();
     return this.#opening ?? this.#track(this.#openFirst());
   }
@@ -94,7 +94,7 @@ export class BrokerLink {
   close(error: TransportError = closedError()): void {
     if (this.#state.name === 'closed') return;
     const old = this.#state;
-    this.#go({ name: 'closed' });
+    this.#go({ name: 'closed', error });
     const { runtime } = this.#options;
     this.#cancelDeadlineTimer?.();
     if (this.#renewalTimer !== null) runtime.cancel(this.#renewalTimer);

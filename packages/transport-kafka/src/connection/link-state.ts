@@ -1,3 +1,4 @@
+import type { TransportError } from '@sendonce/producer-core/transport';
 import type { Connection } from './connection.ts';
 
 /**
@@ -9,7 +10,7 @@ import type { Connection } from './connection.ts';
  * - `renewing`: calls are sent, while a replacement is opened before the SASL session expires.
  * - `probing`: calls are sent, while a second connection tests whether this one is dead or the broker is slow.
  * - `draining`: the replacement is open; calls are queued until the old connection's responses arrive (T3).
- * - `closed`: final.
+ * - `closed`: final; further calls fail with the reason.
  */
 export type LinkState =
   | { readonly name: 'idle' }
@@ -18,7 +19,7 @@ export type LinkState =
   | { readonly name: 'renewing'; readonly connection: Connection }
   | { readonly name: 'probing'; readonly connection: Connection }
   | { readonly name: 'draining'; readonly connection: Connection; readonly fresh: Connection }
-  | { readonly name: 'closed' };
+  | { readonly name: 'closed'; readonly error: TransportError };
 
 const allowed: Readonly<Record<LinkState['name'], readonly LinkState['name'][]>> = {
   idle: ['opening', 'closed'],
