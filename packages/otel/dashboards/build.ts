@@ -253,11 +253,11 @@ const rows: readonly Row[] = [
         'Backlog',
         'short',
         'Rows that wait to be published, and those of them that failed. A gap means that no relay can read the table.',
-        [`max by (${table}) (sendonce_outbox_backlog{${inJob}})`, `waiting {{${table}}}`],
-        [`max by (${table}) (sendonce_outbox_failed{${inJob}})`, `failed {{${table}}}`],
+        [`max by (${table}) (sendonce_outbox_backlog{${inJob}} >= 0)`, `waiting {{${table}}}`],
+        [`max by (${table}) (sendonce_outbox_failed{${inJob}} >= 0)`, `failed {{${table}}}`],
       ),
       curve('Oldest row', 's', 'How long it has waited since its commit.', [
-        `max by (${table}) (sendonce_outbox_oldest_age{${inJob}})`,
+        `max by (${table}) (sendonce_outbox_oldest_age{${inJob}} >= 0)`,
         `{{${table}}}`,
       ]),
       curve(

@@ -384,11 +384,11 @@ tests:
       - series: 'sendonce_consumer_lag{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
         values: '2000+100x30'
       - series: 'sendonce_consumer_lag{job="ledger", instance="b", messaging_consumer_group_name="ledger", messaging_destination_name="payments"}'
-        values: 'NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN'
+        values: '-1x30'
       - series: 'sendonce_consumer_lag{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="history"}'
         values: '90000-1000x30'
       - series: 'sendonce_consumer_lag{job="ledger", instance="a", messaging_consumer_group_name="ledger", messaging_destination_name="unknown"}'
-        values: 'NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN'
+        values: '-1x30'
     promql_expr_test:
       - expr: sendonce:consumer_lag{messaging_destination_name!="history"}
         eval_time: 10m
@@ -468,7 +468,7 @@ tests:
       - series: 'sendonce_outbox_failed{job="api", instance="a", sendonce_outbox_table="public.outbox"}'
         values: '0x9 2x10'
       - series: 'sendonce_outbox_failed{job="api", instance="b", sendonce_outbox_table="public.outbox"}'
-        values: 'NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN NaN'
+        values: '-1x20'
       - series: 'sendonce_outbox_oldest_age{job="api", instance="a", sendonce_outbox_table="public.outbox"}'
         values: '0x9 60+60x10'
     alert_rule_test:

@@ -83,7 +83,7 @@ groups:
         expr: >-
           sum by (job, sendonce_dedup_namespace) (sendonce:dedup_messages:rate5m{sendonce_dedup_outcome="duplicate"})
           / (sum by (job, sendonce_dedup_namespace) (sendonce:dedup_messages:rate5m) > 0)
-      # A process that holds no partition, or does not know its lag, reports NaN, which the comparison leaves out.
+      # A process that holds no partition, or does not know its lag, reports -1, which the comparison leaves out.
       - record: sendonce:consumer_lag
         expr: sum by (job, messaging_consumer_group_name, messaging_destination_name) (sendonce_consumer_lag >= 0)
       - record: sendonce:process_duration_seconds:p99

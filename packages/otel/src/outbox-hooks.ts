@@ -1,6 +1,6 @@
 import { context, ROOT_CONTEXT } from '@opentelemetry/api';
 import type { ProducerRecord, RecordHeaders } from '@sendonce/producer-core';
-import type { GaugeReading } from './metrics/metrics.ts';
+import { type GaugeReading, unknownValue } from './metrics/metrics.ts';
 import type { HeaderPropagation } from './propagation.ts';
 import { own } from './semconv.ts';
 import { withoutTracing } from './suppression.ts';
@@ -66,10 +66,11 @@ export class OutboxObserver {
       const attributes = { [own.outboxTable]: table };
       const all = [...relays].map((relay) => relay.health());
       const measured = all.find(({ backlog }) => backlog !== null);
+      const ageMs = measured?.oldestAgeMs ?? null;
       // 0 would claim that the table is empty.
-      observe('outboxBacklog', measured?.backlog ?? Number.NaN, attributes);
-      observe('outboxAge', (measured?.oldestAgeMs ?? Number.NaN) / 1_000, attributes);
-      observe('outboxFailed', measured?.failedRows ?? Number.NaN, attributes);
+      observe('outboxBacklog', measured?.backlog ?? unknownValue, attributes);
+      observe('outboxAge', ageMs === null ? unknownValue : ageMs / 1_000, attributes);
+      observe('outboxFailed', measured?.failedRows ?? unknownValue, attributes);
       observe('outboxTopicsBlocked', all.flatMap(({ blockedTopics }) => blockedTopics).length, attributes);
       observe(
         'relaysPublishing',

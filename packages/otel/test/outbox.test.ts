@@ -76,7 +76,7 @@ test('a request, the send of its outbox row and the consumer are one trace, and 
   expect([...suppressed]).toEqual([true]);
 });
 
-test('the gauges show the backlog, its age and failed rows, and NaN while they are unknown', async () => {
+test('the gauges show the backlog, its age and failed rows, and -1 while they are unknown', async () => {
   const { telemetry, collect } = observed();
   const outbox = createOutbox({ pool, hooks: telemetry.outboxHooks });
   const cluster = createMemoryCluster({ topics: { payments: {} } });
@@ -88,7 +88,7 @@ test('the gauges show the backlog, its age and failed rows, and NaN while they a
     );
   };
   await using relay = outbox.startRelay({ producer, logger });
-  expect(await read()).toEqual([Number.NaN, Number.NaN, Number.NaN, 0]);
+  expect(await read()).toEqual([-1, -1, -1, 0]);
 
   await outbox.ensureSchema();
   await pool.query(
@@ -97,5 +97,5 @@ test('the gauges show the backlog, its age and failed rows, and NaN while they a
   await pool.query("UPDATE sendonce_outbox SET created_at = created_at - interval '1 day'");
   await expect.poll(read, patiently).toEqual([2, expect.closeTo(86_400, -3), 1, 1]);
   await relay.close();
-  expect(await read()).toEqual([Number.NaN, Number.NaN, Number.NaN, 0]);
+  expect(await read()).toEqual([-1, -1, -1, 0]);
 });

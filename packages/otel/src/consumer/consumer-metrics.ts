@@ -4,7 +4,7 @@ import { errorTypeOf } from '../error-type.ts';
 import { measuredPerSecond } from '../measured-per-second.ts';
 import { BoundedLabel, otherValues } from '../metrics/bounded-label.ts';
 import type { CounterName } from '../metrics/catalogue.ts';
-import type { GaugeReading, Metrics } from '../metrics/metrics.ts';
+import { type GaugeReading, type Metrics, unknownValue } from '../metrics/metrics.ts';
 import { seriesMax } from '../metrics/tally.ts';
 import { Pacer } from '../pacer.ts';
 import { conventional, kafka, own } from '../semconv.ts';
@@ -118,8 +118,8 @@ export class ConsumerMetrics {
       observe('consumersReady', ready, { [conventional.groupName]: group });
     }
     for (const { attributes, assigned, blocked, unknown, lag } of this.#shares.values()) {
-      // 0 would claim that the group has caught up. NaN is the only way to withdraw a value through the API.
-      observe('consumerLag', lag === 0 && (assigned === 0 || unknown > 0) ? Number.NaN : lag, attributes);
+      // 0 would claim that the group has caught up.
+      observe('consumerLag', lag === 0 && (assigned === 0 || unknown > 0) ? unknownValue : lag, attributes);
       observe('partitionsAssigned', assigned, attributes);
       observe('partitionsBlocked', blocked, attributes);
       observe('partitionsLagUnknown', unknown, attributes);

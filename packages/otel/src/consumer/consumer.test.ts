@@ -220,15 +220,15 @@ describe('metrics', () => {
       [4, 2, 1],
       [2, 1, 1],
       [2, 1, 1],
-      [Number.NaN, 0, 0],
+      [-1, 0, 0],
     ]);
   });
 
   test.each([
     [[0, 0], 0],
-    [[0, null], Number.NaN],
+    [[0, null], -1],
     [[7, null], 7],
-    [[], Number.NaN],
+    [[], -1],
   ])('partitions whose lags become %j report %d', async (later, expected) => {
     const all = observed();
     let lags: (number | null)[] = [5, 5];

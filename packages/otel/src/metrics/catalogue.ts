@@ -358,7 +358,7 @@ export const gauges = {
     name: 'sendonce.consumer.lag',
     unit: '{message}',
     description:
-      'Offsets left to handle in the assigned partitions whose lag is known. NaN instead of 0 if none is assigned or any lag is unknown.',
+      'Offsets left to handle in the assigned partitions whose lag is known. -1 instead of 0 if none is assigned or any lag is unknown.',
   },
   partitionsAssigned: {
     name: 'sendonce.consumer.partitions.assigned',
@@ -388,18 +388,17 @@ export const gauges = {
   outboxBacklog: {
     name: 'sendonce.outbox.backlog',
     unit: '{row}',
-    description:
-      'Committed rows in the table, or NaN if unknown. Every relay reports the same table: use max, not sum.',
+    description: 'Committed rows in the table, or -1 if unknown. Every relay reports the same table: use max, not sum.',
   },
   outboxAge: {
     name: 'sendonce.outbox.oldest.age',
     unit: 's',
-    description: 'How long the oldest row has waited since its commit, or NaN if unknown.',
+    description: 'How long the oldest row has waited since its commit, or -1 if unknown.',
   },
   outboxFailed: {
     name: 'sendonce.outbox.failed',
     unit: '{row}',
-    description: 'Rows that were refused permanently and hold back their keys, or NaN if unknown.',
+    description: 'Rows that were refused permanently and hold back their keys, or -1 if unknown.',
   },
   outboxTopicsBlocked: {
     name: 'sendonce.outbox.topics.blocked',

@@ -4,6 +4,12 @@ import { instrumentationName, packageVersion } from '../version.ts';
 import { type CounterName, counters, type GaugeName, gauges, type HistogramName, histograms } from './catalogue.ts';
 import { Tally } from './tally.ts';
 
+/**
+ * A gauge's value while it is unknown. An SDK repeats the last value of a series that is left out, and its OTLP/JSON exporter writes NaN as
+ * `null`, for which a collector rejects the whole export.
+ */
+export const unknownValue = -1;
+
 /** Reports the state of now. */
 export type GaugeReading = (observe: (gauge: GaugeName, value: number, attributes: Attributes) => void) => void;
 
