@@ -22,6 +22,8 @@ export interface KafkaOptions {
   readonly version?: KafkaVersion;
   /** More lines of `server.properties`, for every broker. */
   readonly config?: Readonly<Record<string, string | number | boolean>>;
+  /** Each broker's `broker.rack`. */
+  readonly racks?: readonly string[];
   /** Ports of a proxy, one for each broker: a listener advertises them; `proxiedPorts` says where the proxy must lead. */
   readonly advertise?: readonly number[];
   /** Adds listeners with TLS, with SASL, and with both. */
@@ -105,7 +107,7 @@ function newClusterId(): string {
 
 /** Starts brokers on loopback ports that it picks; resolves when every broker answers. */
 export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCluster> {
-  const { brokers: count = 1, version = '4.1.1', advertise, secured } = options;
+  const { brokers: count = 1, version = '4.1.1', advertise, racks, secured } = options;
   const name = `kafka-${process.pid}-${randomBytes(4).toString('hex')}`;
   const folder = join(servicesFolder, name);
   const programs = await kafkaPrograms(version, folder);
@@ -136,7 +138,7 @@ export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCl
           voters,
           advertisedProxyPort: advertise?.[i],
           secured: secured && certificates ? { ...secured, certificates } : undefined,
-          overrides: options.config,
+          overrides: { ...options.config, ...(racks && { 'broker.rack': racks[i]! }) },
         });
         writeFileSync(propertiesFile, text);
         await formatStorage(programs, propertiesFile, clusterId, [...toolJvmArgs, ...loggingArgs], secured?.users);
