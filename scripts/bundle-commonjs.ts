@@ -21,6 +21,8 @@ await built.write({
   cleanDir: true,
 });
 // One set of declarations serves both, so that a class is the same type in either.
+const directive = '// @ts-ignore: `module: node16` forbids importing an ES module here, though only types are taken.';
 for (const { esm, commonjs } of entries) {
-  writeFileSync(commonjs.replace(/\.cjs$/, '.d.cts'), `export * from '${esm.replace('./dist/', '../')}';\n`);
+  const declarations = `${directive}\nexport * from '${esm.replace('./dist/', '../')}';\n`;
+  writeFileSync(commonjs.replace(/\.cjs$/, '.d.cts'), declarations);
 }

@@ -30,7 +30,8 @@ function writeEntryPoints({ folder, manifest }: Workspace): void {
   for (const { subpath, esm, commonjs } of entryPointsOf(manifest)) {
     const name = posix.join(basename(folder), subpath);
     const path = (file: string): string => `./${posix.relative(posix.dirname(name), posix.join(folder, file))}`;
-    for (const extension of ['js', 'd.ts', 'd.cts']) write(`${name}.${extension}`, `export * from '${path(esm)}';\n`);
+    for (const extension of ['js', 'd.ts']) write(`${name}.${extension}`, `export * from '${path(esm)}';\n`);
+    write(`${name}.d.cts`, `export * from '${path(commonjs)}';\n`);
     write(`${name}.cjs`, `module.exports = require('${path(commonjs)}');\n`);
   }
 }

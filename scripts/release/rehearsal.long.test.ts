@@ -155,8 +155,10 @@ describe('before the first release', () => {
     const compiler = [`typescript@${tools.typescript}`, `@types/node@${tools['@types/node']}`];
     const where = await installAndUse('git', ['npm', 'install', `git+${pathToFileURL(copy)}`, ...compiler], 'sendonce');
     renameSync(join(where, 'try.ts'), join(where, 'try.mts'));
-    const options = ['--noEmit', '--strict', '--target', 'es2024', '--module', 'nodenext', '--types', 'node'];
-    await run(process.execPath, ['node_modules/typescript/bin/tsc', ...options, 'try.mts'], where);
+    writeFileSync(join(where, 'try.cts'), "export { createProducer } from 'sendonce/producer-core';");
+    const tsc = ['node_modules/typescript/bin/tsc', '--noEmit', '--strict', '--target', 'es2024', '--types', 'node'];
+    await run(process.execPath, [...tsc, '--module', 'nodenext', 'try.mts'], where);
+    await run(process.execPath, [...tsc, '--module', 'node16', 'try.cts'], where);
   }, 900_000);
 });
 
@@ -254,6 +256,7 @@ describe('the packages in an empty project', () => {
   it.each([
     ['ES modules', 'module', 'nodenext', example],
     ['CommonJS, decided by package.json', 'commonjs', 'nodenext', wrapped],
+    ['CommonJS, without require(esm)', 'commonjs', 'node16', wrapped],
     ['CommonJS, asked for', 'commonjs', 'commonjs', wrapped],
   ])(
     'TypeScript: %s',
