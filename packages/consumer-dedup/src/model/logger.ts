@@ -63,8 +63,8 @@ function argumentsFor(logger: object, message: string, fields: Fields): unknown[
     return [{ ...fields, err: fields.err && Object.assign(Object.create(null), fields.err) }, message];
   if (has('transports', 'add', 'child')) return [{ ...fields, message }];
   if (has('table', 'groupEnd')) return [message.replaceAll('%', '%%'), fields];
-  const isNest = has('localInstance') || has('printMessages') || has('overrideLogger');
-  return isNest ? [message, fields] : [message];
+  const { localInstance, staticInstanceRef } = logger as Record<string, object | undefined>;
+  return 'stringifyParams' in (localInstance ?? staticInstanceRef ?? logger) ? [message, fields] : [message];
 }
 
 const maxReasonCharacters = 300;

@@ -19,7 +19,7 @@ export interface LogEntry extends LogFields {
 }
 
 /**
- * pino, winston, `console` and Nest's `Logger` receive each line with its fields, in their own calling convention. Any other object receives
+ * pino, winston, `console` and Nest 12's logger receive each line with its fields, in their own calling convention. Any other object receives
  * only the line, because its second parameter could mean anything. A function receives a {@link LogEntry}.
  */
 export type AnyLogger =
@@ -62,6 +62,7 @@ function argumentsFor(logger: object, message: string, fields: LogFields): unkno
   if (has('transports', 'add', 'child')) return [{ ...fields, message }];
   // console would substitute the fields for a placeholder.
   if (has('table', 'groupEnd')) return [message.replaceAll('%', '%%'), fields];
-  const isNest = has('localInstance') || has('printMessages') || has('overrideLogger');
-  return isNest ? [message, fields] : [message];
+  // Behind Nest's Logger, only Nest 12's ConsoleLogger takes fields. Earlier ones print them as a second entry; others take them for the context.
+  const { localInstance, staticInstanceRef } = logger as Record<string, object | undefined>;
+  return 'stringifyParams' in (localInstance ?? staticInstanceRef ?? logger) ? [message, fields] : [message];
 }
