@@ -1,4 +1,5 @@
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
+export { originalPositionOf } from './failure/dead-letter-record.ts';
 export { type DelayThenParkOptions, delayThenPark } from './failure/delay-then-park.ts';
 export type { RedactOptions } from './failure/reason.ts';
 export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-park.ts';

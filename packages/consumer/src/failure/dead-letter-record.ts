@@ -37,14 +37,14 @@ export interface TopicState {
   readonly topicId: string | undefined;
 }
 
-/** A message's current or original position. */
-type Place = Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'timestamp'>;
-
 /**
- * A message's original position. Headers are trusted only in a retry topic; elsewhere any producer
- * could forge them.
+ * Where a message was before it moved to one of the retry topics in `delays`, or else where it is. Headers are trusted only in a retry
+ * topic; elsewhere any producer could forge them.
  */
-export function firstPlaceOf(message: ConsumerMessage, delays: readonly DelayTopic[]): Place {
+export function originalPositionOf(
+  message: ConsumerMessage<unknown>,
+  delays: readonly DelayTopic[],
+): Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'timestamp'> {
   if (!delays.some(({ topic }) => topic === message.topic)) return message;
   const origin = originIn(message, delayedPrefix);
   const offset = numberIn(message, `${delayedPrefix}offset`);
@@ -60,7 +60,7 @@ export function firstPlaceOf(message: ConsumerMessage, delays: readonly DelayTop
  */
 export function movedRecords(topic: string, failure: Failure, reasons: readonly string[]): MovedRecord[] {
   const { message, error, attempt, groupId, delays } = failure;
-  const from = firstPlaceOf(message, delays);
+  const from = originalPositionOf(message, delays);
   const code = fieldOf(error, 'code');
   const isDelayed = delays.some((delay) => delay.topic === topic);
   const least: Provenance = {
@@ -134,13 +134,13 @@ function positionIn(
   return { ...origin, offset: BigInt(offset), topicId: topicIdOf(origin.topic) };
 }
 
-function originIn(message: ConsumerMessage, prefix: string): Origin | null {
+function originIn(message: ConsumerMessage<unknown>, prefix: string): Origin | null {
   const topic = message.headers.get(`${prefix}topic`)?.toString();
   const partition = numberIn(message, `${prefix}partition`);
   return topic && partition !== null && partition >= 0 ? { topic, partition } : null;
 }
 
-function numberIn({ headers }: ConsumerMessage, name: string): number | null {
+function numberIn({ headers }: ConsumerMessage<unknown>, name: string): number | null {
   const text = headers.get(name)?.toString() ?? '';
   return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
 }

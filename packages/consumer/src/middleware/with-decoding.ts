@@ -1,7 +1,7 @@
 import { SendonceError } from '@sendonce/producer-core/transport';
 import { invalidValueError } from '../decode/decode-function.ts';
 import { isOutage } from '../decode/outage.ts';
-import { firstPlaceOf } from '../failure/dead-letter-record.ts';
+import { originalPositionOf } from '../failure/dead-letter-record.ts';
 import { Waits } from '../failure/waits.ts';
 import type { MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, type DecodedMessage, deepCopyOf } from '../model/message.ts';
@@ -53,5 +53,5 @@ export function withDecoding(options: ResolvedOptions): ResolvedOptions {
 /** The decoder gets a copy, so that a dead-letter record has the original bytes whatever it does. */
 export function decodedValueOf(message: ConsumerMessage, { decode, delays }: ResolvedOptions): unknown {
   const { key, value, headers } = deepCopyOf(message);
-  return decode!(value, { topic: firstPlaceOf(message, delays).topic, key, headers });
+  return decode!(value, { topic: originalPositionOf(message, delays).topic, key, headers });
 }
