@@ -1,5 +1,5 @@
 import { KafkaContext } from '@nestjs/microservices';
-import type { MessageContext } from '@sendonce/consumer';
+import type { MessageContext, TopicPartition } from '@sendonce/consumer';
 import { ConfigError } from '@sendonce/producer-core';
 
 /** A message as Nest's parser returns it. */
@@ -15,8 +15,7 @@ export class SendonceContext<Claim = unknown> extends KafkaContext {
   /** @internal */
   constructor(
     message: ParsedMessage,
-    topic: string,
-    partition: number,
+    { topic, partition }: TopicPartition,
     context: MessageContext & Claim,
     metadata: Record<string, string>,
   ) {

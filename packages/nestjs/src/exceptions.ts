@@ -1,15 +1,16 @@
-import { type ArgumentsHost, BadRequestException } from '@nestjs/common';
+import { type ArgumentsHost, BadRequestException, UnprocessableEntityException } from '@nestjs/common';
 import { RpcException } from '@nestjs/microservices';
 import { RpcExceptionsHandler } from '@nestjs/microservices/exceptions/rpc-exceptions-handler.js';
 import { UnprocessableError } from '@sendonce/consumer';
+import { defer } from 'rxjs';
 
 const exceptionsByContext = new WeakMap<object, unknown[]>();
 let isObserving = false;
 
 /**
  * Nest's filters replace an exception with "Internal server error" before a transport sees it. An interceptor would miss the exceptions of
- * guards, and every one in a hybrid application that does not inherit its configuration. So the filters' entry point is observed instead;
- * it behaves as before, and other transports' exceptions are ignored.
+ * guards, and every one in a hybrid application that does not inherit its configuration. So the filters' entry point is observed instead.
+ * Calls for other transports pass through unchanged.
  */
 function observeFilters(): void {
   isObserving = true;
@@ -17,8 +18,11 @@ function observeFilters(): void {
   const { handle } = prototype;
   prototype.handle = function (this: RpcExceptionsHandler, ...args: Parameters<typeof handle>) {
     const [exception, host]: [unknown, ArgumentsHost, ...unknown[]] = args;
-    for (const argument of host.getArgs<object[]>()) exceptionsByContext.get(argument)?.push(exception);
-    return handle.apply(this, args);
+    const exceptions = exceptionsByContext.get(host.getArgs<object[]>().at(-1)!);
+    if (exceptions === undefined) return handle.apply(this, args);
+    exceptions.push(exception);
+    // Otherwise Nest may replace what a filter throws.
+    return defer(async () => handle.apply(this, args));
   };
 }
 
@@ -35,9 +39,9 @@ function unwrapped(exception: unknown): unknown {
   return inner instanceof Error ? inner : exception;
 }
 
-/** Pipes throw a `BadRequestException`, which no retry cures, and whose message omits what is wrong. */
+/** Pipes throw the status 400 or 422, which no retry cures. The exception's message omits what is wrong. */
 function classified(error: unknown): unknown {
-  if (!(error instanceof BadRequestException)) return error;
+  if (!(error instanceof BadRequestException || error instanceof UnprocessableEntityException)) return error;
   const { message = error.message } = error.getResponse() as { readonly message?: unknown };
   const reasons = [message].flat().map((each) => (typeof each === 'string' ? each : JSON.stringify(each)));
   return new UnprocessableError(reasons.join('; '), { code: 'INVALID_VALUE', cause: error });

@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import type { ConsumerMessage } from '@sendonce/consumer';
+import { type ConsumerMessage, type DelayTopic, originalPositionOf } from '@sendonce/consumer';
 
 type Headers = Record<string, Buffer | null | (Buffer | null)[]>;
 
@@ -11,12 +11,18 @@ function headersOf({ headers }: ConsumerMessage<unknown>): Headers {
   );
 }
 
-/** The message in the form that Nest's parser expects from kafkajs. */
+/** The message in the form that Nest's parser expects from kafkajs. One from a retry topic has its original position. */
 export function asKafkajsMessage(
   message: ConsumerMessage<unknown>,
-  topic: string,
-): { readonly headers: Headers; readonly [field: string]: unknown } {
-  const { partition, key, value, offset, timestamp } = message;
+  delays: readonly DelayTopic[] = [],
+): {
+  readonly topic: string;
+  readonly partition: number;
+  readonly headers: Headers;
+  readonly [field: string]: unknown;
+} {
+  const { key, value } = message;
+  const { topic, partition, offset, timestamp } = originalPositionOf(message, delays);
   const position = { topic, partition, offset: String(offset), timestamp: String(timestamp), attributes: 0 };
   return { ...position, key, value, headers: headersOf(message) };
 }

@@ -2,33 +2,43 @@ import { setImmediate } from 'node:timers/promises';
 import { PGlite } from '@electric-sql/pglite';
 import {
   BadRequestException,
+  type CallHandler,
+  ConsoleLogger,
   Controller,
   type DynamicModule,
   Inject,
+  Logger,
   Module,
   Scope,
+  UnprocessableEntityException,
   UseFilters,
   UseGuards,
+  UseInterceptors,
 } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import {
-  type AsyncMicroserviceOptions,
   CONTEXT,
   Ctx,
   EventPattern,
+  KafkaParser,
   MessagePattern,
+  type MicroserviceOptions,
   Payload,
   RpcException,
+  ServerKafka,
+  ServerTCP,
   Transport,
 } from '@nestjs/microservices';
-import { type Consumer, delayThenPark, retryThenPark, UnprocessableError } from '@sendonce/consumer';
+import { delayThenPark, retryThenPark, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
-import { Producer } from '@sendonce/producer-core';
+import { createProducer, Producer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { concat, EMPTY, of, Subject, throwError } from 'rxjs';
+import { concat, EMPTY, lastValueFrom, of, Subject, throwError } from 'rxjs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { type SendonceContext, SendonceModule, SendonceStrategy, type SendonceStrategyOptions } from './index.ts';
+
+// test/versions.long.test.ts runs this file with Nest 10 and 11 too.
 
 const onEvent = EventPattern as (pattern: string | RegExp, transport?: Transport) => MethodDecorator;
 
@@ -55,47 +65,52 @@ function moduleOf(metadata: Omit<DynamicModule, 'module'>) {
   return App;
 }
 
+async function serve(metadata: Omit<DynamicModule, 'module'>, strategy: SendonceStrategy | ServerTCP | ServerKafka) {
+  const options = { strategy, logger: false, abortOnError: false } as const;
+  const app = await NestFactory.createMicroservice<MicroserviceOptions>(moduleOf(metadata), options);
+  onTestFinished(() => app.close());
+  return app;
+}
+
 async function start(
   controllers: ReturnType<typeof controller>[],
   optionsOf: (producer: Producer) => Partial<SendonceStrategyOptions> = () => ({}),
 ) {
-  const cluster = createMemoryCluster({ topics: { orders: {}, refunds: {}, 'shop.retry': {}, 'shop.dlq': {} } });
-  const imports = [SendonceModule.forRoot({ transport: () => cluster.transport() })];
-  const app = await NestFactory.createMicroservice<AsyncMicroserviceOptions>(moduleOf({ imports, controllers }), {
-    logger: false,
-    abortOnError: false,
-    inject: [Producer],
-    useFactory: (producer: Producer) => ({
-      strategy: new SendonceStrategy({
-        transport: cluster.transport(),
-        groupId: 'shop',
-        commitIntervalMs: 1,
-        onFailure: retryThenPark({ producer, topic: 'shop.dlq', attempts: 3, retryBackoffMs: 1 }),
-        ...optionsOf(producer),
-      }),
-    }),
+  const cluster = createMemoryCluster({
+    topics: { orders: {}, refunds: { partitions: 2 }, 'shop.retry': {}, 'shop.dlq': {} },
   });
-  onTestFinished(() => app.close());
+  const imports = [SendonceModule.forRoot({ transport: () => cluster.transport() })];
+  const producer = await createProducer({ transport: cluster.transport() });
+  onTestFinished(() => producer.close());
+  const strategy = new SendonceStrategy({
+    transport: cluster.transport(),
+    groupId: 'shop',
+    commitIntervalMs: 1,
+    onFailure: retryThenPark({ producer, topic: 'shop.dlq', attempts: 3, retryBackoffMs: 1 }),
+    ...optionsOf(producer),
+  });
+  const app = await serve({ imports, controllers }, strategy);
   await app.listen();
-  const producer = app.get(Producer);
   async function deliver(...records: Partial<Parameters<Producer['send']>[0]>[]) {
     await producer.sendBatch(records.map((record) => ({ topic: 'orders', value: '{"id":1}', ...record })));
     await cluster.untilConsumed('shop', { timeoutMs: 20_000 });
     return cluster.records('shop.dlq').map(({ headers }) => headers['parked-error']);
   }
-  return { app, cluster, producer, deliver };
+  return { app, strategy, cluster, deliver };
 }
 
 const fail = (error: unknown) => (): never => {
   throw error;
 };
 const filtered = (result: () => unknown) => [onEvent('orders'), UseFilters({ catch: result })];
+/** Any interceptor turns the handler's exception into a failed Observable, which Nest filters by other code. */
+const intercepted = UseInterceptors({ intercept: (_: unknown, next: CallHandler) => next.handle() });
 
 describe('SendonceStrategy', () => {
   test('gives handlers the payload and context that Nest’s Kafka transport does', async () => {
     const handle = vi.fn<Handler>();
     const other = vi.fn<Handler>();
-    const { app, deliver } = await start([
+    const { strategy, deliver } = await start([
       controller(handle, [onEvent('orders', Transport.KAFKA)]),
       controller(other, [MessagePattern('orders', Transport.TCP)]),
     ]);
@@ -104,16 +119,17 @@ describe('SendonceStrategy', () => {
       ['hop', 'x'],
       ['hop', 'y'],
     ] as const;
-    await deliver({ key: 'k', headers, timestamp: 7 }, { value: 'text' }, { value: null });
-    expect(handle.mock.calls.map(([payload]) => payload)).toEqual([{ id: 1 }, 'text', null]);
+    await deliver({ key: 'k', headers, timestamp: 7 }, { value: 'text' });
+    expect(handle.mock.calls.map(([payload]) => payload)).toEqual([{ id: 1 }, 'text']);
     const context = handle.mock.calls[0]![1];
     expect(context.getMessage()).toMatchObject({
       key: 'k',
       offset: '0',
       timestamp: '7',
-      headers: { a: { b: 1 }, hop: ['x', 'y'] },
+      headers: { a: { b: 1 } },
     });
-    expect([context.getTopic(), context.getPartition(), context.getMetadata()]).toEqual([
+    expect(String(context.getMessage().headers!.hop)).toBe('x,y');
+    expect([context.getTopic(), context.getPartition(), context.getArgByIndex(6)]).toEqual([
       'orders',
       0,
       { a: '{"b":1}' },
@@ -123,10 +139,61 @@ describe('SendonceStrategy', () => {
     expect(() => context.getConsumer()).toThrow('getConsumer() is not supported');
     expect(() => context.getProducer()).toThrow('Inject Producer');
     expect(other).not.toHaveBeenCalled();
-    expect(app.unwrap<Consumer>().health().canHandle).toBe(true);
+    expect(strategy.unwrap().health().canHandle).toBe(true);
   });
 
-  test.each<[string, Handler]>([
+  test('gives a tombstone the payload that this version of Nest does, or else the decoded one', async () => {
+    const handle = vi.fn<Handler>();
+    const nest = new ServerKafka({});
+    await (await serve({ controllers: [controller(handle)] }, nest)).init();
+    const message = { key: null, value: null, offset: '0', headers: {} };
+    await nest.handleMessage({ topic: 'orders', partition: 0, message } as never);
+    await (await start([controller(handle)])).deliver({ value: null });
+    await (await start([controller(handle)], () => ({ decode: (bytes) => bytes }))).deliver({ value: null });
+    const [nests, ours, decoded] = handle.mock.calls.map(([payload]) => ({ payload }));
+    expect(ours).toMatchObject(nests!);
+    expect(decoded).toEqual({ payload: null });
+  });
+
+  test('leaves the exceptions of other transports as they are', async () => {
+    await (await start([controller(fail(new Error('ours')))])).deliver({});
+    const tcp = new ServerTCP({});
+    const filter = vi.fn(() => of('recovered'));
+    const controllers = [
+      controller(fail(new Error('secret')), [MessagePattern('plain')]),
+      controller(fail(new Error('secret')), [MessagePattern('filtered'), UseFilters({ catch: filter })]),
+    ];
+    await (await serve({ controllers }, tcp)).init();
+    const reply = async (pattern: string) => lastValueFrom(await tcp.getHandlerByPattern(pattern)!(null, 'context'));
+    await expect(reply('plain')).rejects.toEqual({ status: 'error', message: 'Internal server error' });
+    expect(await reply('filtered')).toBe('recovered');
+  });
+
+  test('logs a failure as one entry', async () => {
+    class Lines extends ConsoleLogger {
+      readonly lines: unknown[][] = [];
+      protected override printMessages(messages: unknown[]): void {
+        this.lines.push(messages);
+      }
+    }
+    const [builtIn, custom] = [new Lines(), { log: vi.fn(), warn: vi.fn(), error: vi.fn() }];
+    onTestFinished(() => Logger.overrideLogger(false));
+    for (const logger of [builtIn, custom]) {
+      const { deliver } = await start([controller(fail(new RpcException('no')))]);
+      Logger.overrideLogger(logger);
+      await deliver({});
+    }
+    expect(builtIn.lines).toContainEqual([expect.stringContaining('failed: no')]);
+    // Such as nest-winston, whose second parameter is the context.
+    expect(custom.warn).toHaveBeenCalledWith(expect.stringContaining('failed: no'), 'SendonceConsumer');
+  });
+
+  test.each<[string, Handler, MethodDecorator[]?]>([
+    [
+      'what an async filter passes on',
+      fail(new Error('db down')),
+      [intercepted, ...filtered(async () => throwError(() => 'hidden'))],
+    ],
     ['a throw', fail(new Error('db down'))],
     [
       'a failed Observable',
@@ -138,9 +205,9 @@ describe('SendonceStrategy', () => {
     ],
     ['a promise of a failed Observable', async () => throwError(() => new Error('db down'))],
     ['an RpcException', fail(new RpcException(new Error('db down')))],
-  ])('retries %s, then dead-letters it with its own reason', async (_, handler) => {
+  ])('retries %s, then dead-letters it with its own reason', async (_, handler, decorators) => {
     const handle = vi.fn(handler);
-    const { deliver } = await start([controller(handle)]);
+    const { deliver } = await start([controller(handle, decorators)]);
     expect(await deliver({})).toEqual([expect.stringContaining('db down')]);
     expect(handle).toHaveBeenCalledTimes(3);
   });
@@ -154,6 +221,8 @@ describe('SendonceStrategy', () => {
     ['a filter that replaces it', fail(poison), filtered(() => throwError(() => 'hidden'))],
     ['a filter that swallows it', fail(poison), filtered(() => EMPTY)],
     ['a filter that makes it', fail(new Error('other')), filtered(() => throwError(() => poison))],
+    ['a filter that throws it', fail(new Error('other')), [intercepted, ...filtered(fail(poison))]],
+    ['a pipe’s status 422', fail(new UnprocessableEntityException(['no amount']))],
     ['a pipe’s BadRequestException', fail(new BadRequestException(['no id', 'no amount']))],
     ['a guard', () => {}, [onEvent('orders'), UseGuards({ canActivate: fail(poison) })]],
   ])('dead-letters an UnprocessableError at once, through %s', async (_, handler, decorators, scope) => {
@@ -177,7 +246,8 @@ describe('SendonceStrategy', () => {
     ]);
   });
 
-  test('applies an effect once, in the deduplicator’s transaction', async () => {
+  // PGlite compiles Postgres first, which takes long on a busy machine.
+  test('applies an effect once, in the deduplicator’s transaction', { timeout: 180_000 }, async () => {
     const db = new PGlite();
     onTestFinished(() => db.close());
     await db.exec('create table booked (attempt int)');
@@ -195,13 +265,14 @@ describe('SendonceStrategy', () => {
     expect((await db.query('select * from booked')).rows).toEqual([{ attempt: 2 }]);
   });
 
-  test('routes a message from a retry topic to its own handler, also by a regular expression', async () => {
+  test('routes a message from a retry topic to its own handler with its original position, also by a regular expression', async () => {
     const seen: string[] = [];
     const handler =
       (name: string): Handler =>
       (_, context) => {
         if (context.getMessageContext().attempt === 1) throw new Error('not yet');
-        seen.push(`${name} ${context.getTopic()}`);
+        const { offset, timestamp } = context.getMessage();
+        seen.push(`${name} ${context.getTopic()} ${context.getPartition()} ${offset} ${timestamp}`);
       };
     const { deliver } = await start(
       [controller(handler('one')), controller(handler('two'), [onEvent(/^ref/g)])],
@@ -209,8 +280,8 @@ describe('SendonceStrategy', () => {
         onFailure: delayThenPark({ producer, topic: 'shop.dlq', delays: [{ topic: 'shop.retry', afterMs: 1 }] }),
       }),
     );
-    expect(await deliver({}, { topic: 'refunds' })).toEqual([]);
-    expect(seen.toSorted()).toEqual(['one orders', 'two refunds']);
+    expect(await deliver({ timestamp: 7 }, { topic: 'refunds', partition: 1, timestamp: 8 })).toEqual([]);
+    expect(seen.toSorted()).toEqual(['one orders 0 0 7', 'two refunds 1 0 8']);
   });
 
   test('fails if one of several handlers of a topic does', async () => {
@@ -258,17 +329,39 @@ describe('SendonceStrategy', () => {
       { deserializer: { deserialize: () => ({ pattern: 'gone', data: 1 }) } },
     ],
     ['maxMessageSize', { parser: { maxMessageSize: 1 } }],
-  ])('dead-letters what Nest would drop: %s', async (reason, options) => {
-    const { deliver } = await start([controller(() => {})], () => options);
-    expect(await deliver({})).toEqual([expect.stringContaining(reason)]);
+  ])('dead-letters what Nest would drop, or refuses an option that it lacks: %s', async (reason, options) => {
+    const delivered = start([controller(() => {})], () => options).then(({ deliver }) => deliver({}));
+    if (options.parser && !('maxMessageSize' in new KafkaParser())) await expect(delivered).rejects.toThrow(reason);
+    else expect(await delivered).toEqual([expect.stringContaining(reason)]);
   });
 
   test.each<[string, MethodDecorator[], object]>([
     ['@MessagePattern (orders)', [MessagePattern('orders')], {}],
+    ['@MessagePattern ({"cmd":"sum"})', [MessagePattern({ cmd: 'sum' })], {}],
     ['No controller has an @EventPattern', [], {}],
     ['"subscribe"', [onEvent('orders')], { subscribe: { fromBeginning: true } }],
   ])('refuses to listen, naming %s', async (message, decorators, options) => {
     await expect(start([controller(() => {}, decorators)], () => options)).rejects.toThrow(message);
+  });
+
+  test('close() ends the wait for brokers', async () => {
+    const cluster = createMemoryCluster({ brokers: 1 });
+    cluster.broker(1).kill();
+    const strategy = new SendonceStrategy({
+      transport: cluster.transport(),
+      groupId: 'shop',
+      waitForBrokersMs: 600_000,
+    });
+    await (await serve({ controllers: [controller(() => {})] }, strategy)).init();
+    const onListening = vi.fn();
+    await Promise.all([strategy.listen(onListening), strategy.close()]);
+    expect(onListening).toHaveBeenCalledWith(expect.objectContaining({ kind: 'closed' }));
+  });
+
+  test('refuses to listen after close()', async () => {
+    const { app, strategy } = await start([controller(() => {})]);
+    await strategy.close();
+    await expect(app.listen()).rejects.toThrow('closed');
   });
 
   test('refuses the options that controllers replace', () => {
@@ -280,12 +373,13 @@ describe('SendonceStrategy', () => {
 describe('SendonceModule', () => {
   test('at shutdown, a running handler finishes and can still send; then the producer closes', async () => {
     const [started, finish] = [Promise.withResolvers<AbortSignal>(), new Subject<void>()];
-    const { app, cluster, producer } = await start([
+    const { app, cluster } = await start([
       controller((_, context) => {
         started.resolve(context.getMessageContext().signal);
         return finish;
       }),
     ]);
+    const producer = app.get(Producer);
     await producer.send({ topic: 'orders', value: 'o-1' });
     const signal = await started.promise;
     const aborted = new Promise((resolve) => signal.addEventListener('abort', resolve));

@@ -4,10 +4,12 @@ import {
   type CustomTransportStrategy,
   KafkaParser,
   type MessageHandler,
+  type MsPattern,
   Server,
   Transport,
 } from '@nestjs/microservices';
 import { RequestContextHost } from '@nestjs/microservices/context/request-context-host.js';
+import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
 import {
   type Consumer,
   type ConsumerMessage,
@@ -18,7 +20,7 @@ import {
   UnprocessableError,
 } from '@sendonce/consumer';
 import { ConfigError } from '@sendonce/producer-core';
-import { checkFields, optional, withMethods } from '@sendonce/producer-core/option-reader';
+import { checkFields, withDefault, withMethods } from '@sendonce/producer-core/option-reader';
 import { isObservable, lastValueFrom } from 'rxjs';
 import { type ParsedMessage, SendonceContext } from './context.ts';
 import { collectExceptions, failureOf } from './exceptions.ts';
@@ -40,14 +42,19 @@ export interface SendonceStrategyOptions extends Omit<AnyConsumerOptions, 'topic
   readonly deserializer?: ConsumerDeserializer | undefined;
 }
 
+/** Nest 10 and 11 would replace a decoded `null` with the whole message. */
+const decodedValueDeserializer: ConsumerDeserializer = {
+  deserialize: ({ topic, value }) => ({ pattern: topic, data: value }),
+};
+
 /** A Nest transport strategy that runs `@EventPattern` handlers on a sendonce consumer, in place of `Transport.KAFKA`. */
 export class SendonceStrategy extends Server implements CustomTransportStrategy {
-  /** So it gets the handlers that Nest's Kafka transport would. Use `setTransportId` to run beside that one. */
+  /** So it gets the handlers that Nest's Kafka transport would. Assign another ID to run beside that one. */
   override transportId: Transport | symbol = Transport.KAFKA;
   override readonly propagatesEventHandlerErrors: boolean = true;
   readonly #options: Omit<SendonceStrategyOptions, 'parser' | 'deserializer'>;
   readonly #parser: KafkaParser;
-  readonly #deserializer: ConsumerDeserializer | undefined;
+  readonly #deserializer: ConsumerDeserializer;
   /** The patterns that are regular expressions, by their key in `messageHandlers`. */
   readonly #expressions = new Map<string, RegExp>();
   readonly #requestPatterns: string[] = [];
@@ -72,7 +79,14 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
         'parser',
       ]);
     }
-    this.#deserializer = optional(withMethods<ConsumerDeserializer>('deserialize'))(deserializer, 'deserializer');
+    const byDefault = options.decode === undefined ? new KafkaRequestDeserializer() : decodedValueDeserializer;
+    this.#deserializer = withDefault(byDefault, withMethods<ConsumerDeserializer>('deserialize'))(
+      deserializer,
+      'deserializer',
+    );
+    withMethods('connect', 'close')(options.transport, 'transport');
+    // Nest 10 has no hooks, and no `_status$`.
+    this.onProcessingStartHook ??= (_, __, done) => done();
   }
 
   override addHandler(
@@ -81,11 +95,12 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
     isEventHandler?: boolean,
     extras?: Record<string, unknown>,
   ): void {
-    if (pattern instanceof RegExp) this.#expressions.set(String(pattern), pattern);
-    if (!isEventHandler) this.#requestPatterns.push(String(pattern));
+    const key = pattern instanceof RegExp ? String(pattern) : this.normalizePattern(pattern as MsPattern);
+    if (pattern instanceof RegExp) this.#expressions.set(key, pattern);
+    if (!isEventHandler) this.#requestPatterns.push(key);
     // Nest chains the handlers of one pattern, and each calls the next. Wrapped, they leave that to `rejectionsOfChain`.
     const link: MessageHandler = (...args) => handler(...args);
-    super.addHandler(pattern instanceof RegExp ? String(pattern) : pattern, link, isEventHandler, extras);
+    super.addHandler(key, link, isEventHandler, extras);
   }
 
   /** Connects. Nest calls it. */
@@ -96,9 +111,12 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
 
   /** Lets running handlers finish, commits and leaves the group. Nest calls it. */
   async close(): Promise<void> {
+    // This ends a wait for the brokers.
+    if (this.#consumer === undefined) await this.#options.transport.close();
     await Promise.allSettled([this.#starting]);
     await this.#consumer?.close();
-    this._status$.next('disconnected');
+    this.#starting = undefined;
+    this._status$?.next('disconnected');
   }
 
   /**
@@ -121,7 +139,7 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
     if (this.#requestPatterns.length > 0) {
       throw new ConfigError(
         `@MessagePattern (${this.#requestPatterns.join(', ')}) is not supported: SendonceStrategy sends no replies. Use @EventPattern, ` +
-          'or keep those handlers on Transport.KAFKA and give this strategy its own ID with setTransportId().',
+          'or name another transport in those decorators. If that is Transport.KAFKA, give this strategy its own transportId.',
         ['@MessagePattern'],
       );
     }
@@ -135,20 +153,15 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
       topics,
       handle: (message, context) => this.#handle(message, context),
     });
-    this._status$.next('connected');
+    this._status$?.next('connected');
   }
 
   async #handle(message: ConsumerMessage<unknown>, messageContext: MessageContext): Promise<void> {
-    const isRetry = this.#options.onFailure?.delays?.some(({ topic }) => topic === message.topic) === true;
-    const topic = isRetry ? String(message.headers.get('delayed-topic')) : message.topic;
-    const raw = asKafkajsMessage(message, topic);
+    const raw = asKafkajsMessage(message, this.#options.onFailure?.delays);
     const parsed = this.#parse(raw);
-    const { pattern, data } = (await this.#deserializer?.deserialize(parsed, { channel: topic })) ?? {
-      pattern: topic,
-      data: parsed.value,
-    };
+    const { pattern, data } = await this.#deserializer.deserialize(parsed, { channel: raw.topic });
     const handler = this.#handlerOf(typeof pattern === 'string' ? pattern : this.normalizePattern(pattern));
-    const context = new SendonceContext(parsed, topic, message.partition, messageContext, metadataOf(raw.headers));
+    const context = new SendonceContext(parsed, raw, messageContext, metadataOf(raw.headers));
     const thrown = collectExceptions(context);
     const rejected = await new Promise<unknown[]>((resolve) => {
       this.onProcessingStartHook(this.transportId, context, () =>
@@ -204,8 +217,9 @@ async function rejectionsOfChain(
 /** Waits for the handler and for the end of an Observable that it returns. The list has its error, if any. */
 async function rejectionsOf(callHandler: () => unknown): Promise<unknown[]> {
   try {
-    const result = await callHandler();
-    if (isObservable(result)) await lastValueFrom(result, { defaultValue: undefined });
+    let result = await callHandler();
+    // A filter's Observable arrives as the last value of the handler's.
+    while (isObservable(result)) result = await lastValueFrom(result, { defaultValue: undefined });
     return [];
   } catch (error) {
     return [error];
