@@ -123,9 +123,11 @@ export class MessageLedger {
 
 /** The ids of the records from an offset to the high watermark. A marker's is not a number. */
 function idsIn(handle: PartitionHandle, from: number): number[] {
-  const end = handle.highWatermark;
+  // Without a leader the handle shows the longest log, which may have diverged. The last in-sync replica will lead with all of its own.
+  const lastInSync = handle.leader < 0 ? handle.isr[0] : undefined;
+  const end = lastInSync === undefined ? handle.highWatermark : Number.POSITIVE_INFINITY;
   if (end <= from) return [];
-  const batches = handle.batches();
+  const batches = handle.batches(lastInSync);
   const first = batches.findLastIndex((bytes) => bytes.readBigInt64BE(0) <= from);
   return batches
     .slice(first)

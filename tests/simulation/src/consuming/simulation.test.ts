@@ -56,3 +56,7 @@ test('H1: where partitions stand still, health gives the true reason and lag', a
   for (const cause of ['error', 'open-transaction', 'paused'])
     expect(counts.get(`standstill: ${cause}`), cause).toBeGreaterThan(0);
 }, 240_000);
+
+test('the ledger does not read a stale replica while a truncated partition has no leader', async () => {
+  await expectNoFailure('operations', 1268, 1);
+}, 120_000);
