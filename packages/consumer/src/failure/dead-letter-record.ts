@@ -107,9 +107,10 @@ function headersToKeep(message: ConsumerMessage, isFromRetryTopic: boolean, isTo
   return isSendersCount ? [...kept, [notReturned, null]] : kept;
 }
 
-/** The origin of a dead-lettered message; `null` if its headers do not name one. */
+/** The origin of a dead-lettered message; `null` if its headers name none, or it has been copied back there with them. */
 export function originOf(message: ConsumerMessage): Origin | null {
-  return originIn(message, parkedPrefix);
+  const origin = originIn(message, parkedPrefix);
+  return origin?.topic === message.topic ? null : origin;
 }
 
 /**

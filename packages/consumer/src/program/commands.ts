@@ -105,7 +105,7 @@ export async function replay(args: Arguments, session: Session): Promise<Returne
     reportedAtMs = performance.now();
     session.report(summaryOf('So far: replayed', counts));
   };
-  // A redrive copies what it leaves to the end of the topic, which would duplicate a topic that was named by mistake.
+  // A redrive copies what it leaves to the end of the topic, which is pointless if the filters match nothing.
   const found = await scan(args, session, () => false);
   try {
     const redrive = { producer, topic, groupId, select, onProgress, logger, signal };

@@ -1,5 +1,5 @@
 import { fetch } from '@sendonce/kafka-protocol';
-import { type CompressionCodec, decodeRecordBatch, loadAvailableCodecs } from '@sendonce/producer-core/record-batch';
+import { decodeRecordBatch, loadAvailableCodecs, readBatchHeader } from '@sendonce/producer-core/record-batch';
 import {
   type ProtocolTransport,
   protocolErrorCodes,
@@ -20,10 +20,10 @@ export interface ReadOptions {
   readonly transport: ProtocolTransport;
   readonly topic: string;
   /** Starts at this group's offsets; without it, at the oldest records. */
-  readonly afterGroupId: string | undefined;
+  readonly afterGroupId?: string | undefined;
   readonly runtime: Runtime;
   /** Called for each retriable error. Requests are retried until `signal` aborts. */
-  readonly onRetry: (error: unknown) => void;
+  readonly onRetry?: (error: unknown) => void;
   readonly signal: AbortSignal;
 }
 
@@ -54,15 +54,14 @@ export async function* readWithoutGroup(options: ReadOptions): AsyncGenerator<Co
         return await request();
       } catch (error) {
         if (!(error instanceof SendonceError && error.retriable)) throw error;
-        onRetry(error);
+        onRetry?.(error);
         await new Alarm(runtime).wait(retryAfterMs);
       }
     }
   };
-  const codecs = await loadAvailableCodecs();
   for (const range of await retried(() => rangesOf(cluster, options))) {
     for (let from = range.from; from < range.to; ) {
-      const { messages, next } = await retried(() => fetchRange(transport, cluster, { ...range, from }, codecs));
+      const { messages, next } = await retried(() => fetchRange(transport, cluster, { ...range, from }));
       from = next;
       yield messages;
     }
@@ -104,7 +103,6 @@ async function fetchRange(
   transport: ProtocolTransport,
   cluster: ClusterView,
   range: Range,
-  codecs: readonly CompressionCodec[],
 ): Promise<{ readonly messages: ConsumerMessage[]; readonly next: number }> {
   const { topic, partition, from, to } = range;
   const leader = cluster.leaderOf(range);
@@ -138,6 +136,7 @@ async function fetchRange(
   );
   const next = batches.at(-1)?.nextOffset ?? from;
   if (next <= from) throw notRead(range, `the broker returned no records from offset ${from}`);
+  const codecs = batches.some(({ bytes }) => readBatchHeader(bytes).codecId !== 0) ? await loadAvailableCodecs() : [];
   const messages = batches
     .flatMap(({ bytes, isSkipped }) => (isSkipped ? [] : decodeRecordBatch(bytes, { codecs }).records))
     .filter(({ offset }) => offset >= from && offset < to)

@@ -97,6 +97,33 @@ test('messages that select rejects, or that have no origin, stay and are offered
   });
 });
 
+test.each([
+  ['plain records', {}],
+  ['records of a retry topic', { 'delayed-topic': topic, 'delayed-partition': '0' }],
+  ['dead letters that were copied back with their headers', { 'parked-topic': 'payments', 'parked-partition': '0' }],
+])('nothing is written to a topic that is no dead-letter topic (%s)', async (_, headers) => {
+  const group = createGroup();
+  await group.play(async () => {
+    await group.send(numbers(600), 0, { headers });
+    await group.send(['kept'], 1);
+    const select = ({ value }: ConsumerMessage) => String(value) !== 'kept';
+    for (const _run of numbers(2))
+      expect(await runOnce(group, { topic: 'payments', select })).toEqual({ returned: 0, left: 1, withoutOrigin: 600 });
+    expect([0, 1].map((index) => group.cluster.partition('payments', index).logEndOffset)).toEqual([600, 1]);
+  });
+});
+
+test('a dead letter behind many records without an origin is redriven, and those are offered again', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await group.send(numbers(600), 0, { topic });
+    await park(group, ['a']);
+    expect(await runOnce(group)).toEqual({ returned: 1, left: 0, withoutOrigin: 600 });
+    expect(await runOnce(group)).toEqual({ returned: 0, left: 0, withoutOrigin: 600 });
+    expect(valuesOf(await readAll(group))).toEqual(['a']);
+  });
+});
+
 test('X1, H3: killed between any two requests, it loses nothing, and the next run returns nothing twice', async () => {
   const outcomes: string[] = [];
   while (outcomes.at(-1) !== 'lived') {

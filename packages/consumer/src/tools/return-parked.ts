@@ -26,6 +26,7 @@ import { textOf } from '../observe/error-text.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';
 import { offsetsAt } from '../partition/start-offsets.ts';
 import { Alarm } from '../time/alarm.ts';
+import { readWithoutGroup } from './read-without-group.ts';
 import { hasReached } from './reading-to-end.ts';
 
 /** The part of a transactional producer that `returnParked` uses. */
@@ -105,7 +106,7 @@ const sessionTimeoutMs = 10_000;
  * Redrives a dead-letter topic: writes its messages back to their original topics and partitions,
  * in order, with their keys, values and headers, plus the headers `returned-times` and
  * `sendonce-positions`. Stops at the end offsets that it found at the start; the next run continues
- * there.
+ * there. Writes nothing to a topic in which no message names an origin, since that is no dead-letter topic.
  *
  * Each batch is one transaction with the group's offsets, so `read_committed` consumers see each
  * message once, even after a crash. Connects and closes `transport`.
@@ -159,7 +160,8 @@ class Redrive {
   readonly #given: Given;
   readonly #alarm: Alarm;
   readonly #stopped = Promise.withResolvers<never>();
-  #isStopped = false;
+  readonly #abort = new AbortController();
+  #isDeadLetterTopic: boolean | undefined;
   /** Messages that have no room for another header. */
   readonly #tooLarge = new WeakSet<ConsumerMessage>();
   /** Partitions run concurrently, but the producer has one transaction at a time. */
@@ -175,7 +177,7 @@ class Redrive {
 
   /** Starts nothing more, and aborts a transaction that is not yet committing. */
   stop(reason: unknown): void {
-    this.#isStopped = true;
+    this.#abort.abort(reason);
     this.#stopped.reject(reason);
   }
 
@@ -228,8 +230,34 @@ class Redrive {
   }
 
   async #return(parked: readonly ConsumerMessage[], group: GroupMetadata): Promise<void> {
-    if (this.#isStopped) return;
+    if (this.#abort.signal.aborted) return;
+    this.#isDeadLetterTopic ??=
+      parked.some(hasOrigin) || (await Promise.race([this.#findOrigin(), this.#stopped.promise]));
     const { records, counts } = await Promise.race([this.#plan(parked), this.#stopped.promise]);
+    // What stays is appended again, which would duplicate a topic that was named by mistake.
+    if (this.#isDeadLetterTopic) await this.#write(records, parked, group);
+    const { returned, left, withoutOrigin } = this.#counts;
+    this.#counts = {
+      returned: returned + counts.returned,
+      left: left + counts.left,
+      withoutOrigin: withoutOrigin + counts.withoutOrigin,
+    };
+    guarded(() => this.#given.onProgress({ ...this.#counts }));
+  }
+
+  /** Whether any message in the topic has an origin. */
+  async #findOrigin(): Promise<boolean> {
+    const { transport, topic, runtime } = this.#given;
+    for await (const page of readWithoutGroup({ transport, topic, runtime, signal: this.#abort.signal }))
+      if (page.some(hasOrigin)) return true;
+    return false;
+  }
+
+  async #write(
+    records: readonly MovedRecord[],
+    parked: readonly ConsumerMessage[],
+    group: GroupMetadata,
+  ): Promise<void> {
     /** A record's own error is more specific than the transaction's. */
     let refusal: unknown = null;
     try {
@@ -246,13 +274,6 @@ class Redrive {
       if (outcomeOf(error) === 'unknown') this.stop(error);
       throw refusal ?? error;
     }
-    const { returned, left, withoutOrigin } = this.#counts;
-    this.#counts = {
-      returned: returned + counts.returned,
-      left: left + counts.left,
-      withoutOrigin: withoutOrigin + counts.withoutOrigin,
-    };
-    guarded(() => this.#given.onProgress({ ...this.#counts }));
   }
 
   /**
@@ -299,6 +320,8 @@ class Redrive {
     return new Map(there.map(({ topic, partitions, topicId }) => [topic, { partitions: partitions.length, topicId }]));
   }
 }
+
+const hasOrigin = (message: ConsumerMessage): boolean => originOf(message) !== null;
 
 /** Only a transaction's own errors have an `outcome`, and they concern no particular message. */
 function outcomeOf(error: unknown): unknown {
