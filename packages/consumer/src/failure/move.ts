@@ -23,7 +23,7 @@ export async function moveTo(
   let cause: unknown;
   for (const record of records) {
     try {
-      await (failure.move === undefined ? producer.send(record) : failure.move(record));
+      await (failure.move === undefined ? producer.send(record, { signal: failure.signal }) : failure.move(record));
       return;
     } catch (error) {
       if (!isTooLarge(error)) throw error;

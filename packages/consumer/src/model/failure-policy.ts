@@ -23,6 +23,8 @@ export interface Failure {
    * offset.
    */
   readonly move?: ((record: MovedRecord) => Promise<void>) | undefined;
+  /** Aborted when the partition is revoked or the consumer closes. Pass it to a write that may wait, such as `producer.send`. */
+  readonly signal?: AbortSignal | undefined;
   /** @internal The context of the failed attempt, for middleware. Policies do not get it. */
   readonly context?: MessageContext | undefined;
 }

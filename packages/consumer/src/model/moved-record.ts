@@ -10,5 +10,6 @@ export interface MovedRecord {
 
 /** The part of a producer that writes to retry and dead-letter topics. */
 export interface ParkingProducer {
-  send(record: MovedRecord): Promise<unknown>;
+  /** `signal` ends a wait for a missing topic, which would otherwise hold up a shutdown. */
+  send(record: MovedRecord, options?: { readonly signal?: AbortSignal | undefined }): Promise<unknown>;
 }

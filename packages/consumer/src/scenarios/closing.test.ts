@@ -1,6 +1,6 @@
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
-import type { CloseOptions, Consumer } from '../index.ts';
+import { type CloseOptions, type Consumer, delayThenPark, retryThenPark } from '../index.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -113,7 +113,56 @@ test('H5: a second close with a shorter timeout shortens the first', async () =>
   });
 });
 
-test('H2: with concurrency, fewer than 32 messages per slot are repeated when one is unfinished at close', async () => {
+test.each([
+  ['dead-letter', 1],
+  ['dead-letter', 20],
+  ['retry', 1],
+])(
+  'H3: shutdown does not wait for a missing %s topic, and loses nothing (concurrency %i)',
+  async (kind, concurrency) => {
+    const group = new SimulatedGroup(1, { topics: { payments: {} } });
+    await group.play(async () => {
+      await group.send(numbers(20));
+      const producer = await group.producer();
+      const options = { producer, topic: 'failed' };
+      const consumer = await group.consume({
+        concurrency,
+        handle: ({ offset }) => (offset === 0n ? undefined : Promise.reject(new Error('no such account'))),
+        onFailure:
+          kind === 'retry'
+            ? delayThenPark({ ...options, delays: [{ topic: 'later', afterMs: 1_000 }] })
+            : retryThenPark({ ...options, attempts: 1 }),
+      });
+      await group.until(() => consumer.health().partitions[0]?.state === 'blocked');
+      const startMs = group.runtime.monotonicMs();
+      await consumer.close();
+      await producer.close();
+      expect(group.runtime.monotonicMs() - startMs).toBeLessThan(1_000);
+      expect(group.committed()).toBe(1);
+    });
+  },
+);
+
+test('H3: close keeps its timeout while the dead-letter topic refuses a write, and loses nothing', async () => {
+  const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
+  await group.play(async () => {
+    await group.send(numbers(2));
+    group.cluster.faults.answerWith(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { topic: 'failed', times: 10_000 });
+    const consumer = await group.consume({
+      handle: ({ offset }) => (offset === 0n ? undefined : Promise.reject(new Error('no such account'))),
+      onFailure: retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 1 }),
+    });
+    await group.until(() => consumer.health().partitions[0]?.state === 'blocked');
+    expect(await durationOfClose(group, consumer, { timeoutMs: 5_000 })).toBeLessThanOrEqual(5_000);
+    expect(group.committed()).toBe(1);
+    group.cluster.faults.clear();
+  });
+});
+
+test.each([
+  ['fails', () => Promise.reject(new Error('busy'))],
+  ['hangs', never],
+])('H2: with concurrency, fewer than 32 messages per slot are repeated when one %s at close', async (_, unfinished) => {
   const group = new SimulatedGroup(1);
   const handled: bigint[] = [];
   await group.play(async () => {
@@ -121,10 +170,7 @@ test('H2: with concurrency, fewer than 32 messages per slot are repeated when on
     for (const failing of [7n, -1n]) {
       const consumer = await group.consume({
         concurrency: 3,
-        handle: ({ offset }) => {
-          if (offset === failing) throw new Error('busy');
-          handled.push(offset);
-        },
+        handle: ({ offset }) => (offset === failing ? unfinished() : void handled.push(offset)),
       });
       await group.pause(5_000);
       await consumer.close();

@@ -117,7 +117,7 @@ export class FailureHandler {
       const reason = await loggedReasonOf(error, redact);
       if (this.#partition.interruptions !== interruptions) return false;
       const context = contextOf(this.#partition, attempt);
-      const failure = { message, error, attempt, groupId, topicId, delays, context };
+      const failure = { message, error, attempt, groupId, topicId, delays, context, signal: context.signal };
       const result = await this.#runPolicy(failure, reason, interruptions);
       if (result === null) return false;
       const valid = readVerdict(result.returned);
