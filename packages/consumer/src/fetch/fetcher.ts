@@ -84,8 +84,8 @@ export class Fetcher {
     for (const planned of fetches) this.#exchanges.fetch(planned);
     for (const { partition } of waitingForMemory) partition.isWaitingToFetch = true;
     const isMemoryShort = waitingForMemory.length > 0 || this.budget.isAnyWaitingToDecompress;
-    if (isMemoryShort) for (const partition of this.#partitions.values()) partition.evictIfIdle();
-    // Nothing wakes the fetcher when a paused partition's handler returns, after which it can be evicted.
+    if (isMemoryShort) for (const partition of this.#partitions.values()) partition.evictIfIdle(nowMs);
+    // Nothing wakes the fetcher when a partition stalls or a paused one's handler returns, after which it can be evicted.
     this.#wakeIn(isMemoryShort ? Math.min(nextInMs, evictEveryMs) : nextInMs);
     this.#recovery.proceed();
     // Only now, so that the brokers work on the next requests while the handlers run.
@@ -102,7 +102,8 @@ export class Fetcher {
     for (const partition of this.#partitions.values()) {
       this.#compareTopic(partition);
       partition.isWaitingToFetch = false;
-      if (partition.state !== 'running' || partition.isPaused || this.#recovery.isPostponed(partition)) continue;
+      if (partition.state !== 'running' || partition.isPaused || partition.isSuspended) continue;
+      if (this.#recovery.isPostponed(partition)) continue;
       const state = this.#stateOf(partition);
       state.isPoolStuck = stuckInMs <= 0;
       state.route(this.#cluster.leaderAndEpochOf(partition), nowMs);

@@ -21,6 +21,7 @@ export class BatchBuffer {
   /** By response: its batches share one allocation. */
   #fetched: Held[] = [];
   #decompressed: Held[] = [];
+  #pinned: Held[] = [];
   /** The next batch is known to be larger than this when decompressed. */
   #exceedsBytes = 0;
 
@@ -74,6 +75,12 @@ export class BatchBuffer {
     this.budget.change(this.account, 0, decompressedBytes);
   }
 
+  /** Counts memory that the messages before `nextOffset` hold apart from the buffered batches. */
+  pin(nextOffset: number, bytes: number): void {
+    this.#pinned.push({ nextOffset, bytes });
+    this.budget.change(this.account, bytes);
+  }
+
   /** Frees what only messages before `offset` needed. */
   release(offset: number): void {
     const fetchedBytes = releaseFrom(this.#fetched, offset);
@@ -81,7 +88,8 @@ export class BatchBuffer {
       this.#batches = this.#batches.slice(this.#at);
       this.#at = 0;
     }
-    this.budget.change(this.account, -fetchedBytes, -releaseFrom(this.#decompressed, offset));
+    const pinnedBytes = releaseFrom(this.#pinned, offset);
+    this.budget.change(this.account, -fetchedBytes - pinnedBytes, -releaseFrom(this.#decompressed, offset));
   }
 
   clear(): void {

@@ -20,6 +20,8 @@ const forPrefetch = 3 / 8;
 /** How full the pool may be when a partition borrows. Work that frees memory comes first. */
 const fetchUntil = 3 / 4;
 const decompressUntil = 7 / 8;
+/** More than prefetching takes, and less than `fetchUntil`. */
+const tightFrom = 5 / 8;
 /** The part of the pool that fetching and decompression each have even when the other fills it. */
 const guaranteed = 1 / 8;
 /** One partition counts for no more than this, so that a single huge message does not stop the others. */
@@ -60,6 +62,12 @@ export class MemoryBudget {
   get canFetchBatch(): boolean {
     const { fetched, decompressed } = this.#count();
     return fetched + decompressed < fetchUntil * this.#poolBytes || fetched < guaranteed * this.#poolBytes;
+  }
+
+  /** The rest of the pool must not be pinned by messages that may get stuck. */
+  get isTight(): boolean {
+    const { fetched, decompressed } = this.#count();
+    return fetched + decompressed >= tightFrom * this.#poolBytes;
   }
 
   get isAnyWaitingToDecompress(): boolean {

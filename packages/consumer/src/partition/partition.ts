@@ -83,11 +83,18 @@ export class Partition implements TopicPartition {
   isBusy = false;
   /** Whether a handler has started on any message from `handledTo` on, which reading them again would repeat. */
   hasStartedMessages = (): boolean => this.isBusy;
+  /** Set by its worker: gives back the records that it has not started, if it makes no progress. */
+  evictIfStalled = (_nowMs: number): void => {};
+  /** It is not fetched, because its worker cannot take more records. */
+  isSuspended = true;
   /** False while a handler from an earlier assignment keeps its worker from starting. */
   hasWorker = false;
   /** Its handler calls that have, and that wait for, a slot of `maxConcurrentHandlers`. */
   slotsHeld = 0;
   slotsAwaited = 0;
+  /** With `dedup`: the running calls of the deduplicator, and of the handler within those. */
+  dedupCalls = 0;
+  handlerCalls = 0;
   /**
    * Whether the application commits its offsets in transactions; `null` until a message has been
    * handled.
@@ -404,21 +411,21 @@ export class Partition implements TopicPartition {
     this.buffer.shift(decompressedBytes);
   }
 
-  /** Gives back borrowed memory if it is paused or its records are not due. They are fetched again when needed. */
-  evictIfIdle(): void {
+  /** Gives back borrowed memory if it is paused, stalled or its records are not due. They are fetched again when needed. */
+  evictIfIdle(nowMs: number): void {
     const { account, budget, next } = this.buffer;
     if (Math.max(account.fetchedBytes, account.decompressedBytes) <= budget.shareBytes) return;
     const { dueInMs, handledTo } = this;
-    if (this.isPaused) {
-      if (this.#state !== 'running' || handledTo >= this.#fetchOffset || this.hasStartedMessages()) return;
+    if (this.#state !== 'running' || handledTo >= this.#fetchOffset) return;
+    if (this.isPaused && !this.hasStartedMessages()) {
       this.refetch(handledTo);
       this.#readTo = handledTo;
       // Its worker lets go of a partly handled batch.
       this.#interrupt();
-    } else if (next !== undefined && dueInMs > 0 && handledTo >= this.#bufferedFrom) {
+    } else if (!this.isPaused && next !== undefined && dueInMs > 0 && handledTo >= this.#bufferedFrom) {
       this.refetch(this.#bufferedFrom);
       this.#evictedUntilMs = this.#runtime.wallClockMs() + dueInMs;
-    }
+    } else if (!budget.isWaitingToDecompress(account)) this.evictIfStalled(nowMs);
   }
 
   /** The time until its evicted records are due, before which it is not fetched; 0 if there are none. */

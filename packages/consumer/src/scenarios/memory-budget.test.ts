@@ -8,6 +8,8 @@ import { type ConsumerMessage, delayThenPark } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 import { fetchLog } from '../testkit/tap-fetches.testkit.ts';
 
+setFlagsFromString('--expose-gc');
+const collectGarbage = runInNewContext('gc') as () => void;
 const gzip = await loadCodec('gzip');
 const partitions = 30;
 const valueBytes = 100_000;
@@ -107,6 +109,99 @@ test('H7: a partition whose records have become small does not wait for a pool t
     await group.pause(3_000);
   });
   expect(refunds).toBe(21);
+});
+
+/** One batch of `valueBytes` for each of these partitions, in a hundred records. */
+async function fillWithSmallRecords(group: SimulatedGroup, compression: 'none' | 'gzip', from = 0, to = partitions) {
+  await using producer = await createProducer({
+    transport: group.cluster.transport(),
+    runtime: group.runtime,
+    batchSize: 2 * valueBytes,
+    compression: compression === 'gzip' ? { ...gzip, compress: (bytes) => gzipSync(bytes) } : 'none',
+  });
+  const record = { topic: 'payments', value: Buffer.alloc(valueBytes / 100), headers: { trace: 't' } };
+  for (let partition = from; partition < to; partition++)
+    await Promise.all(numbers(100).map((key) => producer.send({ ...record, partition, key })));
+}
+
+test.each([
+  ['fail', 'none', 'handle', 1],
+  ['fail', 'gzip', 'handle', 2],
+  ['fail', 'none', 'handleBatch', 1],
+  ['hang', 'none', 'handle', 1],
+  ['hang', 'gzip', 'handle', 2],
+  ['hang', 'gzip', 'handleBatch', 1],
+  ['fail and pause', 'none', 'handle', 1],
+] as const)(
+  'H7: partitions whose handlers %s give back the records that they have not started (%s, %s, concurrency %i)',
+  async (fate, compression, form, concurrency) => {
+    const group = new SimulatedGroup(partitions, cluster);
+    const offsets = numbers(partitions).map((): number[] => []);
+    const allocations = new Set<WeakRef<ArrayBufferLike>>();
+    const fixed = Promise.withResolvers<void>();
+    let isFixed = false;
+    await group.play(async () => {
+      await fillWithSmallRecords(group, compression, 0, partitions - 1);
+      const isAffected = ({ offset }: ConsumerMessage) => (fate === 'hang' ? offset >= 5n : offset === 5n);
+      const work = async (messages: readonly ConsumerMessage[]): Promise<void> => {
+        const { topic, partition, value } = messages[0]!;
+        allocations.add(new WeakRef(value!.buffer));
+        if (!isFixed && partition < partitions - 1 && messages.some(isAffected)) {
+          if (fate === 'fail and pause') consumer.pause([{ topic, partition }]);
+          await (fate === 'hang' ? fixed.promise : Promise.reject(new Error('poison')));
+        }
+        for (const { key } of messages) offsets[partition]!.push(Number(String(key)));
+      };
+      const handler =
+        form === 'handle' ? { handle: (one: ConsumerMessage) => work([one]), concurrency } : { handleBatch: work };
+      const consumer = await group.consume({ ...limits, ...handler, maxBatchMessages: 2 });
+      await group.pause(10_000);
+      await fillWithSmallRecords(group, compression, partitions - 1);
+      await group.pause(60_000);
+      expect(offsets.at(-1)).toHaveLength(100);
+      await new Promise((resolve) => group.runtime.endOfTurn(() => resolve(collectGarbage())));
+      const alive = new Set(Array.from(allocations, (each) => each.deref()));
+      expect([...alive].reduce((sum, each) => sum + (each?.byteLength ?? 0), 0)).toBeLessThan(limits.fetchAheadBytes);
+      isFixed = true;
+      fixed.resolve();
+      consumer.resume();
+      await group.pause(60_000);
+    });
+    for (const seen of offsets)
+      expect(concurrency === 1 ? seen : seen.toSorted((one, other) => one - other)).toEqual(numbers(100).map(Number));
+  },
+);
+
+test('H7: partitions with an unreadable batch give it back', async () => {
+  const group = new SimulatedGroup(0, { ...cluster, topics: { ...cluster.topics, refunds: {} } });
+  let refunds = 0;
+  await group.play(async () => {
+    await using producer = await createProducer({
+      transport: group.cluster.transport(),
+      runtime: group.runtime,
+      compression: { ...gzip, compress: (bytes) => gzipSync(bytes, { level: 0 }) },
+    });
+    const value = Buffer.alloc(valueBytes);
+    for (const partition of numbers(10).keys()) await producer.send({ topic: 'payments', partition, value });
+    const topics = ['payments', 'refunds'];
+    const codecs = [{ ...gzip, decompress: () => Buffer.from('corrupt') }];
+    await group.consume({ ...limits, codecs, topics, handle: () => void refunds++ });
+    await group.pause(60_000);
+    for (const _ of numbers(10)) await group.send(['x'.repeat(valueBytes)], 0, { topic: 'refunds' });
+    await group.pause(10_000);
+  });
+  expect(refunds).toBe(10);
+});
+
+test('H7: handlers that are merely slow do not have their batch fetched again for each message', async () => {
+  const group = new SimulatedGroup(partitions, cluster);
+  const { log, transport } = fetchLog(group.cluster.transport());
+  await group.play(async () => {
+    await fillWithSmallRecords(group, 'none');
+    await group.consume({ ...limits, transport, handle: () => group.pause(3_000) });
+    await group.pause(60_000);
+  });
+  expect(log.reduce((sum, { recordBytes }) => sum + recordBytes, 0)).toBeLessThan(4 * partitions * valueBytes);
 });
 
 test('H7: a partition that is blocked before a compressed batch does not keep its turn to decompress', async () => {
@@ -213,8 +308,6 @@ test.each([
 ] as const)(
   'H7: an idle partition keeps none of its handled records alive (%s, concurrency %i)',
   async (form, concurrency) => {
-    setFlagsFromString('--expose-gc');
-    const collectGarbage = runInNewContext('gc') as () => void;
     const group = new SimulatedGroup(1);
     let memory: WeakRef<ArrayBufferLike> | undefined;
     const handle = ({ value }: ConsumerMessage): void => {

@@ -49,9 +49,9 @@ describe('H1: lag', () => {
     });
   });
 
-  test('of blocked partitions, and of one that they leave no memory, follows the log', async () => {
+  test('of blocked partitions, and of one that their messages leave no memory, follows the log', async () => {
     const group = new SimulatedGroup(3);
-    const values = numbers(10).map((value) => value.padEnd(1_000));
+    const values = ['x'.repeat(10_000)];
     await group.play(async () => {
       for (const partition of [0, 1]) await group.send(values, partition);
       const consumer = await group.consume({
@@ -66,7 +66,7 @@ describe('H1: lag', () => {
       await group.pause(70_000);
       expect(causes(consumer)).toEqual(['error', 'error', 'memory-budget']);
       const { partitions, blocked, ...health } = consumer.health();
-      expect(partitions.map(({ lag, offset }) => lag! + Number(offset))).toEqual([60, 60, 50]);
+      expect(partitions.map(({ lag, offset }) => lag! + Number(offset))).toEqual([6, 6, 5]);
       expect(health).toMatchObject({ canHandle: false, reason: expect.stringContaining('no account') });
       expect(blocked.map(({ name }) => name)).toContain('the memory budget');
     });

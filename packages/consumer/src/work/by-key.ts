@@ -8,7 +8,8 @@ import { type Handling, messagesPerPiece } from './handling.ts';
 
 /** A message that has started, or is queued behind an earlier one with its key. */
 interface Begun {
-  readonly message: ConsumerMessage;
+  /** `null` once it has ended, so that its memory is freed. */
+  message: ConsumerMessage | null;
   readonly key: string | null;
   /** The partition's interruption count when it was read. */
   readonly interruptions: number;
@@ -24,6 +25,8 @@ interface Begun {
  * is still unfinished when the partition is revoked.
  */
 const aheadPerHandler = 32;
+/** The limit for unfinished messages while memory is tight, since they cannot be evicted. */
+const unfinishedPerHandler = 2;
 
 /**
  * Handles a partition's messages concurrently, keeping each key in order (rule H2). The committed
@@ -31,6 +34,7 @@ const aheadPerHandler = 32;
  */
 export class ByKey implements Handling {
   readonly wanted = messagesPerPiece;
+  readonly needed = 1;
   readonly #partition: Partition;
   readonly #handle: MessageHandler;
   readonly #failureHandler: FailureHandler;
@@ -42,6 +46,7 @@ export class ByKey implements Handling {
   /** Messages that are not committable yet, in log order. */
   #open: Begun[] = [];
   #openBytes = 0;
+  #unfinishedCount = 0;
   /** For each key with a running or ready message, the messages queued behind it. */
   readonly #waiting = new Map<string, Begun[]>();
   /** Waiting only for a free handler slot. */
@@ -92,6 +97,7 @@ export class ByKey implements Handling {
         isDone: false,
       };
       this.#open.push(begun);
+      this.#unfinishedCount++;
       const before = key === null ? undefined : this.#waiting.get(key);
       if (before !== undefined) before.push(begun);
       else {
@@ -118,10 +124,16 @@ export class ByKey implements Handling {
     while (this.#running > 0) await this.#partition.alarm.wait();
     this.#open = [];
     this.#openBytes = 0;
+    this.#unfinishedCount = 0;
+  }
+
+  get unfinished(): readonly ConsumerMessage[] {
+    return this.#open.flatMap(({ message }) => message ?? []);
   }
 
   get #isFull(): boolean {
-    return this.#open.length >= this.#concurrency * aheadPerHandler;
+    if (this.#open.length >= this.#concurrency * aheadPerHandler) return true;
+    return this.#unfinishedCount >= this.#concurrency * unfinishedPerHandler && this.#partition.buffer.budget.isTight;
   }
 
   #runReady(): void {
@@ -132,7 +144,8 @@ export class ByKey implements Handling {
   }
 
   async #run(begun: Begun): Promise<void> {
-    const { message, key, interruptions } = begun;
+    const { key, interruptions } = begun;
+    const message = begun.message!;
     const handle = this.#handle;
     const partition = this.#partition;
     // Checked again after each wait: all slots of all partitions wake at once.
@@ -153,6 +166,8 @@ export class ByKey implements Handling {
       }
     }
     this.#running--;
+    this.#unfinishedCount--;
+    begun.message = null;
     // Later messages with the key must not overtake an abandoned one.
     if (key !== null && begun.isDone) this.#passOn(key);
     else if (key !== null) this.#waiting.delete(key);

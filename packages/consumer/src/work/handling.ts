@@ -10,6 +10,10 @@ export const messagesPerPiece = 16;
 export interface Handling {
   /** The maximum number of messages per `take`. */
   readonly wanted: number;
+  /** The same while memory is tight: as many as one handler call takes. */
+  readonly needed: number;
+  /** Messages that have no outcome although their `take` has resolved. */
+  readonly unfinished?: readonly ConsumerMessage[];
   /**
    * Takes messages in order, and resolves when more may be read. An interruption drops the rest.
    * `nextOffset` is the offset after them, and `memoryBytes` their decompressed size.

@@ -9,6 +9,7 @@ import type { Handling } from './handling.ts';
 /** Delivers messages in batches, in log order. */
 export class InBatches implements Handling {
   readonly wanted: number;
+  readonly needed: number;
   readonly #partition: Partition;
   readonly #handle: BatchHandler;
   readonly #failureHandler: FailureHandler;
@@ -29,6 +30,7 @@ export class InBatches implements Handling {
     this.#failureHandler = failureHandler;
     this.#slicer = slicer;
     this.wanted = maxMessages;
+    this.needed = maxMessages;
     this.#onHandled = onHandled;
     this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
   }

@@ -9,6 +9,7 @@ import { type Handling, messagesPerPiece } from './handling.ts';
 /** Delivers one message at a time, in log order (rule H2). */
 export class InOrder implements Handling {
   readonly wanted = messagesPerPiece;
+  readonly needed = 1;
   readonly #partition: Partition;
   readonly #handle: MessageHandler;
   readonly #failureHandler: FailureHandler;

@@ -7,6 +7,8 @@ import type { Partition } from '../partition/partition.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
+import { detached, pinnedBytesOf } from './pinned-memory.ts';
+import { StallTimer } from './stall-timer.ts';
 
 /** The backoff after a failed commit that messages are waiting for. */
 const commitPauseMs = 1_000;
@@ -18,7 +20,8 @@ interface Read {
 }
 
 interface Unreadable {
-  readonly batch: FetchedBatch;
+  readonly baseOffset: number;
+  readonly nextOffset: number;
   readonly error: unknown;
 }
 
@@ -27,6 +30,10 @@ interface Begun {
   readonly batch: FetchedBatch;
   /** `null` if it has no messages to deliver. */
   readonly open: OpenBatch | null;
+}
+
+function unreadable({ baseOffset, nextOffset }: FetchedBatch, error: unknown): Unreadable {
+  return { baseOffset, nextOffset, error };
 }
 
 function adviceOn(error: unknown): string {
@@ -52,6 +59,9 @@ export class Worker {
   #unreadable: Unreadable | null = null;
   /** Consecutive failures to read a batch. */
   #failures = 0;
+  /** What it waits for: the messages that are being taken, or none while an unreadable batch blocks it. */
+  #inHand: readonly ConsumerMessage[] | null = null;
+  readonly #stall = new StallTimer();
 
   constructor(
     partition: Partition,
@@ -67,6 +77,7 @@ export class Worker {
     this.#failureHandler = failureHandler;
     this.#committer = committer;
     this.#onRoom = onRoom;
+    partition.evictIfStalled = (nowMs) => this.#evictIfStalled(nowMs);
   }
 
   /** Resolves once the partition is revoked and its handlers have finished. Never rejects. */
@@ -74,6 +85,8 @@ export class Worker {
     const partition = this.#partition;
     while (partition.isWorkedOn) {
       await this.#deliver();
+      if (partition.isSuspended) this.#onRoom();
+      partition.isSuspended = false;
       if (partition.isWorkedOn && this.#next === undefined) await partition.alarm.wait(partition.dueInMs);
     }
     await this.#handling.end();
@@ -88,7 +101,7 @@ export class Worker {
         this.#begun = null;
         this.#unreadable = null;
       }
-      const batch = this.#next;
+      let batch = this.#next;
       if (batch === undefined) return;
       const { interruptions } = partition;
       const error = this.#begun === null ? await this.#prepare(batch) : null;
@@ -105,7 +118,9 @@ export class Worker {
       while (partition.isHeldByCommit && partition.interruptions === interruptions) await partition.alarm.wait();
       // It may have been paused meanwhile.
       if (partition.interruptions !== interruptions || this.#next !== batch) continue;
-      const read = error === null ? this.#read() : { batch, error };
+      const read = error === null ? this.#read() : unreadable(batch, error);
+      // This frame must not keep an evicted batch alive.
+      batch = undefined;
       if (read === null) {
         // Only with nothing else to do: a partition that is first in the queue and in a handler would stall all others.
         partition.buffer.budget.waitToDecompress(partition.buffer.account);
@@ -114,9 +129,10 @@ export class Worker {
         continue;
       }
       if ('error' in read) {
-        const { baseOffset, nextOffset } = read.batch;
+        const { baseOffset, nextOffset } = read;
         const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ${textOf(read.error)}${adviceOn(read.error)}`;
         this.#begun = null;
+        this.#inHand = [];
         const goesOn = await this.#failureHandler.block(
           what,
           'UNREADABLE',
@@ -129,13 +145,36 @@ export class Worker {
         if (this.#failures > 0) this.#failureHandler.recovered();
         this.#failures = 0;
         partition.isBusy = true;
+        this.#inHand = read.messages;
         await this.#handling.take(read.messages, read.nextOffset, read.memoryBytes);
         partition.isBusy = false;
         partition.isInTransactions ??= false;
         if (partition.isInTransactions && !partition.isCountedBy(interruptions)) partition.commitAgain();
       }
+      this.#inHand = null;
       this.#onRoom();
     }
+  }
+
+  /** Keeps only what its unfinished messages pin. The rest is fetched again once it can take more. */
+  #evictIfStalled(nowMs: number): void {
+    const partition = this.#partition;
+    const { buffer, handledTo, readTo } = partition;
+    if ((this.#inHand === null && readTo <= handledTo) || !this.#stall.expires(handledTo, nowMs)) return;
+    const pinnedBytes = pinnedBytesOf([...(this.#inHand ?? []), ...(this.#handling.unfinished ?? [])]);
+    const { fetchedBytes, decompressedBytes } = buffer.account;
+    if (fetchedBytes + decompressedBytes - pinnedBytes <= buffer.budget.shareBytes) return;
+    this.#begun = null;
+    this.#unreadable = null;
+    partition.refetch(readTo);
+    // After a seek, nothing would release it.
+    if (readTo > handledTo) buffer.pin(readTo, pinnedBytes);
+    partition.isSuspended = true;
+    partition.alarm.ring();
+  }
+
+  get #wanted(): number {
+    return this.#partition.buffer.budget.isTight ? this.#handling.needed : this.#handling.wanted;
   }
 
   /**
@@ -163,16 +202,15 @@ export class Worker {
    */
   #read(): Read | Unreadable | null {
     const partition = this.#partition;
-    const { wanted } = this.#handling;
     if (this.#unreadable !== null) {
-      const unreadable = this.#unreadable;
+      const deferred = this.#unreadable;
       this.#unreadable = null;
-      return unreadable;
+      return deferred;
     }
     let messages: ConsumerMessage[] = [];
     let nextOffset = -1;
     let memoryBytes = 0;
-    while (messages.length < wanted && memoryBytes < this.#reader.maxDecompressedBytes) {
+    while (messages.length < this.#wanted && memoryBytes < this.#reader.maxDecompressedBytes) {
       const batch = this.#begun?.batch ?? partition.next;
       if (batch === undefined) break;
       const countedBytes = this.#begun?.open?.memoryBytes ?? 0;
@@ -186,7 +224,7 @@ export class Worker {
           partition.dropNext(open?.decompressedBytes ?? 0);
         }
         const { open } = this.#begun;
-        const more = open?.read(wanted - messages.length) ?? [];
+        const more = open?.read(Math.max(1, this.#wanted - messages.length)) ?? [];
         memoryBytes += (open?.memoryBytes ?? 0) - countedBytes;
         // With many small batches, a new array for each would dominate the cost.
         if (messages.length === 0) messages = more;
@@ -197,13 +235,16 @@ export class Worker {
         else if (last !== undefined) nextOffset = Number(last.offset) + 1;
         if (isAtEnd) this.#begun = null;
       } catch (error) {
-        if (nextOffset < 0) return { batch, error };
+        if (nextOffset < 0) return unreadable(batch, error);
         // The messages before it are handled first.
-        this.#unreadable = { batch, error };
+        this.#unreadable = unreadable(batch, error);
         break;
       }
     }
     partition.read(nextOffset);
-    return { messages, nextOffset, memoryBytes };
+    // A message cannot be taken back from a handler, so only a copy lets its batch be evicted.
+    const copies = partition.buffer.budget.isTight ? detached(messages) : null;
+    if (copies !== null) partition.buffer.pin(nextOffset, pinnedBytesOf(copies));
+    return { messages: copies ?? messages, nextOffset, memoryBytes };
   }
 }
