@@ -11,6 +11,7 @@ import type { GroupMember } from './group/group-member.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
 import { withAttemptHooks } from './middleware/with-attempt-hooks.ts';
+import { withCallCount } from './middleware/with-call-count.ts';
 import { withCopies } from './middleware/with-copies.ts';
 import { withDecoding } from './middleware/with-decoding.ts';
 import { withDedup } from './middleware/with-dedup.ts';
@@ -151,9 +152,10 @@ export class Consumer implements AsyncDisposable {
       partitions,
     );
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
+    const deduplicated = withDedup(withCallCount(options, partitions, 'handlerCalls'), cluster, this.#storeWatch);
     // Another group's message is refused before it can claim a key.
     const layered = withAttemptHooks(
-      withDecoding(withTransactions(withDelays(withDedup(options, cluster, this.#storeWatch)))),
+      withDecoding(withTransactions(withDelays(withCallCount(deduplicated, partitions, 'dedupCalls')))),
     );
     this.#committer = new Committer(
       coordinator,

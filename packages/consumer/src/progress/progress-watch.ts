@@ -145,6 +145,7 @@ export class ProgressWatch {
       fetchError: errors.find(fetchingPlace)?.reason,
       startError: errors.find(startPlace)?.reason,
       isInHandler: partition.isBusy || (state === 'running' && partition.readTo > position),
+      isWaitingForStore: partition.dedupCalls > 0 && partition.handlerCalls === 0,
       transactionPhase: transaction?.phase,
       producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
       isWaitingForSlot: partition.slotsAwaited > 0 && partition.slotsHeld === 0,

@@ -43,6 +43,7 @@ const rules: Partial<Record<StandstillCause, Rule>> = {
   membership: { ...stuck, place: 'the membership' },
   'open-transaction': { afterMs: 20_000, code: 'OPEN_TRANSACTION' },
   handler: { afterMs: 60_000, code: 'HANDLER_SILENT' },
+  'dedup-store': { ...stuck, afterMs: 60_000 },
   'handler-limit': { ...stuck, afterMs: 60_000, place: 'the handler limit' },
   'memory-budget': { ...stuck, afterMs: 60_000, place: 'the memory budget' },
   'transaction-queue': { ...stuck, afterMs: 60_000, place: 'the transactional producer' },

@@ -12,6 +12,7 @@ import type { RunningTransaction } from '../partition/partition.ts';
  * - `membership`: the coordinator has not confirmed that this consumer still owns it.
  * - `error`: a message, a fetch or the start offset lookup fails.
  * - `handler`: a handler has not returned.
+ * - `dedup-store`: the deduplicator waits for its store, before or after the handler.
  * - `handler-limit`: other partitions use all of `maxConcurrentHandlers`.
  * - `transaction`: its transaction waits for Kafka, to begin, to write its records or to end.
  * - `transaction-queue`: its transaction waits for a producer, which other transactions use.
@@ -35,6 +36,7 @@ export type StandstillCause =
   | 'membership'
   | 'error'
   | 'handler'
+  | 'dedup-store'
   | 'handler-limit'
   | 'transaction'
   | 'transaction-queue'
@@ -71,6 +73,7 @@ export interface PartitionFacts {
   readonly startError: string | undefined;
   /** Messages were passed on to be handled, and have no outcome yet. */
   readonly isInHandler: boolean;
+  readonly isWaitingForStore: boolean;
   readonly transactionPhase: RunningTransaction['phase'] | undefined;
   /** Why the producer of its transaction cannot write. */
   readonly producerError: string | undefined;
@@ -129,6 +132,11 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
     return because('handler-limit', 'Other partitions use all of maxConcurrentHandlers. Raise it, or add consumers.');
   const ofTransaction = explainTransaction(facts);
   if (ofTransaction !== null) return ofTransaction;
+  if (facts.isWaitingForStore)
+    return because(
+      'dedup-store',
+      `The message at offset ${position} waits for the deduplication store. Check that it responds, and has a free connection and no lock on the key.`,
+    );
   if (facts.isInHandler)
     return because('handler', `A handler has not returned, blocking the partition at offset ${position}.`);
   if (dueInMs > 0) return because('retry-delay', `The next retry is due in ${Math.ceil(dueInMs / 1_000)} s.`);

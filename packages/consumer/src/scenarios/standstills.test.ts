@@ -2,7 +2,7 @@ import { consumerGroupHeartbeat, listOffsets } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
-import type { Consumer } from '../index.ts';
+import type { Consumer, ConsumerMessage, MessageDeduplicator } from '../index.ts';
 import type { OffsetTransaction } from '../model/transaction-runner.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
@@ -467,3 +467,34 @@ describe('H1: health names the cause of a standstill:', () => {
     });
   });
 });
+
+test.each(['handle', 'handleBatch'] as const)(
+  'H1: a deduplication store that does not respond is not taken for a stuck %s, nor the reverse',
+  async (form) => {
+    const group = new SimulatedGroup(3);
+    const never = (): Promise<never> => new Promise(() => {});
+    const hangsIn = (partition: number, { topic, partition: own }: ConsumerMessage) =>
+      topic === 'payments' && own === partition ? never() : undefined;
+    const run = async (message: ConsumerMessage, handler: () => unknown) => {
+      await hangsIn(0, message);
+      await handler();
+      await hangsIn(1, message);
+      return { status: 'processed' } as const;
+    };
+    const dedup: MessageDeduplicator<object, object> = {
+      process: (message, handler) => run(message, () => handler(message, {})),
+      processBatch: async (messages, handler) => [await run(messages[0]!, () => handler(messages, {}))],
+    };
+    const handle = (message: ConsumerMessage) => hangsIn(2, message);
+    await group.play(async () => {
+      for (const partition of [0, 1, 2]) await group.send(['x'], partition);
+      const consumer = await group.consume({
+        dedup,
+        ...(form === 'handle' ? { handle } : { handleBatch: ([message]) => handle(message!) }),
+      });
+      await group.pause(80_000);
+      expect(causes(consumer)).toEqual(['dedup-store', 'dedup-store', 'handler']);
+      expect(consumer.health()).toMatchObject({ canHandle: false, reason: expect.stringContaining('store') });
+    });
+  },
+);

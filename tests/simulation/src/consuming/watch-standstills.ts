@@ -108,8 +108,9 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
     case 'revoking':
       return isRevoking;
     case 'handler':
-      // The database transaction around a handler counts as part of it.
-      return running > 0 || (plan.effects === 'database' && isDisturbed(world));
+      return running > 0;
+    case 'dedup-store':
+      return plan.effects === 'database' && running === 0 && isDisturbed(world);
     case 'transaction':
       return plan.effects === 'transactions' && isDisturbed(world);
     case 'transaction-queue':

@@ -1,0 +1,28 @@
+import type { ConsumerMessage } from '../model/message.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Partition } from '../partition/partition.ts';
+
+/** Counts the running calls on one side of the deduplicator, so that health can tell a wait for its store from one for the handler. */
+export function withCallCount(
+  options: ResolvedOptions,
+  partitions: ReadonlyMap<string, Partition>,
+  counter: 'dedupCalls' | 'handlerCalls',
+): ResolvedOptions {
+  const { dedup, handle, handleBatch } = options;
+  if (dedup === undefined) return options;
+  const counted = async (first: ConsumerMessage | undefined, call: () => unknown): Promise<void> => {
+    const partition = first && partitions.get(nameOf(first));
+    if (partition !== undefined) partition[counter]++;
+    try {
+      await call();
+    } finally {
+      if (partition !== undefined) partition[counter]--;
+    }
+  };
+  return {
+    ...options,
+    handle: handle && ((message, context) => counted(message, () => handle(message, context))),
+    handleBatch: handleBatch && ((messages, context) => counted(messages[0], () => handleBatch(messages, context))),
+  };
+}
