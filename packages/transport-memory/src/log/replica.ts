@@ -215,6 +215,7 @@ export class Replica {
 
   deleteBefore(offset: number): void {
     this.log.deleteBefore(offset);
+    this.highWatermark = Math.max(this.highWatermark, this.log.logStartOffset);
     this.#aborted = this.#aborted.filter(({ markerOffset }) => markerOffset >= this.log.logStartOffset);
     const oldestSegment = this.log.segmentBaseOffsets[0]!;
     for (const snapshotOffset of this.#snapshots.keys()) {

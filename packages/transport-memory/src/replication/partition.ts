@@ -440,14 +440,15 @@ export class Partition {
 
   // ---- record deletion
 
-  /** Moves the log start on every running replica; at most to the high watermark. */
+  /** Moves the log start, at most to the high watermark. An in-sync replica that is paused may lead next, so it moves too. */
   deleteRecordsBefore(offset: number): void {
-    const replicas = this.activeReplicas;
-    const [leader] = replicas;
+    const active = this.activeReplicas;
+    const [leader] = active;
     if (leader === undefined) return;
     const upTo = Math.min(offset, leader.highWatermark);
     if (upTo <= leader.log.logStartOffset) return;
-    for (const replica of replicas) replica.deleteBefore(upTo);
+    for (const { brokerId, replica } of this.members)
+      if (active.includes(replica) || this.#leadership.isr.includes(brokerId)) replica.deleteBefore(upTo);
     this.#options.events.record({ type: 'records-deleted', ...this.#where, logStartOffset: upTo });
   }
 

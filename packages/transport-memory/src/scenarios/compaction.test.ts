@@ -221,6 +221,16 @@ describe('after records are deleted', () => {
     expect(read()).toBe('1:b=1 2:c=1');
   });
 
+  it('an in-sync follower that was paused does not bring them back as the leader', async () => {
+    const { write, read, partition, cluster } = scene({}, { brokers: 2 });
+    await write('a=1 b=1');
+    cluster.broker(2).pause();
+    partition.deleteRecordsBefore(1);
+    cluster.broker(1).kill();
+    cluster.broker(2).resume();
+    expect([partition.leader, read()]).toEqual([2, '1:b=1']);
+  });
+
   it('a crash does not reopen a transaction whose marker was among them', async () => {
     const { begin, write, read, partition, cluster } = scene();
     const end = await begin('one', 'a=1');
