@@ -1,4 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { int32Max } from '../config/config-definition.ts';
 import type { FetchedPartition, FetchPartition, FetchRequest, FetchTarget } from './requests.ts';
 
 const { FETCH_SESSION_ID_NOT_FOUND, FETCH_SESSION_TOPIC_ID_ERROR, INVALID_FETCH_SESSION_EPOCH, NONE } =
@@ -14,7 +15,6 @@ export const sessionErrors: readonly number[] = [
 /** Both mean a full request. The first asks for a new session; the last closes the named one. */
 const initialEpoch = 0;
 const finalEpoch = -1;
-const int32Max = 0x7fffffff;
 /** A full cache evicts a session only if it has been unused for this long. */
 const staleAfterMs = 120_000;
 

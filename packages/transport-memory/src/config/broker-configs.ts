@@ -5,6 +5,7 @@ import {
   double,
   findValueError,
   int,
+  int32Max,
   long,
   longMax,
 } from './config-definition.ts';
@@ -12,7 +13,6 @@ import { offsetsPartitions } from './internal-topics.ts';
 import type { ClusterSettings } from './options.ts';
 import { topicConfigs } from './topic-configs.ts';
 
-const intMax = 0x7fffffff;
 /** These have no default in Kafka, where a config in hours or another fallback applies. */
 const withoutDefault = ['log.flush.interval.ms', 'log.retention.ms', 'log.roll.jitter.ms', 'log.roll.ms'];
 
@@ -30,9 +30,9 @@ export const dynamicBrokerConfigs: ReadonlyMap<string, ConfigDefinition> = new M
     'log.cleaner.io.buffer.load.factor': double(0.9),
     'log.cleaner.io.buffer.size': int(524_288, 0),
     'log.cleaner.threads': int(1, 0),
-    'max.connection.creation.rate': int(intMax, 0),
-    'max.connections': int(intMax, 0),
-    'max.connections.per.ip': int(intMax, 0),
+    'max.connection.creation.rate': int(int32Max, 0),
+    'max.connections': int(int32Max, 0),
+    'max.connections.per.ip': int(int32Max, 0),
     'num.io.threads': int(8, 1),
     'num.network.threads': int(3, 1),
     'num.recovery.threads.per.data.dir': int(2, 1),

@@ -2,7 +2,8 @@ import { batchHeaderBytes, type CompressionCodec, headerAt, loadCodec } from '@s
 import { codecPackages } from '#codec-packages';
 
 const names = ['gzip', 'snappy', 'lz4', 'zstd'] as const;
-const codecMask = 0b111;
+/** The bits of a batch's attributes that hold the codec ID. */
+export const codecMask = 0b111;
 
 /** Limits decompression, so that a small batch cannot exhaust memory. */
 const decompressedBytesMax = 64 * 1024 * 1024;

@@ -12,6 +12,7 @@ export interface ConfigDefinition {
   readonly check?: (value: string, name: string) => string | null;
 }
 
+export const int32Max = 0x7fffffff;
 export const longMax = '9223372036854775807';
 
 const invalid = (shown: string, name: string, reason: string): string =>

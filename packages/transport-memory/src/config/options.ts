@@ -17,7 +17,7 @@ import {
 } from '@sendonce/producer-core/option-reader';
 import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
 import { ConfigError, type Runtime } from '@sendonce/producer-core/transport';
-import type { Configs } from './config-definition.ts';
+import { type Configs, int32Max } from './config-definition.ts';
 import type { DelayRange } from './delay-line.ts';
 import { type DelayOption, delay } from './delay-option.ts';
 import type { Profile } from './profile.ts';
@@ -288,7 +288,6 @@ const brokersMax = 100;
 export const partitionsMax = 100_000;
 /** Cluster-wide partition limit for topics created by clients. */
 export const partitionsForClientsMax = 10_000;
-const int32Max = 0x7fffffff;
 
 /** The topic options that are shorthands for a config. */
 const configOfOption = {

@@ -4,6 +4,7 @@ import {
   headerAt,
   writeBatchCrc,
 } from '@sendonce/producer-core/record-batch';
+import { codecMask } from '../config/codecs.ts';
 import { type Decompress, recordsOf } from './batch-check.ts';
 import { LogBatch } from './log-batch.ts';
 import type { RawRecord } from './record-walk.ts';
@@ -17,8 +18,6 @@ export interface CompactionContext {
   /** Whether the batch holds a known producer's last sequence number or epoch. */
   readonly isLastOfProducer: (batch: LogBatch) => boolean;
 }
-
-const codecMask = 0b111;
 
 /**
  * Compacts the start of a log, in which every transaction is decided, as Kafka's log cleaner does. Returns what replaces

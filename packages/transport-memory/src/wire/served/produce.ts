@@ -1,6 +1,7 @@
 import { protocolErrorCodes as code, produce, type ValueOf, zeroUuid } from '@sendonce/kafka-protocol';
 import { headerAt } from '@sendonce/producer-core/record-batch';
 import type { Acks } from '@sendonce/producer-core/transport';
+import { codecMask } from '../../config/codecs.ts';
 import { isOneBatch } from '../../log/batch-check.ts';
 import type { ProducedPartition } from '../../replication/partition.ts';
 import { errorOf, nameOf, serve, unknownById } from './served-api.ts';
@@ -19,7 +20,6 @@ const firstWithAbortable = 11;
 
 const firstWithZstd = 7;
 const zstd = 4;
-const codecMask = 0b111;
 const transactionalBit = 0b1_0000;
 
 /** The low byte, read directly: these checks run for every batch. */
