@@ -20,7 +20,10 @@ let dataSource: DataSource;
 let generated: GeneratedPrisma;
 
 beforeAll(async () => {
-  [service, generated] = await Promise.all([startPostgres(), generatePrismaClient()]);
+  [service, generated] = await Promise.all([
+    startPostgres({ settings: { max_prepared_transactions: '3' } }),
+    generatePrismaClient(),
+  ]);
   pool = openPool(service.url);
   dataSource = await new DataSource({ type: 'postgres', url: service.url }).initialize();
 });
@@ -233,8 +236,8 @@ describe('add', () => {
     const clients = await Promise.all([1, 2, 3].map(() => begin(pool, 'BEGIN ISOLATION LEVEL SERIALIZABLE')));
     for (const client of clients) await outbox.add(client, record('1'));
     // Runs the trigger in all of them before any commits, as overlapping commits do.
-    for (const client of clients) await client.query('SET CONSTRAINTS ALL IMMEDIATE');
-    for (const client of clients) await client.query('COMMIT');
+    for (const [index, client] of clients.entries()) await client.query(`PREPARE TRANSACTION '${index}'`);
+    for (const index of clients.keys()) await pool.query(`COMMIT PREPARED '${index}'`);
     expect((await outbox.stats()).backlog).toBe(3);
   });
 });

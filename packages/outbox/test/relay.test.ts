@@ -24,20 +24,49 @@ const tooLarge = (key: string | null): ProducerRecord => record(key, 'x'.repeat(
 const smallTopics = { topics: { a: { maxMessageBytes: 4_000 }, b: {} } };
 
 describe('order', () => {
-  it('is that of the lock on the business row, not that of the calls to add', async () => {
+  const immediate = 'SET CONSTRAINTS ALL IMMEDIATE';
+
+  it.each([
+    [['add', 'add']],
+    [[immediate, 'add', 'add']],
+    [['add', 'add', immediate]],
+    [['add', immediate, 'add', immediate, immediate]],
+    [['add', `${immediate}; SET CONSTRAINTS ALL DEFERRED`, 'add', `DO $$ BEGIN ${immediate}; END $$`]],
+    [['add', 'SAVEPOINT one', immediate, 'ROLLBACK TO one', immediate, 'add']],
+  ])('is that of the lock on the business row, taken after %j', async (steps) => {
     const { outbox, table, relay, sent, backlog } = await setUp(pool);
     await pool.query(`CREATE TABLE ${table}_account AS SELECT 0 AS balance`);
     const [second, first] = [await begin(pool), await begin(pool)];
-    await outbox.add(second, record('k', 'second'));
+    const values = ['2', '3'];
+    for (const step of steps) {
+      await (step === 'add' ? outbox.add(second, record('k', values.shift()!)) : second.query(step));
+    }
     await first.query(`UPDATE ${table}_account SET balance = 1`);
     const waiting = second.query(`UPDATE ${table}_account SET balance = 2`);
-    await outbox.add(first, record('k', 'first'));
+    await outbox.add(first, record('k', '1'));
     await first.query('COMMIT');
     await waiting;
     await second.query('COMMIT');
     await relay();
     await backlog(0);
-    expect(sent).toEqual(['first', 'second']);
+    expect(sent).toEqual(['1', '2', '3']);
+  });
+
+  it('is that of a lock that a deferred foreign key takes during the commit', async () => {
+    const { outbox, table, relay, sent, backlog } = await setUp(pool);
+    await pool.query(`CREATE TABLE ${table}_account (id int PRIMARY KEY); INSERT INTO ${table}_account VALUES (1);
+      CREATE TABLE ${table}_entry (account int REFERENCES ${table}_account INITIALLY DEFERRED)`);
+    const [second, first] = [await begin(pool), await begin(pool)];
+    await first.query(`SELECT FROM ${table}_account FOR UPDATE`);
+    await outbox.add(second, record('k', '2'));
+    const waiting = second.query(`INSERT INTO ${table}_entry VALUES (1); COMMIT`);
+    await eventually(async () => expect((await pool.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount).toBe(1));
+    await outbox.add(first, record('k', '1'));
+    await first.query('COMMIT');
+    await waiting;
+    await relay();
+    await backlog(0);
+    expect(sent).toEqual(['1', '2']);
   });
 
   it('holds in a session with session_replication_role = replica', async () => {
@@ -57,7 +86,12 @@ describe('order', () => {
   });
 
   it.each([
-    ['is slow to commit', 'SET CONSTRAINTS ALL IMMEDIATE', 'COMMIT'],
+    // The query of such a cursor runs during the commit, after all triggers.
+    [
+      'is slow to commit',
+      'DECLARE slow CURSOR WITH HOLD FOR SELECT pg_advisory_xact_lock(1); COMMIT',
+      'SELECT pg_advisory_unlock(1)',
+    ],
     ['is prepared', "PREPARE TRANSACTION 'slow'", "COMMIT PREPARED 'slow'"],
   ])('holds for a transaction that has its ids and %s, which stalls nothing', async (_, takeIds, end) => {
     let checks = 0;
@@ -65,18 +99,21 @@ describe('order', () => {
       if (config.text.includes('pg_locks')) checks++;
       return pool.query(config);
     };
-    const { outbox, commit, relay, sent, backlog } = await setUp(
+    const { outbox, table, commit, relay, sent, backlog } = await setUp(
       pool,
       {},
       { pool: Object.assign(Object.create(pool), { query }) },
     );
-    const slow = await begin(pool);
+    const [slow, other] = [await begin(pool), await begin(pool, 'SELECT pg_advisory_lock(1)')];
     await outbox.add(slow, record('k', 'slow'));
-    await slow.query(takeIds);
+    const taking = slow.query(takeIds);
+    await eventually(async () =>
+      expect((await pool.query(`SELECT FROM ${table}_commit_seq WHERE is_called`)).rowCount).toBe(1),
+    );
     await commit(record('other', 'fast'));
     await relay();
     await eventually(() => expect([sent, checks > 3]).toEqual([['fast'], true]));
-    await slow.query(end);
+    await (end.startsWith('COMMIT') ? taking.then(() => other.query(end)) : other.query(end).then(() => taking));
     await commit(record('k', 'after'));
     await backlog(0);
     expect(sent).toEqual(['fast', 'slow', 'after']);
@@ -181,6 +218,21 @@ describe('a refused row', () => {
     await commit(record('k', '2'));
     await backlog(0);
     expect(sent).toEqual(['1', '2']);
+  });
+
+  it('stalls nothing while a transaction that deleted it stays open', async () => {
+    const { table, commit, relay, sent, backlog } = await setUp(pool, smallTopics);
+    await commit(tooLarge('k'), record('k', '1'));
+    const first = await relay();
+    await eventually(() => expect(first.health().failedRows).toBe(1));
+    await first.close();
+    const operator = await begin(pool, `BEGIN; DELETE FROM ${table} WHERE failed_at IS NOT NULL`);
+    await commit(record('other', 'other'));
+    await relay();
+    await backlog(2);
+    await operator.query('COMMIT');
+    await backlog(0);
+    expect(sent).toEqual(['other', '1']);
   });
 
   it('is not one that only shared a refused batch', async () => {

@@ -11,10 +11,10 @@ export interface TableNames {
   readonly lease: string;
   /** One row for each migration that was applied. */
   readonly versions: string;
-  /** Functions of the triggers. */
+  /** The triggers, and their functions. */
   readonly assignId: string;
   readonly release: string;
-  /** Unqualified, as CREATE INDEX requires. */
+  /** Finds the keys that failed rows hold back. */
   readonly failedIndex: string;
 }
 
@@ -36,6 +36,6 @@ export function tableNames(given: unknown = 'sendonce_outbox'): TableNames {
     versions: name('_versions'),
     assignId: name('_assign_id'),
     release: name('_release'),
-    failedIndex: `"${table}_failed"`,
+    failedIndex: name('_failed'),
   };
 }
