@@ -208,16 +208,21 @@ describe('a refused row', () => {
     expect(sent).toEqual(['other', '1', '2', '3']);
   });
 
-  it('releases its key in order when it is deleted with SQL', async () => {
+  it.each([
+    ['deleted', 'DELETE FROM $table', 0],
+    ['given another key', "UPDATE $table SET key = 'other'", 1],
+  ])('releases its key in order when it is %s with SQL', async (_, change, left) => {
     const { table, commit, relay, sent, backlog } = await setUp(pool);
     await pool.query(`INSERT INTO ${table} (topic, key, headers) VALUES ('a', 'k', 'not JSON')`);
     await commit(record('k', '1'));
     const running = await relay();
     await eventually(() => expect(running.health().failed).toMatchObject([{ code: 'CONFIG' }]));
-    await pool.query(`DELETE FROM ${table} WHERE failed_at IS NOT NULL`);
+    await commit(record('other', 'other'));
+    await backlog(2);
+    await pool.query(`${change.replace('$table', table)} WHERE failed_at IS NOT NULL`);
     await commit(record('k', '2'));
-    await backlog(0);
-    expect(sent).toEqual(['1', '2']);
+    await backlog(left);
+    expect(sent).toEqual(['other', '1', '2']);
   });
 
   it('stalls nothing while a transaction that deleted it stays open', async () => {

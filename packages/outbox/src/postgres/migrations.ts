@@ -66,7 +66,7 @@ BEGIN
   UPDATE ${lease} SET revision = revision + 1 WHERE xmin <> pg_current_xact_id()::xid;
   RETURN NULL;
 END $function$;
-CREATE CONSTRAINT TRIGGER ${unqualified(release)} AFTER DELETE OR UPDATE OF failed_at ON ${rows} INITIALLY DEFERRED
+CREATE CONSTRAINT TRIGGER ${unqualified(release)} AFTER DELETE OR UPDATE ON ${rows} INITIALLY DEFERRED
 FOR EACH ROW WHEN (OLD.failed_at IS NOT NULL) EXECUTE FUNCTION ${release}();
 
 ALTER TABLE ${rows} ENABLE ALWAYS TRIGGER ${unqualified(assignId)}, ENABLE ALWAYS TRIGGER ${unqualified(release)};
