@@ -19,7 +19,7 @@ function reach(name: string): void {
   process.kill(process.pid, signal);
 }
 
-const statements = { read: 'AS stamp', delete: 'DELETE FROM', lease: 'RETURNING holder' };
+const statements = { read: 'AS packed', delete: 'DELETE FROM', lease: 'RETURNING holder' };
 const pool = new pg.Pool({ connectionString: url }).on('error', () => {});
 
 async function query(config: { text: string }): Promise<unknown> {

@@ -147,7 +147,7 @@ describe('a long transaction', () => {
   it('does not make reads pass over the rows that it keeps from vacuum', async () => {
     let lastRead = '';
     const query = (config: { text: string }): Promise<unknown> => {
-      if (config.text.includes('AS stamp')) lastRead = config.text;
+      if (config.text.includes('AS packed')) lastRead = config.text;
       return pool.query(config);
     };
     const { outbox, fill, relay, backlog } = await setUp(
@@ -160,9 +160,7 @@ describe('a long transaction', () => {
     await relay();
     await backlog(0);
     await eventually(async () => {
-      const results = await pool.query(
-        lastRead.replace('SELECT revision::text', 'EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) $&'),
-      );
+      const results = await pool.query(lastRead.replace('SELECT topic', 'EXPLAIN (ANALYZE, BUFFERS, FORMAT JSON) $&'));
       const [{ Plan }] = [results].flat().at(-1)!.rows[0]['QUERY PLAN'];
       expect(Plan['Shared Hit Blocks'] + Plan['Shared Read Blocks']).toBeLessThan(15);
     });
@@ -343,6 +341,20 @@ describe('a relay', () => {
     cluster.createTopic('late');
     await backlog(0);
     expect(sent).toContain('same id');
+  });
+
+  it('removes only the acknowledged rows among others of the same age', async () => {
+    const { table, relay, backlog } = await setUp(pool);
+    const waiting = 'id % 3 = 0 OR id BETWEEN 50 AND 250';
+    await pool.query(`INSERT INTO ${table} (id, topic)
+      SELECT id, CASE WHEN ${waiting} THEN 'missing' ELSE 'a' END
+      FROM (SELECT nextval('${table}_commit_seq') AS id FROM generate_series(1, 300)) ids`);
+    const select = async (condition: string) =>
+      (await pool.query(`SELECT id FROM ${table} WHERE ${condition} ORDER BY id`)).rows;
+    const expected = await select(waiting);
+    await relay();
+    await backlog(expected.length);
+    expect(await select('true')).toEqual(expected);
   });
 
   it('sends rows that were committed with triggers disabled', async () => {

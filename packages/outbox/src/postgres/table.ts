@@ -1,6 +1,4 @@
-import type { ProducerRecord } from '@sendonce/producer-core';
 import { codeOf, reasonOf } from '../model/errors.ts';
-import { decodeHeaders } from '../model/record.ts';
 import type {
   Committers,
   FailedRow,
@@ -14,6 +12,7 @@ import type {
 import { type Database, type Row, textLiteral } from './database.ts';
 import { schemaSql } from './migrations.ts';
 import type { TableNames } from './names.ts';
+import { conditionsFor, packedRow, stampOfRow, storedRow } from './stored-rows.ts';
 
 export interface ReadResult {
   /** Changes when rows that were skipped may be due: the lease changed hands, or rows were retried or discarded. */
@@ -22,7 +21,6 @@ export interface ReadResult {
 }
 
 const failedShown = 100;
-const stampOfRow = `date_part('microseconds', created_at)::int`;
 
 /** The statements of relays and operators. */
 export class OutboxTable {
@@ -86,29 +84,25 @@ export class OutboxTable {
       ...(onlyKey === null ? [] : [hasKey(onlyKey)]),
       this.#isDue,
     ];
-    const [rows] =
-      await this.#run(`SELECT revision::text, id::text, ${stampOfRow}::text AS stamp, topic, encode(key, 'base64') AS key,
-        encode(value, 'base64') AS value, headers, partition::text, timestamp_ms::text, bytes::text
-      FROM (SELECT revision FROM ${this.names.lease} WHERE holder = '${holder}' LIMIT 1) lease LEFT JOIN (
+    const [rows] = await this.#run(`SELECT topic, ${packedRow} AS packed FROM (
         SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - bytes AS before FROM (
           SELECT r.*, coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
           FROM ${this.names.rows} r WHERE ${conditions.join(' AND ')} ORDER BY r.id LIMIT ${maxRows}
         ) due
-      ) next ON before < ${maxBytes}`);
-    const [first] = rows!;
-    if (first === undefined) return null;
-    return {
-      revision: first.revision!,
-      rows: first.id === null ? [] : rows!.map(storedRow).sort((a, b) => a.id - b.id),
-    };
+      ) next WHERE before < ${maxBytes}
+      UNION ALL SELECT NULL, revision::text FROM ${this.names.lease} WHERE holder = '${holder}'`);
+    // Only the lease's row has no topic.
+    const lease = rows!.find(({ topic }) => topic === null);
+    if (lease === undefined) return null;
+    const stored = rows!.filter((row) => row !== lease).map(storedRow);
+    return { revision: lease.packed!, rows: stored.sort((a, b) => a.id - b.id) };
   }
 
   /** Any relay may remove a row that Kafka has acknowledged. Only the active one may mark a row as failed. */
   async write(holder: string, { acknowledged, refused }: Outcomes): Promise<void> {
     const { rows, lease } = this.names;
     await this.#run(
-      `DELETE FROM ${rows} WHERE id = ANY ('{${acknowledged.map(({ id }) => id).join()}}')
-        AND (${stampOfRow} IN (SELECT unnest('{${acknowledged.map(({ stamp }) => stamp).join()}}'::int[]))) IS TRUE`,
+      ...conditionsFor(acknowledged).map((condition) => `DELETE FROM ${rows} WHERE ${condition}`),
       ...refused.map(
         ({ row, error }) => `UPDATE ${rows}
         SET failed_at = clock_timestamp(), error_code = ${textLiteral(codeOf(error))}, error_message = ${textLiteral(inAscii(reasonOf(error)))}
@@ -173,34 +167,6 @@ function hasKey({ topic, key }: TopicKey): string {
 /** The database's encoding may lack any other character. */
 function inAscii(text: string): string {
   return text.replaceAll('’', "'").replace(/[^ -~]/gu, '?');
-}
-
-function storedRow({
-  id,
-  stamp,
-  topic,
-  key = null,
-  value = null,
-  headers,
-  partition,
-  timestamp_ms,
-  bytes,
-}: Row): StoredRow {
-  return {
-    id: Number(id),
-    stamp: stamp!,
-    topic: topic!,
-    key,
-    bytes: Number(bytes),
-    record: (): ProducerRecord => ({
-      topic: topic!,
-      key: key === null ? null : Buffer.from(key, 'base64'),
-      value: value === null ? null : Buffer.from(value, 'base64'),
-      headers: decodeHeaders(headers!),
-      partition: partition === null ? undefined : Number(partition),
-      timestamp: timestamp_ms === null ? undefined : Number(timestamp_ms),
-    }),
-  };
 }
 
 function failedRow({ id, topic, error_code, error_message, since }: Row): FailedRow {

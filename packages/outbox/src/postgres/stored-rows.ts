@@ -1,0 +1,62 @@
+/** How rows travel to a relay, and how it names them again. Both are most of what a record costs. */
+import type { ProducerRecord } from '@sendonce/producer-core';
+import { decodeHeaders } from '../model/record.ts';
+import type { StoredRow } from '../model/rows.ts';
+import type { Row } from './database.ts';
+
+export const stampOfRow = `date_part('microseconds', created_at)::int`;
+const noStamp = '-1';
+
+const nullable = ['partition::text', 'timestamp_ms::text', `encode(key, 'base64')`, `encode(value, 'base64')`];
+const nullField = '-';
+
+/** One column, since pg spends more time per column than on its bytes. Only the headers, which come last, can contain a comma. */
+export const packedRow: string = `concat_ws(',', id, ${stampOfRow}, bytes,
+  ${nullable.map((field) => `coalesce(${field}, '${nullField}')`).join(', ')}, headers)`;
+
+export function storedRow(row: Row): StoredRow {
+  const topic = row.topic!;
+  const packed = row.packed!;
+  let at = 0;
+  const next = (): string | null => {
+    const field = packed.slice(at, packed.indexOf(',', at));
+    at += field.length + 1;
+    return field === nullField ? null : field;
+  };
+  const id = Number(next());
+  const stamp = next()!;
+  const bytes = Number(next());
+  const partition = next();
+  const timestamp = next();
+  const key = next();
+  const value = next();
+  const record = (): ProducerRecord => ({
+    topic,
+    key: key === null ? null : Buffer.from(key, 'base64'),
+    value: value === null ? null : Buffer.from(value, 'base64'),
+    headers: decodeHeaders(packed.slice(at)),
+    partition: partition === null ? undefined : Number(partition),
+    timestamp: timestamp === null ? undefined : Number(timestamp),
+  });
+  return { id, stamp, topic, key, bytes, record };
+}
+
+/** Passing over this many rows costs about as much as another statement. */
+const maxGap = 100;
+
+/** Conditions that together select exactly these rows. Each scans a range, which costs half as much as looking up its ids. */
+export function conditionsFor(rows: readonly StoredRow[]): string[] {
+  const ranges: { readonly first: number; readonly stamps: string[] }[] = [];
+  let previous = Number.NEGATIVE_INFINITY;
+  for (const { id, stamp } of rows.toSorted((a, b) => a.id - b.id)) {
+    if (id - previous > maxGap) ranges.push({ first: id, stamps: [] });
+    const { first, stamps } = ranges.at(-1)!;
+    while (first + stamps.length < id) stamps.push(noStamp);
+    stamps[id - first] = stamp;
+    previous = id;
+  }
+  return ranges.map(
+    ({ first, stamps }) => `id BETWEEN ${first} AND ${first + stamps.length - 1}
+      AND ${stampOfRow} = ('{${stamps.join()}}'::int[])[id - (${first}) + 1]`,
+  );
+}
