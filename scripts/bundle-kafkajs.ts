@@ -33,11 +33,11 @@ write('index.cjs', [
 write('index.d.cts', [`export * from '${original}';`]);
 write('src.d.cts', [`import { Kafka } from '${original}';`, 'export = Kafka;']);
 
-// Deep imports such as `kafkajs/src/errors`. The encoders of single request versions are left out.
+// Deep imports such as `kafkajs/src/errors`.
 const sources = globSync('src/**/*.js', { cwd: dirname(require.resolve(original)) }).map((file) =>
   file.replaceAll('\\', '/'),
 );
-for (const file of sources.filter((file) => !/\/v\d+\/|\.(test|spec)\.js$/.test(file))) {
+for (const file of sources.filter((file) => !/\.(test|spec)\.js$/.test(file))) {
   for (const path of new Set([file.replace(/\.js$/, ''), file.replace(/(\/index)?\.js$/, '')])) {
     const toDist = posix.relative(posix.dirname(path), '.') || '.';
     const exported =

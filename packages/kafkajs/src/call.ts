@@ -4,6 +4,7 @@ import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
 import type { ICustomPartitioner, Message, ProducerBatch } from 'kafkajs-original';
 import { nonRetriable } from './errors.ts';
 import { Codecs, DefaultPartitioner, LegacyPartitioner } from './original.ts';
+import { unknownOptionCheck } from './unknown-options.ts';
 
 export type Codec = Omit<CompressionCodec, 'decompress'>;
 
@@ -25,6 +26,13 @@ export interface Call {
   readonly recordsByTopic: ReadonlyMap<string, MessageRecord[]>;
 }
 
+/** Consumed messages are often sent on as they are. */
+const checkMessage = unknownOptionCheck(
+  'A message',
+  ['key', 'value', 'headers', 'partition', 'timestamp'],
+  ['topic', 'offset', 'attributes', 'size', 'crc', 'magicByte', 'batchContext', 'isControlRecord'],
+);
+
 /** Validates a whole call before any of it is sent, with kafkajs's texts where it has one. */
 export function readCall(batch: ProducerBatch, requiresAllAcks: boolean, partitioner: ICustomPartitioner): Call {
   const { acks = -1, timeout, compression, topicMessages = [] } = batch;
@@ -33,7 +41,7 @@ export function readCall(batch: ProducerBatch, requiresAllAcks: boolean, partiti
   if (requiresAllAcks && acks !== -1) {
     throw nonRetriable("Not requiring ack for all messages invalidates the idempotent producer's EoS guarantees");
   }
-  // Any other partitioner may overrule a message's partition.
+  // Any other partitioner may overrule a message's partition, and read fields of its own.
   const keepsPartition = partitioner === DefaultPartitioner || partitioner === LegacyPartitioner;
   const recordsByTopic = new Map<string, MessageRecord[]>();
   for (const { topic, messages } of topicMessages) {
@@ -50,9 +58,12 @@ export function readCall(batch: ProducerBatch, requiresAllAcks: boolean, partiti
 export const invalid = (field: string, given: string, expected: string): Error =>
   nonRetriable(`Invalid ${field}: expected ${expected}, not ${given}`);
 
-/** kafkajs also takes numbers as text, as they come from the environment. */
+/** kafkajs also takes numbers as text, as they come from the environment, and timestamps as dates. */
 export function readInteger(field: string, given: unknown, min: number, max: number): number {
-  const value = typeof given === 'string' && given !== '' ? Number(given) : given;
+  const value =
+    (typeof given === 'string' && given !== '') || typeof given === 'bigint' || given instanceof Date
+      ? Number(given)
+      : given;
   if (typeof value === 'number' && Number.isInteger(value) && value >= min && value <= max) return value;
   throw invalid(field, describe(given), `an integer from ${min} to ${max}`);
 }
@@ -85,12 +96,13 @@ function toRecord(topic: string, message: Message, keepsPartition: boolean): Mes
   if (message?.value === undefined) {
     throw nonRetriable(`Invalid message without value for topic "${topic}": ${JSON.stringify(message)}`);
   }
+  if (keepsPartition) checkMessage(message);
   const { key, value, headers, partition, timestamp } = message;
   return {
     topic,
     key: readBytes('key', key ?? null),
     value: readBytes('value', value),
-    headers: headers == null ? undefined : readHeaders(headers),
+    headers: headers ? readHeaders(headers) : undefined,
     timestamp: timestamp ? readInteger('message timestamp', timestamp, 0, Number.MAX_SAFE_INTEGER) : undefined,
     partition:
       keepsPartition && partition != null ? readInteger('message partition', partition, 0, 2 ** 31 - 1) : undefined,
@@ -99,8 +111,15 @@ function toRecord(topic: string, message: Message, keepsPartition: boolean): Mes
 }
 
 function readHeaders(headers: unknown): [string, RecordBytes][] {
-  if (typeof headers !== 'object' || Symbol.iterator in headers!) {
-    throw invalid('message headers', typeof headers, 'an object of names and values');
+  if (
+    typeof headers !== 'object' ||
+    (Symbol.iterator in headers! && Array.from(headers as Iterable<unknown>).length > 0)
+  ) {
+    throw invalid(
+      'message headers',
+      typeof headers === 'object' ? 'a collection' : typeof headers,
+      'an object of names and values',
+    );
   }
   const pairs: [string, RecordBytes][] = [];
   for (const [name, values] of Object.entries(headers!)) {

@@ -31,18 +31,21 @@ export interface Config {
   readonly retries: number;
   /** The sum of the pauses between kafkajs's retries. */
   readonly retryTimeMs: number;
+  /** For connecting, to which the producer's own `retry` does not apply. */
+  readonly clientRetry: Pick<Config, 'retries' | 'retryTimeMs'>;
 }
 
-const checkClient = unknownOptionCheck('new Kafka()', [
+const clientOptions = [
   ...['brokers', 'ssl', 'sasl', 'clientId', 'socketFactory', 'logLevel', 'logCreator', 'retry', 'requestTimeout'],
   ...['connectionTimeout', 'authenticationTimeout', 'reauthenticationThreshold', 'enforceRequestTimeout'],
-]);
+];
+const checkClient = unknownOptionCheck('new Kafka()', clientOptions);
 const checkProducer = unknownOptionCheck('producer()', [
   ...['createPartitioner', 'retry', 'metadataMaxAge', 'allowAutoTopicCreation', 'idempotent', 'transactionalId'],
   ...['transactionTimeout', 'maxInFlightRequests'],
 ]);
-const checkRetry = unknownOptionCheck('retry', [
-  ...['maxRetryTime', 'initialRetryTime', 'factor', 'multiplier', 'retries', 'restartOnFailure'],
+const checkRetry = unknownOptionCheck('The producer’s retry', [
+  ...['maxRetryTime', 'initialRetryTime', 'multiplier', 'retries', 'restartOnFailure'],
 ]);
 
 /** kafkajs has no size limit of its own, so this is far above what topics usually accept. */
@@ -53,7 +56,13 @@ const lingerMs = 5;
 
 /** In kafkajs's configuration, `null` means the default. */
 const read = <T>(reader: FieldReader<T>, given: unknown, field: string): T => reader(given ?? undefined, field);
+const anyNumber = (byDefault: number) => number(byDefault, { max: Number.POSITIVE_INFINITY });
 const timer = (ms: number): number => Math.min(Math.ceil(ms), longestTimerMs);
+
+/** Includes inherited options and getters, which kafkajs reads too. */
+export function copyOfClientConfig(config: KafkaConfig): KafkaConfig {
+  return { ...config, ...Object.fromEntries(clientOptions.map((name) => [name, Reflect.get(config, name)])) };
+}
 
 /** @throws {KafkaJSNonRetriableError} naming an invalid or unsupported option. */
 export function readConfig(client: KafkaConfig, producer: ProducerConfig = {}): Config {
@@ -75,6 +84,7 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
   const idempotent = read(withDefault(false, flag), producer.idempotent, 'idempotent');
   for (const { retry } of [client, producer]) if (typeof (retry ?? {}) !== 'object') fail('retry', 'an object', retry);
   const { retries, retryTimeMs, backoff } = readRetry({ ...client.retry, ...producer.retry });
+  const clientRetry = readRetry({ ...client.retry });
   if (idempotent && retries < 1) {
     throw nonRetriable('Idempotent producer must allow retries to protect against transient errors');
   }
@@ -103,11 +113,11 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
       requestTimeoutMs,
       deliveryTimeoutMs,
       maxBlockMs: Math.min(deliveryTimeoutMs, retryTimeMs + firstAttemptMs),
-      waitForBrokersMs: retryTimeMs,
+      waitForBrokersMs: clientRetry.retryTimeMs,
       ...backoff,
       lingerMs,
       maxInFlight: Math.min(5, read(limit(5), producer.maxInFlightRequests || undefined, 'maxInFlightRequests')),
-      metadataMaxAgeMs: timer(Math.max(1, read(duration(300_000), producer.metadataMaxAge, 'metadataMaxAge'))),
+      metadataMaxAgeMs: timer(Math.max(1, read(anyNumber(300_000), producer.metadataMaxAge, 'metadataMaxAge'))),
       maxRequestSize: bufferBytes,
       bufferMemory: bufferBytes,
     },
@@ -125,12 +135,13 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
     ),
     retries,
     retryTimeMs,
+    clientRetry,
   };
 }
 
 function readRetry(retry: RetryOptions) {
-  checkRetry(retry);
-  const anyNumber = (byDefault: number) => number(byDefault, { max: Number.POSITIVE_INFINITY });
+  // sendonce's jitter is fixed, at kafkajs's default.
+  checkRetry(retry.factor === 0.2 ? { ...retry, factor: undefined } : retry);
   const retries = read(anyNumber(5), retry.retries, 'retry.retries');
   const firstMs = timer(read(anyNumber(300), retry.initialRetryTime, 'retry.initialRetryTime'));
   const longestMs = timer(read(anyNumber(30_000), retry.maxRetryTime, 'retry.maxRetryTime'));

@@ -1,15 +1,18 @@
 import type { KafkaConfig, ProducerConfig } from 'kafkajs-original';
-import { readConfig } from './config.ts';
+import { copyOfClientConfig, readConfig } from './config.ts';
+import { nonRetriable } from './errors.ts';
 import { committedOffsetsOf, OriginalKafka } from './original.ts';
 import { createKafkajsProducer } from './producer.ts';
 
-const configs = new WeakMap<OriginalKafka, KafkaConfig>();
+/** A property, which a proxy of the client has too. It holds a function, so that logging the client shows no password. */
+const configKey = Symbol('config');
 
 /** kafkajs's client, whose `producer()` returns the sendonce producer. */
 export class Kafka extends OriginalKafka {
   constructor(config: KafkaConfig) {
     super(config);
-    configs.set(this, { ...config });
+    const copy = copyOfClientConfig(config);
+    Reflect.set(this, configKey, () => copy);
   }
 }
 
@@ -17,8 +20,12 @@ export class Kafka extends OriginalKafka {
 // override would hide the patch. Instances of the original class keep their own producer.
 const originalProducer = OriginalKafka.prototype.producer;
 OriginalKafka.prototype.producer = function producer(this: OriginalKafka, config?: ProducerConfig) {
-  const client = configs.get(this);
+  const client: KafkaConfig | undefined = Reflect.get(this, configKey)?.();
   if (client === undefined) return originalProducer.call(this, config);
+  // kafkajs runs on Node 14, and npm only warns of `engines`.
+  const { node } = process.versions;
+  if (Number.parseInt(node, 10) < 22)
+    throw nonRetriable(`@sendonce/kafkajs requires Node 22.12 or later, not ${node}.`);
   const logger = this.logger().namespace('Producer');
   return createKafkajsProducer(readConfig(client, config), logger, committedOffsetsOf(this));
 };

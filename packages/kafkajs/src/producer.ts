@@ -28,6 +28,15 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
     return session!;
   }
 
+  function open(): Session {
+    try {
+      session ??= new Session(config, partitionerFor, logger, emitter.onRequest);
+      return session;
+    } catch (error) {
+      throw toKafkajsError(error);
+    }
+  }
+
   async function close(): Promise<void> {
     const current = session;
     session = null;
@@ -45,16 +54,18 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
     async connect() {
       const disconnectCallsBefore = disconnectCalls;
       if (closing !== null) await closing;
-      if (disconnectCalls > disconnectCallsBefore) throw disconnected();
-      let current = session;
+      // A later disconnect() cancels this call. It then resolves, since applications leave it unawaited.
+      const isCancelled = (): boolean => disconnectCalls > disconnectCallsBefore;
+      if (isCancelled()) return;
+      const current = open();
       try {
-        current ??= session = new Session(config, partitionerFor, logger, emitter.onRequest);
         await current.idempotent.get();
       } catch (error) {
+        if (isCancelled()) return;
         if (current === session && !isConnected) await close();
-        throw toKafkajsError(error, config);
+        throw toKafkajsError(error, { ...config, ...config.clientRetry });
       }
-      if (current !== session) throw disconnected();
+      if (isCancelled()) return;
       isConnected = true;
       emitter.emit(events.CONNECT);
     },
@@ -72,7 +83,8 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
       if (config.transactionalId === undefined) {
         throw nonRetriable('Must provide transactional id for transactional producer');
       }
-      const current = connected();
+      // As in kafkajs, it can begin before connect() has resolved.
+      const current = session ?? (disconnectCalls === 0 ? open() : connected());
       if (transacting === current) {
         throw nonRetriable(
           'There is already an ongoing transaction for this producer. Please end the transaction before beginning another.',

@@ -1,9 +1,13 @@
 /**
- * Returns a check that warns, once per name, of options that kafkajs does not have either. kafkajs ignores them, so running
+ * Returns a check that warns, once per name, of options other than `names` and `tolerated`. kafkajs ignores unknown ones, so running
  * applications contain them, and an error would stop those.
  */
-export function unknownOptionCheck(what: string, names: readonly string[]): (options: object) => void {
-  const seen = new Set(names);
+export function unknownOptionCheck(
+  what: string,
+  names: readonly string[],
+  tolerated: readonly string[] = [],
+): (options: object) => void {
+  const seen = new Set([...names, ...tolerated]);
   return (options) => {
     for (const name in options) {
       if (seen.has(name) || Reflect.get(options, name) === undefined) continue;

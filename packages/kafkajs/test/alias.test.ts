@@ -96,6 +96,7 @@ test('ES modules can import every name, the default export and kafkajs’s files
     import errors from 'kafkajs/src/errors';
     import loggers from 'kafkajs/src/loggers';
     import protocol from 'kafkajs/src/protocol/error.js';
+    import 'kafkajs/src/protocol/recordBatch/v0';
     import 'kafkajs/types';
     assert.deepStrictEqual({ ${names} }, { ...original, Kafka: Client });
     assert.notStrictEqual(kafkajs.Kafka, original.Kafka);

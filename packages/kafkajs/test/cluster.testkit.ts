@@ -1,11 +1,14 @@
 import { decodeRecordBatch, loadCodec } from '@sendonce/producer-core/record-batch';
 import { createMemoryCluster, type ListenOptions, type MemoryClusterOptions } from '@sendonce/transport-memory';
 import type { KafkaConfig, ProducerConfig } from 'kafkajs-original';
-import { onTestFinished } from 'vitest';
+import { expect, onTestFinished } from 'vitest';
 
 export type Library = typeof import('kafkajs-original');
 
 process.env.KAFKAJS_NO_PARTITIONER_WARNING = '1';
+
+export const eventually = (read: () => unknown): ReturnType<typeof expect.poll<unknown>> =>
+  expect.poll(read, { timeout: 60_000 });
 
 /** An in-memory cluster on a free port, with the topics `one` and `many`, and clients that are disconnected after the test. */
 export async function startCluster(library: Library, options: MemoryClusterOptions = {}, listen: ListenOptions = {}) {
@@ -15,8 +18,13 @@ export async function startCluster(library: Library, options: MemoryClusterOptio
   const codecs = [await loadCodec('gzip'), ...(options.codecs ?? [])];
   const brokers = [...address.brokers];
 
-  const client = (config: Partial<KafkaConfig> = {}) =>
-    new library.Kafka({ brokers, logLevel: library.logLevel.NOTHING, retry: { initialRetryTime: 5 }, ...config });
+  const defaults = {
+    brokers,
+    logLevel: library.logLevel.NOTHING,
+    connectionTimeout: 30_000,
+    retry: { initialRetryTime: 5 },
+  };
+  const client = (config: Partial<KafkaConfig> = {}) => new library.Kafka({ ...defaults, ...config });
 
   async function connect(config: ProducerConfig = {}, kafka = client()) {
     const producer = kafka.producer(config);

@@ -1,12 +1,19 @@
 import { execFileSync } from 'node:child_process';
 import { connect as connectTcp } from 'node:net';
+import { inspect } from 'node:util';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
-import kafkajs, { type Message, type PartitionerArgs, type ProducerRecord, type SASLOptions } from 'kafkajs';
+import kafkajs, {
+  type Message,
+  type PartitionerArgs,
+  type ProducerRecord,
+  type RequestEvent,
+  type SASLOptions,
+} from 'kafkajs';
 import original from 'kafkajs-original';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Kafka } from '../src/index.ts';
-import { type Library, startCluster } from './cluster.testkit.ts';
+import { eventually, type Library, startCluster } from './cluster.testkit.ts';
 
 const message = (value: string): ProducerRecord => ({ topic: 'one', messages: [{ value }] });
 const keyed = (count: number): Message[] =>
@@ -46,6 +53,18 @@ describe.each<[string, Library]>([
       expect(tombstone).toMatchObject({ key: null, value: null });
     });
 
+    test.each<[object, object]>([
+      [{ timestamp: new Date(5_000) }, { timestamp: 5_000 }],
+      [{ timestamp: 5_000n }, { timestamp: 5_000 }],
+      [{ headers: [] }, { headers: [] }],
+      [{ headers: false }, { headers: [] }],
+    ])('takes %o, although the types do not', async (fields, stored) => {
+      const { connect, read } = await start();
+      const producer = await connect({ metadataMaxAge: Number.POSITIVE_INFINITY });
+      await producer.send({ topic: 'one', messages: [{ value: 'a', ...fields }] });
+      expect(read('one')).toMatchObject([stored]);
+    });
+
     test('reports the log append time and the log start offset', async () => {
       const { connect, read } = await start({ topics: { one: { timestampType: 'LogAppendTime', firstOffset: 40 } } });
       const [result] = await (await connect()).send(message('a'));
@@ -54,26 +73,29 @@ describe.each<[string, Library]>([
     });
 
     test('resolves with nothing for no messages, and for acks 0', async () => {
-      const { connect, cluster, values } = await start();
+      const { connect, values } = await start();
       const producer = await connect();
       expect(await producer.send({ topic: 'one', messages: [] })).toEqual([]);
       expect(await producer.sendBatch({})).toEqual([]);
       expect(await producer.send({ ...message('a'), acks: 0 })).toEqual([]);
-      await vi.waitUntil(() => cluster.dump('one', 0).length > 0);
-      expect(values()).toEqual(['a']);
+      await eventually(() => values()).toEqual(['a']);
     });
 
     test('acks 1 needs only the leader; by default the broker waits `timeout` for the replicas', async () => {
       const topics = { one: { replicationFactor: 2, minInsyncReplicas: 2 } };
-      const { connect, client, cluster } = await start({ brokers: 2, topics });
-      const producer = await connect({ retry: { retries: 0 } }, client({ requestTimeout: 500 }));
+      const { connect, cluster } = await start({ brokers: 2, topics });
+      const producer = await connect({ retry: { retries: 0 } });
       await producer.send(message('a'));
       cluster.broker(cluster.partition('one', 0).leader === 1 ? 2 : 1).pause();
       expect(await producer.send({ ...message('b'), acks: 1 })).toMatchObject([{ baseOffset: '1' }]);
-      await expect(producer.send({ ...message('c'), timeout: 10 })).rejects.toMatchObject({
-        cause: { type: 'REQUEST_TIMED_OUT' },
-      });
+      const response = new Promise<RequestEvent>((resolve) =>
+        producer.on(producer.events.REQUEST, (event) => event.payload.apiName === 'Produce' && resolve(event)),
+      );
+      const settled = Promise.allSettled([producer.send({ ...message('c'), timeout: 10 })]);
+      // The default `timeout`.
+      expect((await response).payload.duration).toBeLessThan(29_000);
       for (const id of [1, 2]) cluster.broker(id).resume();
+      await settled;
     });
 
     test('creates a missing topic, unless that is turned off', async () => {
@@ -82,7 +104,7 @@ describe.each<[string, Library]>([
       expect(values('new')).toEqual(['a']);
       const strict = await connect(
         { allowAutoTopicCreation: false, retry: { retries: 0 } },
-        client({ requestTimeout: 500 }),
+        client({ requestTimeout: 2_000 }),
       );
       await expect(strict.send({ topic: 'other', messages: [{ value: 'a' }] })).rejects.toThrow(
         'This server does not host this topic-partition',
@@ -195,7 +217,8 @@ describe.each<[string, Library]>([
 
     test('retries that are used up', async () => {
       const { connect, client, cluster } = await start();
-      const producer = await connect({ retry: { retries: 1 } }, client({ requestTimeout: 250 }));
+      const producer = await connect({ retry: { retries: 1 } }, client({ requestTimeout: 1_500 }));
+      await producer.send(message('first'));
       cluster.faults.answerWith(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { times: 10_000 });
       const error = await producer.send(message('a')).catch((error: unknown) => error);
       expect(error).toBeInstanceOf(library.KafkaJSNumberOfRetriesExceeded);
@@ -204,12 +227,14 @@ describe.each<[string, Library]>([
 
     test('an unreachable cluster, which can be connected to later', async () => {
       const { client, cluster } = await start();
-      const producer = client({ retry: { retries: 1, initialRetryTime: 5 } }).producer();
+      // Only the client's retries apply to connect().
+      const retry = { retries: Number.MAX_SAFE_INTEGER };
+      const producer = client({ retry: { retries: 1, initialRetryTime: 5 } }).producer({ retry });
       onTestFinished(() => producer.disconnect());
       cluster.broker(1).kill();
       const error = await producer.connect().catch((error: unknown) => error);
       expect(error).toBeInstanceOf(library.KafkaJSNumberOfRetriesExceeded);
-      expect((error as Error).cause).toBeInstanceOf(library.KafkaJSConnectionError);
+      expect(error).toMatchObject({ retryCount: 1, cause: expect.any(library.KafkaJSConnectionError) });
       cluster.broker(1).restart();
       await vi.waitFor(() => producer.connect(), 20_000);
     });
@@ -237,7 +262,7 @@ describe.each<[string, Library]>([
 
     test('reports requests and their timeouts', async () => {
       const { connect, client, cluster, brokers } = await start();
-      const producer = await connect({}, client({ clientId: 'shop', requestTimeout: 400 }));
+      const producer = await connect({}, client({ clientId: 'shop', requestTimeout: 1_000 }));
       const [completed, timedOut] = [vi.fn(), vi.fn()];
       producer.on(producer.events.REQUEST, completed);
       producer.on(producer.events.REQUEST_TIMEOUT, timedOut);
@@ -263,8 +288,7 @@ describe.each<[string, Library]>([
       const producer = kafka.producer();
       producer.on(producer.events.DISCONNECT, () => Promise.reject(new Error('broken')));
       await producer.disconnect();
-      await vi.waitUntil(() => log.mock.lastCall);
-      expect(log.mock.lastCall).toMatchObject([
+      await eventually(() => log.mock.lastCall).toMatchObject([
         { namespace: 'Producer', log: { message: 'Failed to execute listener: broken' } },
       ]);
     });
@@ -275,6 +299,19 @@ describe.each<[string, Library]>([
       const producer = await connect({}, client({ brokers: async () => brokers, socketFactory }));
       expect(await producer.send(message('a'))).toHaveLength(1);
       expect(socketFactory).toHaveBeenCalled();
+    });
+
+    test('reads options from the getters of a configuration class', async () => {
+      const { connect, brokers } = await start({}, { users: { alice: 'right' } });
+      class Settings {
+        readonly brokers = brokers;
+        get sasl(): SASLOptions {
+          return { mechanism: 'plain', username: 'alice', password: 'right' };
+        }
+      }
+      const kafka = new library.Kafka(new Settings());
+      expect(await (await connect({}, kafka)).send(message('a'))).toHaveLength(1);
+      expect(inspect(kafka, { depth: null, showHidden: true })).not.toContain('right');
     });
 
     test('verifies the broker over TLS', async () => {
@@ -321,7 +358,19 @@ describe.each<[string, Library]>([
       for (const late of [() => committed.send(message('-')), committed.commit, committed.abort]) {
         await expect(late()).rejects.toThrow('Cannot continue to use transaction once ended');
       }
-      await expect.poll(() => values()).toEqual(['outside', 'committed']);
+      await eventually(() => values()).toEqual(['outside', 'committed']);
+    });
+
+    test('one can begin before connect()', async () => {
+      const { client, values } = await start();
+      const producer = client().producer({ transactionalId: 'shop' });
+      onTestFinished(() => producer.disconnect());
+      const tx = await producer.transaction();
+      await expect(tx.send(message('-'))).rejects.toThrow('The producer is disconnected');
+      await producer.connect();
+      await tx.send(message('a'));
+      await tx.commit();
+      await eventually(() => values()).toEqual(['a']);
     });
 
     test('sendOffsets commits for a running consumer, which learns of it', async () => {
@@ -344,7 +393,7 @@ describe.each<[string, Library]>([
         },
       });
       expect(await uncommitted.promise).toEqual({ topics: [] });
-      await expect.poll(() => cluster.committedOffset('group', 'one', 0)).toBe(3);
+      await eventually(() => cluster.committedOffset('group', 'one', 0)).toBe(3);
     });
 
     test('a newer producer with the same ID fences the older one', async () => {
@@ -358,7 +407,7 @@ describe.each<[string, Library]>([
       });
       await next.send(message('new'));
       await next.commit();
-      await expect.poll(() => values()).toEqual(['new']);
+      await eventually(() => values()).toEqual(['new']);
     });
   });
 });

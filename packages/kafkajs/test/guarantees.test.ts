@@ -1,8 +1,8 @@
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
-import original, { type KafkaConfig, type ProducerConfig, type ProducerRecord } from 'kafkajs-original';
+import original, { type KafkaConfig, type Message, type ProducerConfig, type ProducerRecord } from 'kafkajs-original';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Kafka } from '../src/index.ts';
-import { startCluster } from './cluster.testkit.ts';
+import { eventually, startCluster } from './cluster.testkit.ts';
 
 // What the drop-in does differently from kafkajs. What they share is in compatibility.test.ts.
 
@@ -22,6 +22,14 @@ describe('one write per message', () => {
       expect(values()).toEqual(['a']);
     },
   );
+
+  test('also through a proxy of the client, as lazy providers and tracers make', async () => {
+    const { connect, client, cluster, values } = await start();
+    const producer = await connect({}, new Proxy(client(), {}));
+    cluster.faults.resetConnection({}, 'after');
+    await producer.send(message('a'));
+    expect(values()).toEqual(['a']);
+  });
 
   test('instances of the original class keep their producer, which writes twice', async () => {
     const { connect, cluster, values } = await startCluster(original);
@@ -90,16 +98,15 @@ describe('one write per message', () => {
     const { client, cluster } = await start();
     cluster.broker(1).kill();
     const producer = client({ retry: { retries: Number.POSITIVE_INFINITY } }).producer();
-    const rejected = expect(producer.connect()).rejects.toThrow('The producer is disconnected');
-    await producer.disconnect();
-    await rejected;
+    // It resolves: applications leave it unawaited, and in kafkajs disconnect() does not make it reject.
+    await Promise.all([producer.connect(), producer.disconnect()]);
+    await expect(producer.send(message('a'))).rejects.toThrow('The producer is disconnected');
   });
 
   test('disconnect() ends a connect() that waits for an earlier disconnect()', async () => {
     const { connect } = await start();
     const producer = await connect();
-    const calls = await Promise.allSettled([producer.disconnect(), producer.connect(), producer.disconnect()]);
-    expect(calls.map(({ status }) => status)).toEqual(['fulfilled', 'rejected', 'fulfilled']);
+    await Promise.all([producer.disconnect(), producer.connect(), producer.disconnect()]);
     await expect(producer.send(message('a'))).rejects.toThrow('The producer is disconnected');
     await Promise.all([producer.disconnect(), producer.connect()]);
     await producer.send(message('b'));
@@ -112,7 +119,7 @@ describe('transactions', () => {
     const tx = await (await connect({ transactionalId: 'shop' })).transaction();
     for (const value of numbers(4)) void tx.send({ ...message(value), compression: Number(value) % 2 });
     await tx.commit();
-    await expect.poll(() => values()).toEqual(numbers(4));
+    await eventually(() => values()).toEqual(numbers(4));
   });
 
   test('abort() rejects a send that still waits for its turn, and the next transaction is unaffected', async () => {
@@ -126,7 +133,7 @@ describe('transactions', () => {
     const next = await producer.transaction();
     await next.send(message('next'));
     await next.commit();
-    await expect.poll(() => values()).toEqual(['outside', 'next']);
+    await eventually(() => values()).toEqual(['outside', 'next']);
   });
 
   test('a failed send prevents the commit; abort() then succeeds, and so does the next transaction', async () => {
@@ -144,7 +151,7 @@ describe('transactions', () => {
     const next = await producer.transaction();
     await next.send(message('b'));
     await next.commit();
-    await expect.poll(() => values()).toEqual(['b']);
+    await eventually(() => values()).toEqual(['b']);
     expect(cluster.committedOffset('g', 'one', 0)).toBeNull();
   });
 
@@ -181,7 +188,7 @@ describe('nothing is ignored silently', () => {
     ['message value', {}, { value: { amount: 1 } }],
     ['message key', {}, { key: 7 }],
     ['message header "trace"', {}, { headers: { trace: undefined } }],
-    ['message headers', {}, { headers: new Map() }],
+    ['message headers', {}, { headers: new Map([['a', 'b']]) }],
     ['message timestamp', {}, { timestamp: 'yesterday' }],
     ['message partition', {}, { partition: -1 }],
   ])('an invalid %s rejects the whole call', async (name, options, fields) => {
@@ -193,6 +200,13 @@ describe('nothing is ignored silently', () => {
     expect(values()).toEqual([]);
   });
 
+  test('a version of Node that only kafkajs supports', async () => {
+    const kafka = (await start()).client();
+    const versions = vi.spyOn(process, 'versions', 'get').mockReturnValue({ ...process.versions, node: '20.20.2' });
+    onTestFinished(() => versions.mockRestore());
+    expect(() => kafka.producer()).toThrow('requires Node 22.12 or later, not 20.20.2');
+  });
+
   test('a partition that does not exist', async () => {
     const producer = await (await start()).connect();
     await expect(producer.send({ topic: 'one', messages: [{ value: 'a', partition: 4 }] })).rejects.toMatchObject({
@@ -201,17 +215,21 @@ describe('nothing is ignored silently', () => {
     });
   });
 
-  test('an option that kafkajs does not have either is reported once', async () => {
+  test('an option without effect is reported once', async () => {
     const { connect } = await start();
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
     onTestFinished(() => warn.mockRestore());
-    const producer = await connect({ lingerMs: 1 } as ProducerConfig);
+    const producer = await connect({ lingerMs: 1, retry: { factor: 2 } } as ProducerConfig);
     for (const value of numbers(2)) await producer.send({ ...message(value), key: 'k' } as ProducerRecord);
     await producer.sendBatch({ topicMessages: [{ ...message('a'), acks: 1 } as ProducerRecord] });
+    const consumed = { value: 'a', offset: '7', attributes: 0, batchContext: {} };
+    await producer.send({ topic: 'one', messages: [consumed, { value: 'a', header: {} } as Message] });
     expect(warn.mock.calls.map(([text]) => String(text).split(',')[0])).toEqual([
       'producer() has no option "lingerMs"',
+      'The producer’s retry has no option "factor"',
       'send() has no option "key"',
       'An entry of topicMessages has no option "acks"',
+      'A message has no option "header"',
     ]);
   });
 });
