@@ -68,7 +68,7 @@ class Deduplication {
 
   async handle(message: ConsumerMessage, given: MessageContext, handle: MessageHandler): Promise<void> {
     const context = this.#contextOf(message, given);
-    // The deduplicator shows it to the application's key functions and hooks.
+    // For the application's key functions, which may assign to it. Each handler call gets its own copy of this one, since the deduplicator may retry.
     const copy = copyWithDecodedValue(message);
     const outcomes = await this.#guarded([message], given, async (at) => [
       await this.#dedup.process(
