@@ -10,7 +10,7 @@ export const messagesPerPiece = 16;
 export interface Handling {
   /** The maximum number of messages per `take`. */
   readonly wanted: number;
-  /** The same while memory is tight: as many as one handler call takes. */
+  /** As many as one handler call takes. While memory is tight, more are read only if they are small. */
   readonly needed: number;
   /** Messages that have no outcome although their `take` has resolved. */
   readonly unfinished?: readonly ConsumerMessage[];

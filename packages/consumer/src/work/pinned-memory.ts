@@ -1,23 +1,40 @@
 import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
-import { withOwnMemory } from '../partition/fetched-batch.ts';
 
-function buffersOf(messages: readonly ConsumerMessage[]): Buffer[] {
-  const all = messages.flatMap(({ key, value, headers }) => [key, value, ...headers.map(([, bytes]) => bytes)]);
-  return all.filter((bytes) => bytes !== null);
+/** Adds up a measure of all keys, values and header values. */
+function sumOf(messages: readonly ConsumerMessage[], measure: (bytes: Buffer) => number): number {
+  let sum = 0;
+  for (const { key, value, headers } of messages) {
+    if (key !== null) sum += measure(key);
+    if (value !== null) sum += measure(value);
+    for (const [, bytes] of headers) if (bytes !== null) sum += measure(bytes);
+  }
+  return sum;
+}
+
+export function sizeOf(messages: readonly ConsumerMessage[]): number {
+  return sumOf(messages, ({ length }) => length);
 }
 
 /** The memory that these messages keep alive. A view of a batch keeps all of it. */
 export function pinnedBytesOf(messages: readonly ConsumerMessage[]): number {
-  const allocations = new Set(buffersOf(messages).map(({ buffer }) => buffer));
-  return [...allocations].reduce((sum, { byteLength }) => sum + byteLength, 0);
+  const seen = new Set<ArrayBufferLike>();
+  return sumOf(messages, ({ buffer }) => (seen.size < seen.add(buffer).size ? buffer.byteLength : 0));
 }
 
 /** Copies that do not keep their batch alive; `null` if they would save less than half. */
 export function detached(messages: readonly ConsumerMessage[]): ConsumerMessage[] | null {
-  if (2 * buffersOf(messages).reduce((sum, { length }) => sum + length, 0) >= pinnedBytesOf(messages)) return null;
-  const own = (bytes: Buffer | null): Buffer | null => bytes && withOwnMemory(bytes);
+  const size = sizeOf(messages);
+  if (2 * size >= pinnedBytesOf(messages)) return null;
+  const memory = Buffer.allocUnsafeSlow(size);
+  let end = 0;
+  const own = (bytes: Buffer | null): Buffer | null => {
+    if (bytes === null) return null;
+    memory.set(bytes, end);
+    end += bytes.length;
+    return memory.subarray(end - bytes.length, end);
+  };
   return messages.map((message) => {
-    const headers = new MessageHeaders();
+    const headers = message.headers.length === 0 ? message.headers : new MessageHeaders();
     for (const [name, bytes] of message.headers) headers.push([name, own(bytes)]);
     return { ...message, key: own(message.key), value: own(message.value), headers };
   });

@@ -7,7 +7,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
-import { detached, pinnedBytesOf } from './pinned-memory.ts';
+import { detached, pinnedBytesOf, sizeOf } from './pinned-memory.ts';
 import { StallTimer } from './stall-timer.ts';
 
 /** The backoff after a failed commit that messages are waiting for. */
@@ -173,10 +173,6 @@ export class Worker {
     partition.alarm.ring();
   }
 
-  get #wanted(): number {
-    return this.#partition.buffer.budget.isTight ? this.#handling.needed : this.#handling.wanted;
-  }
-
   /**
    * The batch to read next, if one is due. A pause also holds back the rest of a partly read batch.
    */
@@ -202,6 +198,8 @@ export class Worker {
    */
   #read(): Read | Unreadable | null {
     const partition = this.#partition;
+    const { wanted, needed } = this.#handling;
+    const { budget } = partition.buffer;
     if (this.#unreadable !== null) {
       const deferred = this.#unreadable;
       this.#unreadable = null;
@@ -210,7 +208,10 @@ export class Worker {
     let messages: ConsumerMessage[] = [];
     let nextOffset = -1;
     let memoryBytes = 0;
-    while (messages.length < this.#wanted && memoryBytes < this.#reader.maxDecompressedBytes) {
+    let tightBytes = 0;
+    while (messages.length < wanted && memoryBytes < this.#reader.maxDecompressedBytes) {
+      // What is read cannot be evicted, so it must fit in the partition's share.
+      if (messages.length >= needed && tightBytes > budget.shareBytes / 2) break;
       const batch = this.#begun?.batch ?? partition.next;
       if (batch === undefined) break;
       const countedBytes = this.#begun?.open?.memoryBytes ?? 0;
@@ -224,7 +225,9 @@ export class Worker {
           partition.dropNext(open?.decompressedBytes ?? 0);
         }
         const { open } = this.#begun;
-        const more = open?.read(Math.max(1, this.#wanted - messages.length)) ?? [];
+        const { isTight } = budget;
+        const more = open?.read(Math.max(1, (isTight ? needed : wanted) - messages.length)) ?? [];
+        if (isTight) tightBytes += sizeOf(more);
         memoryBytes += (open?.memoryBytes ?? 0) - countedBytes;
         // With many small batches, a new array for each would dominate the cost.
         if (messages.length === 0) messages = more;
@@ -243,8 +246,8 @@ export class Worker {
     }
     partition.read(nextOffset);
     // A message cannot be taken back from a handler, so only a copy lets its batch be evicted.
-    const copies = partition.buffer.budget.isTight ? detached(messages) : null;
-    if (copies !== null) partition.buffer.pin(nextOffset, pinnedBytesOf(copies));
+    const copies = budget.isTight ? detached(messages) : null;
+    if (copies !== null) partition.buffer.pin(nextOffset, sizeOf(copies));
     return { messages: copies ?? messages, nextOffset, memoryBytes };
   }
 }
