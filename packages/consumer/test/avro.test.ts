@@ -1,3 +1,4 @@
+import { setTimeout } from 'node:timers/promises';
 import { SchemaRegistry, SchemaType } from '@kafkajs/confluent-schema-registry';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
@@ -37,7 +38,17 @@ async function setUp() {
     const registry = new SchemaRegistry({
       host: mock.host,
       retry: { retries: 0 },
-      middlewares: [() => ({ request: (request) => request.enhance({ timeout: 10_000 }) })],
+      middlewares: [
+        () => ({
+          request: (request) => request.enhance({ timeout: 10_000 }),
+          // The client would wait forever for a body that breaks off, and take a proxy's page for an invalid schema.
+          response: async (next) => {
+            const response = await Promise.race([next(), setTimeout(1_000, null, { ref: false })]);
+            if (response?.data() instanceof Object) return response;
+            throw Object.assign(new Error('The schema registry sent no JSON.'), { retriable: true });
+          },
+        }),
+      ],
     });
     return createConsumer({
       transport: cluster.transport(),
@@ -109,7 +120,7 @@ test('a truncated value, an unknown schema id and a value without a frame are de
   expect(eventsOf('message-parked')).toMatchObject(Array(4).fill({ error: { code: 'INVALID_VALUE' } }));
 });
 
-test.for<RegistryState>(['reset', 503, 401, 404])(
+test.for<RegistryState>(['reset', 'cut', 'wrong-path', 503, 401, 404, 302, 200])(
   'a registry outage (%s) waits, and shows in health',
   async (state) => {
     const { mock, encode, send, consume, handled, eventsOf } = await setUp();

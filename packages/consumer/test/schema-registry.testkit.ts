@@ -2,8 +2,8 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 
-/** How the registry responds to every request: normally, by closing the connection, or as a proxy with this status. */
-export type RegistryState = 'up' | 'reset' | number;
+/** How the registry responds to every request: normally, by closing the connection before or in the body, as to a wrong path, or as a proxy with this status. */
+export type RegistryState = 'up' | 'reset' | 'cut' | 'wrong-path' | number;
 
 export interface RegistryMock extends AsyncDisposable {
   readonly host: string;
@@ -15,6 +15,11 @@ export async function startRegistry(schemas: Readonly<Record<number, object>>): 
   const server = createServer((request, response) => {
     const { state } = mock;
     if (state === 'reset') return void request.socket.destroy();
+    if (state === 'cut') return void response.writeHead(200).write('{"sch', () => request.socket.destroy());
+    if (state === 'wrong-path') {
+      response.writeHead(404, { 'content-type': 'application/json' });
+      return void response.end('{"error_code":404,"message":"HTTP 404 Not Found"}');
+    }
     if (state !== 'up') return void response.writeHead(state).end('no healthy upstream');
     const id = Number(request.url?.split('/').at(-1));
     const schema = schemas[id];

@@ -22,6 +22,7 @@ function isOutageItself(error: unknown): boolean {
   if (typeof status !== 'number') return false;
   if (status >= 500 || waitingStatuses.includes(status)) return true;
   // Validators use 400 and 422 too, but their errors have no URL. @kafkajs/confluent-schema-registry reports a network error as status 400,
-  // and quotes the status if the body is not a registry's: a 404 is then from a proxy, and not for an unknown schema id.
-  return typeof fieldOf(error, 'url') === 'string' && (status !== 404 || messageOf(error).includes('status 404'));
+  // and quotes the status if the body is not a registry's: a 404 is then from a proxy, and not for an unknown schema id. "HTTP 404"
+  // is the registry's response to a wrong path.
+  return typeof fieldOf(error, 'url') === 'string' && (status !== 404 || /(status|HTTP) 404/.test(messageOf(error)));
 }
