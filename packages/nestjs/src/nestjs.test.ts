@@ -17,12 +17,14 @@ import {
 } from '@nestjs/common';
 import { NestFactory } from '@nestjs/core';
 import {
+  type AsyncMicroserviceOptions,
   CONTEXT,
   Ctx,
   EventPattern,
   KafkaParser,
   MessagePattern,
   type MicroserviceOptions,
+  NestMicroservice,
   Payload,
   RpcException,
   ServerKafka,
@@ -392,6 +394,34 @@ describe('SendonceModule', () => {
     expect(cluster.committedOffset('shop', 'orders', 0)).toBe(1);
     expect(cluster.records('refunds')).toHaveLength(2);
     expect(producer.state).toBe('closed');
+  });
+
+  // Nest 10 has no async options.
+  test.runIf('resolveAsyncOptions' in NestMicroservice.prototype)('provides the producer to the strategy', async () => {
+    const cluster = createMemoryCluster({ topics: { orders: {}, dlq: {} } });
+    const imports = [SendonceModule.forRoot({ transport: cluster.transport() })];
+    const root = moduleOf({ imports, controllers: [controller(fail(new UnprocessableError('no amount')))] });
+    const app = await NestFactory.createMicroservice<AsyncMicroserviceOptions>(root, {
+      logger: false,
+      abortOnError: false,
+      inject: [Producer],
+      useFactory: (producer: Producer) => {
+        const onFailure = retryThenPark({ producer, topic: 'dlq' });
+        return {
+          strategy: new SendonceStrategy({
+            transport: cluster.transport(),
+            groupId: 'shop',
+            commitIntervalMs: 1,
+            onFailure,
+          }),
+        };
+      },
+    });
+    onTestFinished(() => app.close());
+    await app.listen();
+    await app.get(Producer).send({ topic: 'orders', value: 'o-1' });
+    await cluster.untilConsumed('shop', { timeoutMs: 20_000 });
+    expect(cluster.records('dlq')).toMatchObject([{ value: 'o-1' }]);
   });
 
   test('gives up on pending records after closeTimeoutMs', async () => {
