@@ -7,9 +7,9 @@ import { SpanBalance } from './testkit/span-balance.testkit.ts';
 
 const kinds: { readonly mode: RunMode; readonly seeds: number }[] = [
   { mode: 'clean', seeds: 1000 },
-  { mode: 'unclean', seeds: 250 },
+  { mode: 'unclean', seeds: 500 },
   { mode: 'by-name', seeds: 250 },
-  { mode: 'wire', seeds: 250 },
+  { mode: 'wire', seeds: 500 },
   { mode: 'transactions', seeds: 250 },
 ];
 
