@@ -78,14 +78,18 @@ export class OngoingErrors {
     if (this.isLasting(place)) this.#report(ongoing);
   }
 
-  ended(place: string): void {
+  /** `outcome` replaces the report of a recovery, where the work was given up. */
+  ended(place: string, outcome?: string): void {
     const known = this.#known.get(place);
     if (known === undefined) return;
     this.#known.delete(place);
     if (known.reportedAtMs === null) return;
     const lastedMs = this.#runtime.monotonicMs() - known.sinceMs;
     this.#observer.event({ type: 'trouble-ended', place, lastedMs });
-    this.#observer.info(`Consumer recovered (${place}) after ${inSeconds(lastedMs)}.`, this.#detailsOf(place));
+    const when = `(${place}) after ${inSeconds(lastedMs)}`;
+    const line =
+      outcome === undefined ? `Consumer recovered ${when}.` : `Consumer stopped retrying ${when}: ${outcome}`;
+    this.#observer.info(line, this.#detailsOf(place));
   }
 
   /** Logs an incident, and keeps it for `health()`. */

@@ -87,7 +87,8 @@ export class Committer {
     while (this.#committing !== null) await this.#committing;
     const dirty = partitions.filter((partition) => partition.isDirty || this.#mayBeMovedBack(partition));
     if (dirty.length === 0) {
-      this.#errors.ended(place);
+      if (this.#errors.find(place) && ![...this.#partitions.values()].some(({ isDirty }) => isDirty))
+        this.#errors.ended(place, 'no assigned partition needs a commit. Uncommitted messages may be redelivered.');
       return 'fine';
     }
     for (const partition of dirty) partition.isCommitting = true;

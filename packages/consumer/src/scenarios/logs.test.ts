@@ -198,3 +198,20 @@ describe('dead-lettered and skipped messages that are not logged one by one', ()
     expect(group.warnings).toEqual(lines);
   });
 });
+
+test('a commit that is abandoned at shutdown is not logged as a recovery', async () => {
+  const group = new SimulatedGroup(1);
+  const lines: string[] = [];
+  await group.play(async () => {
+    await group.send(['last']);
+    const consumer = await group.consume({
+      logger: ({ message }) => void lines.push(message),
+      handle: () => group.cluster.faults.loseRequest({ api: 'OffsetCommit', times: 1_000 }),
+    });
+    await group.until(() => lines.some((line) => line.startsWith('Consumer error (committing')));
+    await consumer.close({ timeoutMs: 3_000 });
+    await group.pause(30_000);
+  });
+  expect(lines.filter((line) => line.includes('recovered'))).toEqual([]);
+  expect(lines).toContainEqual(expect.stringContaining('redelivered'));
+});
