@@ -1,4 +1,5 @@
 import type { ProducerRecord } from '@sendonce/producer-core';
+import { notMigratedError } from './model/errors.ts';
 import { newRow } from './model/record.ts';
 import type { OutboxStats, RowSelector } from './model/rows.ts';
 import {
@@ -23,7 +24,8 @@ export interface Outbox {
    * Writes records in the transaction of `client`, each with an `idempotency-key` header. They are published if it commits.
    *
    * An invalid record rejects with a `ConfigError` or `RecordTooLargeError`; nothing is written, and the transaction remains usable.
-   * A client outside a transaction rejects with `OUTBOX_NO_TRANSACTION`. Errors of the database are passed on unchanged.
+   * A client outside a transaction rejects with `OUTBOX_NO_TRANSACTION`, and a missing table with `OUTBOX_NOT_MIGRATED`. Other errors of
+   * the database are passed on unchanged.
    */
   add(client: OutboxClient, records: ProducerRecord | readonly ProducerRecord[]): Promise<void>;
   /**
@@ -58,7 +60,9 @@ export function createOutbox(options: OutboxOptions): Outbox {
     ensureSchema: () => table.migrate(),
     async add(client, records) {
       const rows = [records].flat().map((record) => newRow(record, settings));
-      await insertRows(client, table.names, rows);
+      await insertRows(client, table.names, rows).catch((error: unknown) => {
+        throw notMigratedError(error) ?? error;
+      });
     },
     startRelay(relayOptions) {
       lastRelay = new Relay(table, { ...resolveRelayOptions(relayOptions), hooks: settings.hooks });

@@ -76,6 +76,14 @@ describe('add', () => {
     expect(sent).toEqual(['1', '2', '3', '4']);
   });
 
+  it.each(Object.keys(libraries))('says what to do if its table is missing, through %s', async (name) => {
+    const outbox = createOutbox({ pool, table: newTable() });
+    await expect(libraries[name]!().transaction((tx) => outbox.add(tx, record('1')))).rejects.toMatchObject({
+      code: 'OUTBOX_NOT_MIGRATED',
+      message: expect.stringContaining('ensureSchema()'),
+    });
+  });
+
   it('writes nothing with a client before BEGIN, or after an unawaited call was overtaken by ROLLBACK', async () => {
     const { outbox } = await setUp(pool);
     const client = await begin(pool, 'SELECT 1');

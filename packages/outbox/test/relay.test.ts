@@ -316,6 +316,21 @@ describe('a relay', () => {
     expect([...new Set(sent)]).toEqual(numbers(20));
   });
 
+  it('starts while Kafka is down, with a producer pool', async () => {
+    const { commit, relay, sent, backlog, cluster, producer } = await setUp(pool, { brokers: 1 });
+    cluster.broker(1).kill();
+    let attempts = 0;
+    const create = () => producer({ maxBlockMs: 1_000 }).finally(() => attempts++);
+    const shared = createProducerPool({ create });
+    onTestFinished(() => shared.close());
+    await relay({ producer: shared });
+    await commit(record('k', '1'));
+    await eventually(() => expect(attempts).toBeGreaterThan(0));
+    cluster.broker(1).restart();
+    await backlog(0);
+    expect(sent).toEqual(['1']);
+  });
+
   it('reports an outage of Postgres, and continues after it', async () => {
     const { fill, relay, sent, backlog } = await setUp(pool);
     await fill('a', 100, "'k'");

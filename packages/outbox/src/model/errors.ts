@@ -11,19 +11,33 @@ export function noTransactionError(): SendonceError {
 /** SQLSTATE undefined_table and invalid_schema_name. */
 const missing: readonly unknown[] = ['42P01', '3F000'];
 
-/** For the outbox's own statements. Those of `add` fail with the driver's error, which callers' retry logic depends on. */
+interface QueryError {
+  readonly code?: unknown;
+  /** Drizzle's. Its own message quotes the records. */
+  readonly cause?: QueryError;
+  /** Prisma's. */
+  readonly meta?: {
+    readonly code?: unknown;
+    readonly driverAdapterError?: { readonly cause?: { readonly originalCode?: unknown } };
+  };
+}
+
+/** `undefined` for any other failure: `add` passes those on unchanged, since callers' retry logic depends on them. */
+export function notMigratedError(cause: unknown): SendonceError | undefined {
+  const given = (cause ?? {}) as QueryError;
+  const error = given.code === undefined ? (given.cause ?? given) : given;
+  const codes = [error.code, error.meta?.code, error.meta?.driverAdapterError?.cause?.originalCode];
+  if (!codes.some((code) => missing.includes(code))) return undefined;
+  return new SendonceError(
+    `The outbox tables are missing: ${reasonOf(error)}. Create their schema if necessary, and run outbox.ensureSchema().`,
+    { code: 'OUTBOX_NOT_MIGRATED', cause },
+  );
+}
+
+/** For the outbox's own statements. */
 export function databaseError(cause: unknown): SendonceError {
-  if (missing.includes((cause as { readonly code?: unknown } | null)?.code)) {
-    return new SendonceError(
-      `The outbox tables are missing: ${reasonOf(cause)}. Create their schema if necessary, and run outbox.ensureSchema().`,
-      { code: 'OUTBOX_NOT_MIGRATED', cause },
-    );
-  }
-  return new SendonceError(`An outbox statement failed: ${reasonOf(cause)}. Check the database and its grants.`, {
-    code: 'OUTBOX_DATABASE',
-    retriable: true,
-    cause,
-  });
+  const message = `An outbox statement failed: ${reasonOf(cause)}. Check the database and its grants.`;
+  return notMigratedError(cause) ?? new SendonceError(message, { code: 'OUTBOX_DATABASE', retriable: true, cause });
 }
 
 export function codeOf(error: Error): string {

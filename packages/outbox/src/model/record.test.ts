@@ -9,3 +9,12 @@ it('keeps the stored format of headers, in which rows of earlier releases may be
   expect(newRow({ topic: 'a', value: null, headers }, rules).headers).toBe(stored);
   expect(decodeHeaders(stored)).toEqual([...Object.entries(headers), ['idempotency-key', 'order-1']]);
 });
+
+it.each(['header', 'idempotencyKey'])(
+  'refuses the unknown field %s, since a random key would hide the mistake',
+  (field) => {
+    expect(() => newRow({ topic: 'a', value: null, [field]: 'order-1' }, rules)).toThrow(
+      expect.objectContaining({ code: 'CONFIG', fields: [field] }),
+    );
+  },
+);

@@ -7,7 +7,7 @@ import {
   type RecordHeaders,
   RecordTooLargeError,
 } from '@sendonce/producer-core';
-import { describe } from '@sendonce/producer-core/option-reader';
+import { checkFields, describe } from '@sendonce/producer-core/option-reader';
 import {
   batchHeaderBytes,
   encodedRecordSize,
@@ -33,6 +33,7 @@ export interface NewRow {
   readonly timestamp: number | undefined;
 }
 
+const recordFields: readonly (keyof ProducerRecord)[] = ['topic', 'key', 'value', 'headers', 'partition', 'timestamp'];
 const topicName = /^(?!\.\.?$)[\w.-]{1,249}$/;
 const maxPartition = 2 ** 31 - 1;
 
@@ -43,6 +44,8 @@ export function isTopicName(given: unknown): given is string {
 /** @throws {ConfigError | RecordTooLargeError} for whatever is known to be unsendable without asking a broker. */
 export function newRow(given: ProducerRecord, { maxRecordBytes, idempotencyKey, hooks }: RecordRules): NewRow {
   checkRecord(given);
+  // A misspelt `headers` would otherwise replace the business key with a random one.
+  checkFields('A record', given, recordFields);
   const { topic, key = null, value, partition, timestamp } = given;
   if (!isTopicName(topic)) {
     throw new ConfigError(
