@@ -206,7 +206,7 @@ test('a commit that is abandoned at shutdown is not logged as a recovery', async
     await group.send(['last']);
     const consumer = await group.consume({
       logger: ({ message }) => void lines.push(message),
-      handle: () => group.cluster.faults.loseRequest({ api: 'OffsetCommit', times: 1_000 }),
+      handle: () => group.cluster.faults.loseRequest({ api: 'offsetCommit', times: 1_000 }),
     });
     await group.until(() => lines.some((line) => line.startsWith('Consumer error (committing')));
     await consumer.close({ timeoutMs: 3_000 });
