@@ -13,6 +13,10 @@ const contract = [
   '@sendonce/producer-core/option-reader',
 ];
 
+const parts = ['kafka-protocol', 'producer-core', 'transport-kafka', 'consumer', 'consumer-dedup', 'outbox'].flatMap(
+  (name) => [`@sendonce/${name}`, `@sendonce/${name}/*`],
+);
+
 export const packageRules: Readonly<Record<string, PackageRule>> = {
   // No transport, no telemetry, no client library: only Kafka's messages, codecs and a checksum.
   '@sendonce/producer-core': { imports: ['@sendonce/kafka-protocol', '@node-rs/crc32', 'snappy', 'lz4-napi'] },
@@ -22,10 +26,16 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   '@sendonce/transport-memory': {
     imports: [...contract, '@sendonce/kafka-protocol', 'snappy', 'lz4-napi', '@node-rs/crc32'],
   },
-  '@sendonce/transport-kafka': { imports: [...contract, '@sendonce/kafka-protocol'] },
+  '@sendonce/transport-kafka': { imports: [...contract, '@sendonce/kafka-protocol', 'dot-properties'] },
   // The producer and the Kafka transport are for its program alone.
   '@sendonce/consumer': {
-    imports: [...contract, '@sendonce/kafka-protocol', '@sendonce/producer-core', '@sendonce/transport-kafka'],
+    imports: [
+      ...contract,
+      '@sendonce/kafka-protocol',
+      '@sendonce/producer-core',
+      '@sendonce/transport-kafka',
+      '@sendonce/transport-kafka/settings',
+    ],
   },
   '@sendonce/consumer-dedup': { imports: ['ioredis', 'pg', '@electric-sql/pglite'] },
   '@sendonce/otel': {
@@ -61,6 +71,11 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   },
 
   '@sendonce/outbox': { imports: ['@sendonce/producer-core', ...contract] },
+
+  '@sendonce/client': { imports: parts },
+  '@sendonce/cli': {
+    imports: [...parts, '@sendonce/transport-memory', '@sendonce/transport-memory/*', 'commander', 'pg', 'ioredis'],
+  },
 
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.
   '@sendonce/test-services': {
