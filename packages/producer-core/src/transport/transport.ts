@@ -39,7 +39,17 @@ export interface ProduceRequest {
   readonly timeoutMs: number;
   /** The time that the broker may wait for replicas, if it differs from `timeoutMs`. A transport may ignore it. */
   readonly replicationTimeoutMs?: number | undefined;
+  /**
+   * If true, the request gets all of `timeoutMs` while its broker can be reached. Otherwise a transport may take a long silence for
+   * a dead connection, although the broker may only be throttling.
+   */
+  readonly mayBeThrottled?: boolean | undefined;
   readonly partitions: readonly ProducePartition[];
+  /**
+   * The cluster that issued the batches' producer ID. A transport that finds the broker to be in another cluster rejects with
+   * `sent: 'no'` and the code `CLUSTER_CHANGED`, since that cluster may have issued the same ID to another producer.
+   */
+  readonly clusterId?: string | undefined;
   /** Absent when the batches belong to no transaction. */
   readonly transaction?: ProduceTransaction | undefined;
 }
@@ -52,6 +62,8 @@ export interface PartitionResult {
   readonly errorCode: number;
   /** The broker's error message, if any. */
   readonly errorMessage?: string | undefined;
+  /** The records for which the batch was rejected, by their index in it, if the broker names them (KIP-467). */
+  readonly recordErrors?: readonly { readonly batchIndex: number; readonly message?: string | undefined }[] | undefined;
   /** Offset of the batch's first record; -1n when unknown. */
   readonly baseOffset: bigint;
   /** The broker's timestamp when the topic uses LogAppendTime, else -1. Milliseconds since 1970. */
@@ -101,6 +113,8 @@ export interface TopicMetadata {
 }
 
 export interface ClusterMetadata {
+  /** The cluster ID, if the broker provides one. Producer IDs and offsets mean nothing in a cluster with another ID. */
+  readonly clusterId?: string | undefined;
   readonly brokers: readonly BrokerMetadata[];
   readonly topics: readonly TopicMetadata[];
 }
@@ -139,6 +153,11 @@ export interface Transport {
    * @defaultValue none
    */
   readonly limits?: readonly string[] | undefined;
+  /**
+   * The cluster ID that {@link connect} or the latest {@link metadata} call found.
+   * @defaultValue none: the producer takes it from its first metadata
+   */
+  readonly clusterId?: string | undefined;
   /** Opens the connections needed for {@link metadata}. Rejects with `TransportError` if no broker is reachable. */
   connect(signal?: AbortSignal): Promise<void>;
   /** Closes every connection; pending requests reject. Never rejects, may be called twice. */

@@ -38,14 +38,17 @@ export function metadataRequest(
   };
 }
 
-function readCluster({ errorCode, brokers, topics }: ResponseBody, requestedTopics: number): ClusterMetadata {
+function readCluster(
+  { errorCode, clusterId, brokers, topics }: ResponseBody,
+  requestedTopics: number,
+): ClusterMetadata {
   // For example REBOOTSTRAP_REQUIRED (KIP-1102).
   if (errorCode !== 0) throw responseError('the Metadata request', errorCode);
   if (topics.length > requestedTopics + spareTopics)
     throw new MalformedMessageError(
       `the response lists ${topics.length} topics, but ${requestedTopics} were requested`,
     );
-  return { brokers: clusterBrokers(brokers), topics: topics.flatMap(readTopic) };
+  return { ...(clusterId ? { clusterId } : {}), brokers: clusterBrokers(brokers), topics: topics.flatMap(readTopic) };
 }
 
 /** The name is null only for topics requested by ID, which this transport never does. */

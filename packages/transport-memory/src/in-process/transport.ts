@@ -59,6 +59,7 @@ const retriableErrors: readonly number[] = [
 
 /** A {@link ProtocolTransport} for the in-memory cluster, with the same connection semantics as a socket transport. */
 export class MemoryTransport implements ProtocolTransport {
+  clusterId: string | undefined;
   readonly #connect: Connect;
   readonly #connectTimeoutMs: number;
   readonly #requestTimeoutMs: number;
@@ -107,7 +108,9 @@ export class MemoryTransport implements ProtocolTransport {
     { allowAutoTopicCreation = true }: MetadataOptions = {},
   ): Promise<ClusterMetadata> {
     const reply = await this.#sendToAnyBroker({ api: 'metadata', topics, mayCreate: allowAutoTopicCreation });
-    return reply.api === 'metadata' ? reply.metadata : failed('metadata', reply);
+    if (reply.api !== 'metadata') return failed('metadata', reply);
+    this.clusterId = reply.metadata.clusterId;
+    return reply.metadata;
   }
 
   async initProducerId(): Promise<ProducerIdentity> {
@@ -118,6 +121,9 @@ export class MemoryTransport implements ProtocolTransport {
   produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]> {
     return new Promise((resolve, reject) => {
       const connection = this.#connection(brokerId);
+      const { clusterId } = this.#connect.context.controller;
+      if ((request.clusterId ?? clusterId) !== clusterId)
+        throw new TransportError(`Broker ${brokerId} is in another cluster.`, { sent: 'no', code: 'CLUSTER_CHANGED' });
       connection.send(
         { api: 'produce', produce: request },
         request.timeoutMs,
@@ -158,6 +164,7 @@ export class MemoryTransport implements ProtocolTransport {
         const connection = this.#connection(brokerId);
         await connection.opened();
         this.#contact = brokerId;
+        this.clusterId ??= this.#connect.context.controller.clusterId;
         return connection;
       } catch (error) {
         if (this.#isClosed) throw error;

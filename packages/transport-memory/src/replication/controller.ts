@@ -46,6 +46,7 @@ const topicIdBytes = 16;
 
 /** Elects leaders and tracks live brokers. It never fails, and its decisions are durable. */
 export class Controller {
+  clusterId = 'memory';
   readonly producerIds: ProducerIdController;
   readonly configs: ClusterConfigs;
   readonly #settings: ClusterSettings;
@@ -442,7 +443,7 @@ export class Controller {
     const brokers = [...this.#brokers.keys()]
       .filter((brokerId) => this.isAvailable(brokerId))
       .map((brokerId) => ({ brokerId, ...this.addressOf(brokerId) }));
-    return { brokers, topics: topics.map((topic) => this.#topicMetadata(topic)) };
+    return { clusterId: this.clusterId, brokers, topics: topics.map((topic) => this.#topicMetadata(topic)) };
   }
 
   #topicMetadata(topic: string): TopicMetadata {

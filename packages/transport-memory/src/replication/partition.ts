@@ -13,7 +13,6 @@ import {
 } from '@sendonce/producer-core/transport';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { EventLog } from '../config/events.ts';
-import type { BatchFault } from '../log/batch-check.ts';
 import { hasProducerId, LogBatch } from '../log/log-batch.ts';
 import { encodeMarker, type TransactionMarker } from '../log/marker.ts';
 import type { Replica } from '../log/replica.ts';
@@ -49,7 +48,7 @@ export interface ProduceTerms extends Pick<ProduceRequest, 'acks' | 'timeoutMs' 
   readonly isOwned?: boolean | undefined;
 }
 
-export type ProducedPartition = PartitionResult & Pick<BatchFault, 'recordErrors'>;
+export type ProducedPartition = PartitionResult;
 
 /** Errors that Kafka returns without the log start offset. */
 const withoutLogStart: readonly number[] = [
