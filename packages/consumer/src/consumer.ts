@@ -24,6 +24,7 @@ import type { OffsetTransaction } from './model/transaction-runner.ts';
 import { textOf } from './observe/error-text.ts';
 import { Observer } from './observe/observer.ts';
 import { OngoingErrors } from './observe/ongoing-errors.ts';
+import { Supervisor } from './observe/supervisor.ts';
 import { UnhandledMessages } from './observe/unhandled-messages.ts';
 import { type ConsumerOptions, paddedIdWarnings, type ResolvedOptions, resolveOptions } from './options.ts';
 import { AssignedPartitions } from './partition/assigned-partitions.ts';
@@ -40,6 +41,7 @@ import { ProgressWatch } from './progress/progress-watch.ts';
 import { Subscription } from './subscription.ts';
 import { Alarm } from './time/alarm.ts';
 import { coalesced } from './time/coalesced.ts';
+import { inBackground } from './time/in-background.ts';
 import { within } from './time/within.ts';
 import { createWork } from './work/create-work.ts';
 
@@ -76,6 +78,7 @@ export class Consumer implements AsyncDisposable {
   readonly #transport: ProtocolTransport;
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
+  readonly #supervisor: Supervisor;
   readonly #unhandled: UnhandledMessages;
   readonly #partitions = new Map<string, Partition>();
   readonly #member: GroupMember;
@@ -97,15 +100,21 @@ export class Consumer implements AsyncDisposable {
   readonly #running: Promise<unknown>;
 
   /** @internal Use `createConsumer`. Without `commits`, offsets are committed by transactions alone. */
-  constructor(options: ResolvedOptions, { commits = true }: { readonly commits?: boolean } = {}) {
+  constructor(given: ResolvedOptions, { commits = true }: { readonly commits?: boolean } = {}) {
+    const partitions = this.#partitions;
+    const observer = new Observer(given);
+    this.#errors = new OngoingErrors(given.runtime, observer, partitions);
+    const supervisor = new Supervisor(given.runtime, this.#errors, {
+      wake: () => wakeAll(),
+      stop: () => void this.close(),
+    });
+    this.#supervisor = supervisor;
+    const options = { ...given, runtime: supervisor.runtime };
     const { transport, runtime, groupId, topics, drainTimeoutMs } = options;
     this.groupId = groupId;
     this.#options = options;
     this.#runtime = runtime;
     this.#transport = transport;
-    const partitions = this.#partitions;
-    const observer = new Observer(options);
-    this.#errors = new OngoingErrors(runtime, observer, partitions);
     this.#unhandled = new UnhandledMessages(runtime, observer);
     this.#observer = observer;
     this.#changes = new Alarm(runtime);
@@ -133,13 +142,13 @@ export class Consumer implements AsyncDisposable {
     // Every partition state change wakes all of them: one that missed a change could stall for
     // ever.
     const wakeAll = (): void => {
-      void this.#starts.locate();
+      inBackground(runtime, this.#starts.locate());
       this.#fetcher.wake();
       this.#committer.schedule();
       this.#changes.ring();
     };
     // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
-    const onChange = coalesced(() => outsideCallers(wakeAll));
+    const onChange = coalesced(() => outsideCallers(() => supervisor.call(wakeAll)));
     this.#fetcher = new Fetcher(options, cluster, observer, this.#errors, partitions);
     this.#starts = new StartFinder(
       transport,
@@ -174,6 +183,7 @@ export class Consumer implements AsyncDisposable {
       this.#unhandled,
       this.#committer,
       () => this.#fetcher.wake(),
+      (error) => supervisor.stop(error),
     );
     this.#assigned = new AssignedPartitions(
       partitions,
@@ -209,7 +219,8 @@ export class Consumer implements AsyncDisposable {
       assignmentWait: new AssignmentWait(this.#member, coordinator),
     });
     options.hooks.started({ groupId, health: () => this.health() });
-    this.#running = Promise.all([this.#group.run(), this.#progress.run(), this.#storeWatch.run()]);
+    const loops = [...this.#group.loops, () => this.#progress.run(), () => this.#storeWatch.run()];
+    this.#running = Promise.all(loops.map((loop) => supervisor.keepRunning(loop)));
   }
 
   /** The partitions currently assigned to this consumer, excluding those being revoked. */
@@ -221,6 +232,7 @@ export class Consumer implements AsyncDisposable {
   health(): ConsumerHealth {
     return healthOf({
       state: this.#state,
+      stopReason: this.#supervisor.stopReason,
       topics: this.#subscription.mainTopics,
       ...this.#progress.sample(),
       errors: this.#errors.all,
@@ -341,7 +353,10 @@ export class Consumer implements AsyncDisposable {
     this.#group.close();
     this.#storeWatch.close();
     this.#changes.ring();
-    await this.#assigned.release(this.#assigned.list, Number.POSITIVE_INFINITY);
+    await this.#assigned
+      .release(this.#assigned.list, Number.POSITIVE_INFINITY)
+      .catch((error: unknown) => this.#supervisor.report(error));
+    this.#supervisor.close();
     this.#progress.close();
     this.#group.end();
     this.#fetcher.close();
@@ -368,7 +383,7 @@ function closedError(): SendonceError {
  * `handle`.
  * @throws {ConfigError} for invalid options.
  * @throws {TransportError} if no broker is reachable within `waitForBrokersMs`, or authentication
- * fails. Once started, only `close` stops the consumer.
+ * fails. Once started, no outage stops the consumer.
  */
 export function createConsumer<
   Claim = unknown,

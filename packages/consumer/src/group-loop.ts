@@ -89,9 +89,12 @@ export class GroupLoop {
     this.#topicsDue = new Alarm(runtime);
   }
 
-  /** Resolves after `close` and `end`. Never rejects. */
-  async run(): Promise<void> {
-    const helpers = [this.#sendHeartbeats(), this.#watchTopics()];
+  /** Each ends after `close` and `end`, and can be run again after an error. */
+  get loops(): readonly (() => Promise<void>)[] {
+    return [() => this.#sendHeartbeats(), () => this.#watchTopics(), () => this.#stayInGroup()];
+  }
+
+  async #stayInGroup(): Promise<void> {
     for (let failures = 0; !this.#isClosing; ) {
       if (this.#fencedBy !== null) {
         this.#errors.failed(groupPlace, this.#fencedBy);
@@ -113,7 +116,6 @@ export class GroupLoop {
         await this.#closing.wait(backoffMs(++failures, longestMs, this.#runtime));
       }
     }
-    await Promise.all(helpers);
   }
 
   /** Stops rejoining. Heartbeats continue, so that the partitions can be revoked gracefully. */

@@ -1,4 +1,4 @@
-import { fetchingPlaceOf, groupPlace, placeOf, topicPlaceOf } from './observe/error-sources.ts';
+import { consumerPlace, fetchingPlaceOf, groupPlace, placeOf, topicPlaceOf } from './observe/error-sources.ts';
 import type { OngoingError, Incident as PastIncident } from './observe/ongoing-errors.ts';
 import type { PartitionState } from './partition/partition.ts';
 import { type Still, standstillAfterMs } from './progress/partition-progress.ts';
@@ -87,6 +87,8 @@ export interface PartitionHealth {
 
 export interface HealthFacts extends ProgressSample {
   readonly state: ConsumerState;
+  /** Set if an internal error has stopped the consumer. */
+  readonly stopReason?: string | null;
   /** Excludes retry topics. */
   readonly topics: readonly string[];
   readonly errors: readonly OngoingError[];
@@ -128,7 +130,10 @@ function reasonOf(facts: HealthFacts): string | null {
   const lasting = new Map(errors.filter(({ graceEndMs }) => nowMs >= graceEndMs).map((each) => [each.place, each]));
   const ofTopics = topics.map((topic) => lasting.get(topicPlaceOf(topic))?.reason);
   const cause =
-    lasting.get(groupPlace)?.reason ?? blockageOf(facts) ?? (ofTopics.includes(undefined) ? undefined : ofTopics[0]);
+    facts.stopReason ??
+    (lasting.get(consumerPlace) ?? lasting.get(groupPlace))?.reason ??
+    blockageOf(facts) ??
+    (ofTopics.includes(undefined) ? undefined : ofTopics[0]);
   if (state === 'ready') return cause ?? null;
   return cause ?? errors[0]?.reason ?? still?.reason ?? `The consumer is ${state}.`;
 }

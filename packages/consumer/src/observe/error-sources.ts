@@ -11,6 +11,8 @@ export const assignmentPlace = 'the assignment';
 export const clusterPlace = 'the cluster';
 /** Errors of start offset lookups. */
 export const startPlace = 'finding out where partitions begin';
+/** Internal errors. */
+export const consumerPlace = 'the consumer';
 /** A blocked event loop. */
 export const eventLoopPlace = 'the event loop';
 

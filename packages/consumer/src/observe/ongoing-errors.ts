@@ -93,10 +93,10 @@ export class OngoingErrors {
   }
 
   /** Logs an incident, and keeps it for `health()`. */
-  happened(place: string, reason: string, code: string): void {
+  happened(place: string, reason: string, code: string, error?: unknown): void {
     this.#incidents.delete(place);
     this.#incidents.set(place, { place, atMs: this.#runtime.monotonicMs(), reason });
-    this.#observer.warn(reason, code, this.#detailsOf(place));
+    this.#observer.warn(reason, code, { ...this.#detailsOf(place), err: error });
   }
 
   /** Drops an error without reporting a recovery. */

@@ -2,6 +2,7 @@ import { listOffsets } from '@sendonce/kafka-protocol';
 import { type ProtocolTransport, protocolErrorCodes, type Runtime } from '@sendonce/producer-core/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { inBackground } from '../time/in-background.ts';
 import type { PartitionProgress } from './partition-progress.ts';
 
 /** For 2,000 idle partitions that is 2.4 kB/s of requests and 4.4 kB/s of responses. */
@@ -38,7 +39,7 @@ export class EndOffsets {
     const nowMs = this.#runtime.monotonicMs();
     const due = partitions.filter(({ progress }) => nowMs - progress.endsAtMs >= lookUpEveryMs);
     for (const [brokerId, led] of Map.groupBy(due, (partition) => this.#cluster.leaderOf(partition)))
-      if (!this.#busyBrokers.has(brokerId)) void this.#lookUpAt(brokerId, led, nowMs, onFound);
+      if (!this.#busyBrokers.has(brokerId)) inBackground(this.#runtime, this.#lookUpAt(brokerId, led, nowMs, onFound));
   }
 
   async #lookUpAt(
@@ -56,6 +57,7 @@ export class EndOffsets {
       return this.#isCommittedOnly && highWatermark !== undefined && highWatermark !== before[index]!.readableTo;
     });
     const stable = await this.#request(brokerId, unsettled, true);
+    this.#busyBrokers.delete(brokerId);
     const asked = new Set(unsettled);
     let isAnyMissing = false;
     for (const [index, each] of led.entries()) {
@@ -68,7 +70,6 @@ export class EndOffsets {
         onFound(each);
       }
     }
-    this.#busyBrokers.delete(brokerId);
     // Nothing else notices that the leader of a paused partition has moved.
     if (isAnyMissing) await this.#cluster.refresh().catch(() => {});
   }

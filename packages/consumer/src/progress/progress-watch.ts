@@ -12,6 +12,7 @@ import type { Observer } from '../observe/observer.ts';
 import { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Partition } from '../partition/partition.ts';
 import { Alarm } from '../time/alarm.ts';
+import { inBackground } from '../time/in-background.ts';
 import type { AssignmentWait } from './assignment-wait.ts';
 import type { EndOffsets } from './end-offsets.ts';
 import { PartitionProgress, type Still } from './partition-progress.ts';
@@ -103,7 +104,7 @@ export class ProgressWatch {
       const partition = partitions.get(nameOf(found));
       if (partition !== undefined) this.#sampleOf(partition, runtime.monotonicMs());
     });
-    void assignmentWait.describe();
+    inBackground(runtime, assignmentWait.describe());
     this.#report(sample);
     errors.remind();
   }

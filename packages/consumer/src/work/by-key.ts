@@ -42,6 +42,7 @@ export class ByKey implements Handling {
   readonly #concurrency: number;
   readonly #maxMemoryBytes: number;
   readonly #onHandled: () => void;
+  readonly #onInternalError: (error: unknown) => void;
   readonly #firstAttempt: MessageContext;
   /** Messages that are not committable yet, in log order. */
   #open: Begun[] = [];
@@ -63,6 +64,7 @@ export class ByKey implements Handling {
     onHandled: () => void,
     concurrency: number,
     maxMemoryBytes: number,
+    onInternalError: (error: unknown) => void,
   ) {
     this.#partition = partition;
     partition.isInOrder = false;
@@ -73,6 +75,7 @@ export class ByKey implements Handling {
     this.#concurrency = concurrency;
     this.#maxMemoryBytes = maxMemoryBytes;
     this.#onHandled = onHandled;
+    this.#onInternalError = onInternalError;
     this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
   }
 
@@ -139,7 +142,7 @@ export class ByKey implements Handling {
   #runReady(): void {
     while (this.#running < this.#concurrency && this.#ready.length > 0) {
       this.#running++;
-      void this.#run(this.#ready.shift()!);
+      this.#run(this.#ready.shift()!).catch(this.#onInternalError);
     }
   }
 
@@ -160,9 +163,12 @@ export class ByKey implements Handling {
         await handle(message, this.#firstAttempt);
         begun.isDone = true;
       } catch (error) {
-        begun.isDone = await this.#failureHandler.settle(message, error, interruptions, (context) =>
-          handle(message, context),
-        );
+        begun.isDone = await this.#failureHandler
+          .settle(message, error, interruptions, (context) => handle(message, context))
+          .catch((internal: unknown) => {
+            this.#onInternalError(internal);
+            return false;
+          });
       }
     }
     this.#running--;

@@ -16,7 +16,7 @@ import { Worker } from './worker.ts';
 
 /**
  * Builds the function that works on a partition until it is revoked and its handlers have finished.
- * `onRoom` is called when buffer space is freed.
+ * It never rejects. `onRoom` is called when buffer space is freed.
  */
 export function createWork(
   options: ResolvedOptions,
@@ -25,6 +25,7 @@ export function createWork(
   unhandled: UnhandledMessages,
   committer: Committer,
   onRoom: () => void,
+  onInternalError: (error: unknown) => void,
 ): (partition: Partition) => Promise<void> {
   const { codecs, delays, groupId, onFailure, runtime, handle, handleBatch, concurrency, maxBatchMessages } = options;
   const runsTransactions = options.transactions !== undefined;
@@ -52,10 +53,11 @@ export function createWork(
         onHandled,
         concurrency,
         options.maxDecompressedBytes,
+        onInternalError,
       );
     return new InOrder(partition, limited, failureHandler, slicer, onHandled);
   };
-  return (partition) => {
+  const work = async (partition: Partition): Promise<void> => {
     partition.hasWorker = true;
     if (runsTransactions) partition.isInTransactions = true;
     const delay = delays.findIndex(({ topic }) => topic === partition.topic);
@@ -71,13 +73,7 @@ export function createWork(
       errors,
       unhandled,
     });
-    return new Worker(
-      partition,
-      reader,
-      handlingOf(partition, failureHandler),
-      failureHandler,
-      committer,
-      onRoom,
-    ).run();
+    await new Worker(partition, reader, handlingOf(partition, failureHandler), failureHandler, committer, onRoom).run();
   };
+  return (partition) => work(partition).catch(onInternalError);
 }

@@ -80,7 +80,7 @@ export class Worker {
     partition.evictIfStalled = (nowMs) => this.#evictIfStalled(nowMs);
   }
 
-  /** Resolves once the partition is revoked and its handlers have finished. Never rejects. */
+  /** Resolves once the partition is revoked and its handlers have finished. */
   async run(): Promise<void> {
     const partition = this.#partition;
     while (partition.isWorkedOn) {
