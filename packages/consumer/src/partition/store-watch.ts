@@ -1,5 +1,6 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
+import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import type { Partition } from './partition.ts';
 import type { StartFinder } from './start-finder.ts';
@@ -27,7 +28,12 @@ export class StoreWatch {
   readonly #alarm: Alarm;
   #isClosed = false;
 
-  constructor(options: StoreWatchOptions, starts: StartFinder, partitions: ReadonlyMap<string, Partition>) {
+  constructor(
+    options: StoreWatchOptions,
+    starts: StartFinder,
+    partitions: ReadonlyMap<string, Partition>,
+    _errors?: OngoingErrors,
+  ) {
     this.#options = options;
     this.#starts = starts;
     this.#partitions = partitions;
