@@ -1,0 +1,37 @@
+import type { PGliteDatabaseLike, PGliteTransaction, PostgresPool } from '@sendonce/consumer-dedup/postgres';
+import type { OutboxPGlite, OutboxPool } from '@sendonce/outbox';
+import { ConfigError } from '@sendonce/producer-core';
+import type { FieldReader } from '@sendonce/producer-core/option-reader';
+
+type Pool = PostgresPool & OutboxPool;
+type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & { query(sql: string): Promise<unknown> };
+
+/** A `pg` pool or a PGlite database. */
+export type Postgres = Pool | PGlite;
+
+export function isPool(postgres: Postgres): postgres is Pool {
+  return 'connect' in postgres;
+}
+
+export const readPostgres: FieldReader<Postgres> = (given, field) => {
+  const has = (...methods: readonly string[]): boolean =>
+    methods.every((method) => typeof (given as Record<string, unknown> | null)?.[method] === 'function');
+  // A single pg Client has escapeLiteral; the relay's statements would run inside the application's transactions.
+  if ((has('connect', 'query') && !has('escapeLiteral')) || has('exec', 'transaction')) return given as Postgres;
+  // The value is not echoed: it may be a URL with a password.
+  throw new ConfigError(
+    `${field} must be pg's Pool, such as new Pool({ connectionString }), or a PGlite database. A URL, a single Client or an ORM will not do.`,
+    [field],
+  );
+};
+
+/** The first row of a query whose columns are text, so that the application's type parsers do not matter. */
+export async function selectRow(
+  postgres: Postgres,
+  text: string,
+  timeoutMs: number,
+): Promise<Readonly<Record<string, string>>> {
+  const config = { text, query_timeout: timeoutMs };
+  const result = await (isPool(postgres) ? postgres.query(config) : postgres.query(text));
+  return (result as { readonly rows: Record<string, string>[] }).rows[0]!;
+}
