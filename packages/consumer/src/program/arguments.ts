@@ -29,7 +29,8 @@ Filters; a message must match all:
   --header NAME=VALUE  May be repeated.
 
 Connection; each is also read from the environment, --sasl-password as KAFKA_SASL_PASSWORD:
-  --brokers LIST       host:port, separated by commas. Required.
+  --brokers LIST       host:port, separated by commas.
+  --properties-file FILE   Java or librdkafka client properties.
   --ssl                Use TLS. The next four imply it.
   --ssl-ca FILE, --ssl-cert FILE, --ssl-key FILE   A PEM file, or PEM text.
   --ssl-passphrase TEXT

@@ -5,7 +5,7 @@ import { fieldOf, messageOf } from '../model/thrown.ts';
 import { within } from '../time/within.ts';
 import { type Arguments, readArguments, usage } from './arguments.ts';
 import { list, replay, type Session } from './commands.ts';
-import { type Environment, loadTransport, transportOptionsOf } from './connection.ts';
+import { type Environment, transportsOf } from './connection.ts';
 
 /** The program's surroundings. */
 export interface Surroundings {
@@ -45,8 +45,7 @@ async function execute(
   { environment, stdout, interrupt }: Surroundings,
   report: Session['report'],
 ): Promise<number> {
-  const transportOptions = transportOptionsOf(args.connection, environment);
-  const createTransport = await loadTransport();
+  const createTransport = await transportsOf(args.connection, environment, 'sendonce-dead-letters');
   const stalled = new AbortController();
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();
@@ -59,7 +58,7 @@ async function execute(
     stalled.abort(new Error(`No progress for ${args.timeoutMs / 1_000} s. ${advice}`));
   }, args.timeoutMs);
   const session: Session = {
-    createTransport: () => createTransport(transportOptions),
+    createTransport,
     print: async (lines) => {
       isPrinting = true;
       const isRead = await print(stdout, lines);

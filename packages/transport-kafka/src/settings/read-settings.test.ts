@@ -1,0 +1,148 @@
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join } from 'node:path';
+import { ConfigError } from '@sendonce/producer-core/transport';
+import { afterAll, expect, test } from 'vitest';
+import { resolveOptions } from '../options.ts';
+import { type KafkaSettingsSources, readKafkaSettings } from './index.ts';
+
+const folder = mkdtempSync(join(tmpdir(), 'settings-'));
+afterAll(() => rmSync(folder, { recursive: true }));
+
+function save(name: string, content: string | Buffer): string {
+  writeFileSync(join(folder, name), content);
+  return join(folder, name);
+}
+
+function read(content: string | Buffer, sources: KafkaSettingsSources = {}) {
+  const options = readKafkaSettings({ env: {}, file: save('client.properties', content), ...sources });
+  resolveOptions(options);
+  return options;
+}
+
+const pem = (kind: string): string => `-----BEGIN ${kind}-----\nQUJD\n-----END ${kind}-----\n`;
+const [ca, cert, key] = [pem('TRUSTED CERTIFICATE'), pem('CERTIFICATE'), pem('PRIVATE KEY')];
+const pkcs12 = Buffer.from('3082010203', 'hex');
+const files = { 'ca.pem': ca, 'service.cert': cert, 'service.key': key, 'both.pem': key + cert, 'client.p12': pkcs12 };
+for (const [name, content] of Object.entries(files)) save(name, content);
+save('client.jks', Buffer.from('feedfeed00000002', 'hex'));
+
+const brokers = '127.0.0.1:9092';
+const servers = `bootstrap.servers=${brokers}\n`;
+const confluent = `# Required connection configs
+${servers}security.protocol=SASL_SSL
+sasl.jaas.config=org.apache.kafka.common.security.plain.PlainLoginModule required \\
+  username='KEY' \\
+  password='sécret+/=;#';
+sasl.mechanism=PLAIN
+client.dns.lookup=use_all_dns_ips
+session.timeout.ms=45000
+acks=all
+basic.auth.user.info={{ SR_API_KEY }}:{{ SR_API_SECRET }}
+`;
+const login = { mechanism: 'plain', username: 'KEY', password: 'sécret+/=;#' };
+
+test.for<[string, string | Buffer]>([
+  ['as it is handed out', confluent],
+  ['with CRLF', confluent.replaceAll('\n', '\r\n')],
+  ['with CR', confluent.replaceAll('\n', '\r')],
+  ['with a byte order mark', `\uFEFF${confluent.replace(/^#.*\n/, '')}`],
+  ['in UTF-16', Buffer.from(`\uFEFF${confluent}`, 'utf16le')],
+  ['in big-endian UTF-16', Buffer.from(`\uFEFF${confluent}`, 'utf16le').swap16()],
+  ['in Latin-1', Buffer.from(confluent, 'latin1')],
+  ['with trailing spaces', confluent.replaceAll('\n', ' \t\n')],
+  ['with quoted values', confluent.replace(/=(\S+)$/gm, (all, value) => (value.includes("'") ? all : ` = "${value}"`))],
+  ['with typographic quotes', confluent.replace(/'(.*)'/g, '“$1”')],
+])('reads a Java properties file %s', ([, content]) => {
+  expect(read(content)).toEqual({ brokers, ssl: true, sasl: login });
+});
+
+test.for<[string, object]>([
+  [
+    'security.protocol=sasl_ssl\nsasl.mechanisms=SCRAM-SHA-512\nsasl.username=a\nsasl.password=b\\n\nssl.ca.location=probe',
+    { ssl: true, sasl: { mechanism: 'scram-sha-512', username: 'a', password: 'b\\n' } },
+  ],
+  [
+    'security.protocol=SASL_PLAINTEXT\nssl.ca.location=none\nsasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=ScramLoginModule required username=a password="b\\\\"c";',
+    { ssl: false, sasl: { mechanism: 'scram-sha-256', username: 'a', password: 'b"c' } },
+  ],
+  [
+    'security.protocol=ssl\nssl.ca.location=ca.pem\nssl.certificate.location=service.cert\nssl.key.location=service.key\nsasl.mechanism=GSSAPI',
+    { ssl: { ca, cert, key } },
+  ],
+  [
+    'ssl.keystore.type=PKCS12\nssl.keystore.location=client.p12\nssl.keystore.password=a\nssl.key.password=b',
+    { ssl: { pfx: pkcs12, passphrase: 'a' } },
+  ],
+  [
+    'ssl.truststore.type=PEM\nssl.truststore.location=ca.pem\nssl.keystore.location=both.pem\nssl.key.password=b',
+    { ssl: { ca, cert: key + cert, key: key + cert, passphrase: 'b' } },
+  ],
+  [
+    `ssl.truststore.certificates=${ca.trim().replaceAll('\n', ' \\\n  ')}`,
+    { ssl: { ca: ca.trim().replaceAll('\n', ' ') } },
+  ],
+  [
+    'security.protocol=SSL\nssl.endpoint.identification.algorithm=\nenable.ssl.certificate.verification=false',
+    { ssl: { rejectUnauthorized: false, checkServerIdentity: expect.any(Function) } },
+  ],
+  ['security.protocol=SSL\nssl.endpoint.identification.algorithm=https\nssl.protocol=TLS', { ssl: true }],
+  ['client.id=billing\nrequest.timeout.ms=60000', { clientId: 'billing', requestTimeoutMs: 60_000 }],
+])('translates %j', ([content, options]) => {
+  expect(read(servers + content)).toEqual({ brokers, ...options });
+});
+
+const iam = 'security.protocol=SASL_SSL\nsasl.jaas.config=software.amazon.msk.auth.iam.IAMLoginModule required;\n';
+const truststore = 'ssl.truststore.location=client.jks\nssl.truststore.password=secret\n';
+
+test.for([
+  [`${iam}sasl.mechanism=AWS_MSK_IAM\nsasl.client.callback.handler.class=Handler`, 'aws-msk-iam-sasl-signer-js'],
+  [truststore, 'KAFKA_SSL_CA'],
+  ['ssl.truststore.location=C:\\absent\\cacerts', 'keytool -list'],
+  ['ssl.keystore.location=client.jks\nssl.keystore.password=secret', 'keytool -importkeystore'],
+  ['ssl.ca.location=client.p12', 'not PEM'],
+  ['ssl.ca.locaton=secret', 'ssl.ca.locaton is not supported'],
+  ['ssl.key.location=service.key', 'Set KAFKA_SSL_CERT'],
+  ['ssl.key.pem=secret', 'ssl.key.pem is neither PEM text nor a readable file'],
+  ['sasl.mechanism=OAUTHBEARER\nsasl.oauthbearer.client.secret=secret', 'oauthBearerProvider'],
+  ['sasl.mechanism=GSSAPI', 'authenticationProvider'],
+  ['sasl.mechanism=secret', 'must be plain'],
+  ['security.protocol=SASL_SSL', 'Set sasl.mechanism'],
+  ['sasl.jaas.config=PlainLoginModule required\nusername="a"\npassword="secret";', 'backslash'],
+  ['sasl.jaas.config=PlainLoginModule required username="a" password="{{ secret }}";', 'placeholder'],
+  ['sasl.mechanism=SCRAM-SHA-256\nsasl.jaas.config=M username=a password=secret tokenauth=true;', 'delegation token'],
+  ['bootstrap.servers=', 'Set KAFKA_BROKERS'],
+] as const)('refuses %j, names the remedy and quotes no secret', ([content, remedy]) => {
+  expect(() => read(servers + content)).toThrow(ConfigError);
+  expect(() => read(servers + content)).toThrow(remedy);
+  expect(() => read(servers + content)).not.toThrow('secret');
+});
+
+test('what cannot be translated is no error once it is replaced', () => {
+  const sasl = { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: 'token' }) } as const;
+  const sources = { env: { KAFKA_SSL_CA: ca }, overrides: { sasl } };
+  expect(read(servers + iam + truststore, sources)).toEqual({ brokers, ssl: { ca }, sasl });
+});
+
+test('options win over variables, and variables over the file', () => {
+  const env = { KAFKA_BROKERS: '127.0.0.1:1', KAFKA_SASL_PASSWORD: ' new ', KAFKA_CLIENT_ID: 'a', KAFKA_SSL_CA: ca };
+  expect(read(confluent, { env, overrides: { clientId: 'b', ssl: true, sasl: undefined } })).toEqual({
+    brokers: '127.0.0.1:1',
+    clientId: 'b',
+    ssl: { ca },
+    sasl: { ...login, password: ' new ' },
+  });
+  expect(read(truststore, { env: { KAFKA_SSL: 'false' }, overrides: { brokers } })).toEqual({ brokers, ssl: false });
+});
+
+test('a blank variable is unset, and a byte order mark is no part of a name', () => {
+  const env = { '\uFEFFKAFKA_BROKERS': brokers, KAFKA_SSL: '', KAFKA_SASL_MECHANISM: ' \r', KAFKA_SSL_CA: '""' };
+  expect(readKafkaSettings({ env })).toStrictEqual({ brokers });
+});
+
+test('KAFKA_PROPERTIES_FILE names the file', () => {
+  expect(readKafkaSettings({ env: { KAFKA_PROPERTIES_FILE: `"${save('a', servers)}"\r` } })).toEqual({ brokers });
+  expect(() => readKafkaSettings({ env: { KAFKA_PROPERTIES_FILE: join(folder, 'absent') } })).toThrow(
+    'KAFKA_PROPERTIES_FILE does not name a readable file (ENOENT)',
+  );
+});

@@ -1,0 +1,86 @@
+import { dirname } from 'node:path';
+import { fileURLToPath } from 'node:url';
+import { checkFields, duration, listFromText, unquoted } from '@sendonce/producer-core/option-reader';
+import { ConfigError } from '@sendonce/producer-core/transport';
+import type { KafkaTransportOptions } from '../options.ts';
+import { fileSettings } from './file-settings.ts';
+import { readFileOf, textOf } from './files.ts';
+import { parseProperties } from './properties.ts';
+import { saslOf } from './sasl-settings.ts';
+import { type Setting, type Settings, variableNames, withoutUnset } from './setting.ts';
+import { tlsOf } from './tls-settings.ts';
+
+/** Where {@link readKafkaSettings} looks. Options win over variables, and variables over the file. */
+export interface KafkaSettingsSources {
+  /**
+   * The `KAFKA_*` variables. A blank one is unset.
+   * @defaultValue `process.env`
+   */
+  readonly env?: Readonly<Record<string, string | undefined>> | undefined;
+  /**
+   * The path of a Java or librdkafka properties file.
+   * @defaultValue the variable `KAFKA_PROPERTIES_FILE`
+   */
+  readonly file?: string | URL | undefined;
+  /**
+   * Options of the transport. Each replaces the whole option, except that `ssl: true` keeps the certificates.
+   * @defaultValue none
+   */
+  readonly overrides?: Partial<KafkaTransportOptions> | undefined;
+}
+
+/**
+ * Returns options for `createKafkaTransport`.
+ * @throws {ConfigError} if no source names brokers, or a setting cannot be translated. It quotes no secret.
+ */
+export function readKafkaSettings(sources: KafkaSettingsSources = {}): KafkaTransportOptions {
+  checkFields('readKafkaSettings', sources, ['env', 'file', 'overrides']);
+  const variables = variableSettings(sources.env ?? process.env);
+  const path = sources.file instanceof URL ? fileURLToPath(sources.file) : sources.file;
+  const file = readProperties(path ? { label: 'file', read: () => path } : variables.PROPERTIES_FILE);
+  const settings = { ...file, ...variables };
+  const { brokers: givenBrokers, ssl, ...overrides } = withoutUnset(sources.overrides ?? {});
+  const brokers =
+    (typeof givenBrokers === 'string' && isBlank(givenBrokers) ? null : givenBrokers) ?? settings.BROKERS?.read();
+  if (brokers === undefined) {
+    throw new ConfigError(
+      'Set KAFKA_BROKERS to host:port. The option brokers works too, as does bootstrap.servers in the file that KAFKA_PROPERTIES_FILE names.',
+      ['brokers'],
+    );
+  }
+  const { CLIENT_ID: clientId, REQUEST_TIMEOUT: timeout, UNENCRYPTED_CREDENTIALS_TO: hosts } = settings;
+  // An opener is responsible for TLS and SASL itself.
+  const security = overrides.connectionOpener
+    ? { ssl }
+    : {
+        ssl: ssl === undefined || ssl === true ? tlsOf(file, variables, ssl === true) : ssl,
+        sasl: overrides.sasl ?? saslOf(settings),
+        unencryptedCredentialsTo: hosts && listFromText(hosts.read()),
+      };
+  return {
+    brokers,
+    ...withoutUnset({
+      clientId: clientId && unquoted(clientId.read()),
+      requestTimeoutMs: timeout && !overrides.requestTimeout ? duration()(timeout.read(), timeout.label) : undefined,
+      ...security,
+    }),
+    ...overrides,
+  };
+}
+
+const isBlank = (value: string): boolean => unquoted(value) === '';
+
+function variableSettings(env: NonNullable<KafkaSettingsSources['env']>): Settings {
+  const entries = variableNames.flatMap((name) => {
+    const label = `KAFKA_${name}`;
+    // `node --env-file` takes a byte order mark for a part of the first name.
+    const value = [env[label], env[`\uFEFF${label}`]].find((each) => each !== undefined && !isBlank(each));
+    return value === undefined ? [] : [[name, { label, read: () => value }]];
+  });
+  return Object.fromEntries(entries);
+}
+
+function readProperties(path: Setting | undefined): Settings {
+  if (path === undefined) return {};
+  return fileSettings(parseProperties(textOf(readFileOf(path))), dirname(unquoted(path.read())));
+}

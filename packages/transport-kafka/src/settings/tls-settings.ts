@@ -1,0 +1,58 @@
+import type { ConnectionOptions } from 'node:tls';
+import { flag, unquoted } from '@sendonce/producer-core/option-reader';
+import { readFileOf, textOf } from './files.ts';
+import { refuse, required, type Setting, type Settings, withoutUnset } from './setting.ts';
+
+const isPem = (text: string): boolean => text.includes('-----BEGIN');
+const isOff = (setting: Setting | undefined): boolean => setting !== undefined && !flag(setting.read(), setting.label);
+const hasDetails = (settings: Settings): boolean => Object.keys(settings).some((name) => name.startsWith('SSL_'));
+
+const javaTruststore =
+  'names a Java truststore, which Node cannot read. Set ssl.ca.location or KAFKA_SSL_CA to the CA certificate in PEM ' +
+  '(ca.pem from your provider, or the output of keytool -list -rfc -keystore FILE). If a public authority signed the ' +
+  'brokers’ certificates, as on MSK and Confluent Cloud, remove the property';
+const javaKeystore =
+  'names a JKS keystore, which Node cannot read. Set KAFKA_SSL_CERT and KAFKA_SSL_KEY to PEM files, or convert it: ' +
+  'keytool -importkeystore -srckeystore FILE -destkeystore client.p12 -deststoretype PKCS12';
+
+/** The option `ssl`. `isForced` turns TLS on whatever the sources say. */
+export function tlsOf(file: Settings, variables: Settings, isForced: boolean): boolean | ConnectionOptions | undefined {
+  if (!isForced && isOff(variables.SSL)) {
+    if (hasDetails(variables)) refuse('KAFKA_SSL', 'is false, but there are TLS settings. Remove one or the other.');
+    return false;
+  }
+  const settings = { ...file, ...variables };
+  if (!hasDetails(settings)) return isForced || (settings.SSL && !isOff(settings.SSL));
+  const { SSL_CA: ca, SSL_CRL: crl } = settings;
+  return withoutUnset({
+    ca: ca && pemOf(ca),
+    crl: crl && pemOf(crl),
+    passphrase: settings.SSL_PASSPHRASE?.read(),
+    ...identityOf(settings),
+    ...(isOff(settings.SSL_CHECK_CERTIFICATE) && { rejectUnauthorized: false }),
+    ...(isOff(settings.SSL_CHECK_HOST) && { checkServerIdentity: () => undefined }),
+  });
+}
+
+function identityOf(settings: Settings): ConnectionOptions {
+  const { SSL_CERT: cert, SSL_KEY: key, SSL_KEYSTORE: keystore, SSL_KEYSTORE_PASSWORD: password } = settings;
+  if (key) return { key: pemOf(key), cert: pemOf(required(settings, 'SSL_CERT')) };
+  if (cert) return { cert: pemOf(cert), key: pemOf(required(settings, 'SSL_KEY')) };
+  if (keystore === undefined) return {};
+  // The content decides: since Java 9, a file called .jks is usually PKCS#12.
+  const bytes = readFileOf(keystore, /\.jks$/i.test(keystore.read()) ? javaKeystore : undefined);
+  if (/^(feedfeed|cececece)/.test(bytes.toString('hex', 0, 4))) refuse(keystore.label, `${javaKeystore}.`);
+  const text = textOf(bytes);
+  if (isPem(text)) return { cert: text, key: text };
+  return { pfx: bytes, ...(password && { passphrase: password.read() }) };
+}
+
+function pemOf(setting: Setting): string {
+  const given = setting.read();
+  if (isPem(given)) return given;
+  const isTruststore = setting.label === 'ssl.truststore.location' && !/\.(pem|crt|cer)$/i.test(given);
+  const problem = isTruststore || /\.jks$/i.test(unquoted(given)) ? javaTruststore : null;
+  const text = textOf(readFileOf(setting, problem ?? 'is neither PEM text nor a readable file'));
+  if (isPem(text)) return text;
+  return refuse(setting.label, `${problem ?? 'names a file that is not PEM. Convert it with openssl'}.`);
+}
