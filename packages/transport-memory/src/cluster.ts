@@ -212,6 +212,16 @@ export class MemoryCluster {
     this.#controller.addPartitions(topic, partitions);
   }
 
+  /**
+   * Puts a new cluster behind the same addresses, as when all brokers lose their disks. Connections break. It has another cluster ID and
+   * empty topics of the same names, knows no group or transaction, and issues producer IDs from the start.
+   */
+  replace(): void {
+    for (const broker of this.#brokers.values()) broker.kill();
+    this.#controller.reformat();
+    for (const broker of this.#brokers.values()) broker.restart();
+  }
+
   /** Restarts the controller. Producer ID blocks in transit are lost; no ID is allocated twice. */
   restartController(): void {
     this.#controller.producerIds.restart();

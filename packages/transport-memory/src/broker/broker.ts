@@ -322,9 +322,9 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
 
   #metadata(request: Extract<ClusterRequest, { api: 'metadata' }>, plan: FaultPlan | null): ClusterMetadata {
     if (request.mayCreate) this.#controller.createMissing(request.topics);
-    const { brokers, topics } = this.#controller.metadata(request.topics);
+    const { topics, ...cluster } = this.#controller.metadata(request.topics);
     return {
-      brokers,
+      ...cluster,
       topics: topics.map((found) => {
         const injected = plan === null ? undefined : injectedErrorFor(plan, found.topic, null);
         if (injected === undefined) return found;

@@ -103,6 +103,7 @@ export function staticBrokerConfigs(settings: ClusterSettings, brokerId: number)
     'max.incremental.fetch.session.cache.slots': settings.fetchSessionSlots,
     'message.max.bytes': settings.maxMessageBytes,
     'node.id': brokerId,
+    'offsets.retention.minutes': Math.ceil(settings.offsetsRetentionMs / 60_000),
     'offsets.topic.num.partitions': offsetsPartitions,
     'producer.id.expiration.check.interval.ms': settings.producerIdExpirationCheckMs,
     'producer.id.expiration.ms': settings.producerIdExpirationMs,

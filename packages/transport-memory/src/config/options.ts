@@ -218,6 +218,11 @@ export interface MemoryClusterOptions {
    */
   readonly groupMaxSessionTimeoutMs?: number | undefined;
   /**
+   * How long committed offsets are kept for a topic to which no member subscribes (`offsets.retention.minutes`).
+   * @defaultValue `604800000`
+   */
+  readonly offsetsRetentionMs?: number | undefined;
+  /**
    * The rack of each broker, starting with broker 1 (`broker.rack`). A leader sends a consumer that names its rack to an
    * in-sync follower there (KIP-392).
    * @defaultValue `[]`
@@ -255,6 +260,7 @@ export interface ClusterSettings {
   readonly brokers: number;
   readonly topics: ReadonlyMap<string, Topic>;
   readonly runtime: Runtime;
+  readonly seed: number | undefined;
   readonly profile: Profile;
   readonly topicIds: boolean;
   readonly producerIdExpirationMs: number;
@@ -277,6 +283,7 @@ export interface ClusterSettings {
   readonly sessionTimeoutMs: number;
   readonly groupMinSessionTimeoutMs: number;
   readonly groupMaxSessionTimeoutMs: number;
+  readonly offsetsRetentionMs: number;
   readonly racks: readonly string[];
   readonly consumerByteRate: number;
   readonly fetchSessionSlots: number;
@@ -332,6 +339,7 @@ export function readClusterOptions(given: unknown): ClusterSettings {
       sessionTimeoutMs: wholeNumber(9_000),
       groupMinSessionTimeoutMs: wholeNumber(0, { max: int32Max }),
       groupMaxSessionTimeoutMs: wholeNumber(int32Max, { max: int32Max }),
+      offsetsRetentionMs: wholeNumber(7 * dayMs, { min: 1 }),
       racks: readRacks,
       consumerByteRate: limit(Number.POSITIVE_INFINITY, { min: 1 }),
       fetchSessionSlots: wholeNumber(1000),
@@ -341,6 +349,7 @@ export function readClusterOptions(given: unknown): ClusterSettings {
     ...rest,
     topicIds: rest.topicIds ?? rest.profile === 'kafka-4',
     runtime: seed === undefined ? runtime : withSeed(runtime, seed),
+    seed,
     producerIdBlockDelay: producerIdBlockDelayMs,
     latency: latencyMs,
     replicationDelay: replicationDelayMs,

@@ -23,9 +23,8 @@ export interface Resident {
   look(): void;
 }
 
-/** Kafka's `group.consumer.session.timeout.ms` and `offsets.retention.minutes`. */
+/** Kafka's `group.consumer.session.timeout.ms`. */
 const sessionTimeoutMs = 45_000;
-const offsetsRetentionMs = 7 * 24 * 60 * 60 * 1000;
 
 /** A cluster's group coordinators, one per broker, and their in-process members. */
 export class GroupCoordinators {
@@ -59,7 +58,7 @@ export class GroupCoordinators {
       record,
       sessionTimeoutMs: sessionTimeoutMs,
       classicSessionTimeouts: { minMs: settings.groupMinSessionTimeoutMs, maxMs: settings.groupMaxSessionTimeoutMs },
-      offsetsRetentionMs: offsetsRetentionMs,
+      offsetsRetentionMs: settings.offsetsRetentionMs,
       nextMemberId: (groupId, name) => this.nextMemberId(groupId, name),
       isResident: (groupId, memberId) => this.#residents.get(groupId)?.has(memberId) === true,
       groupChanged: (groupId) => this.#notify(groupId),

@@ -6,6 +6,7 @@ import {
   type TopicMetadata,
 } from '@sendonce/producer-core/transport';
 import { ClusterConfigs, type LogConfig } from '../config/cluster-configs.ts';
+import { newClusterId } from '../config/cluster-ids.ts';
 import type { Codecs } from '../config/codecs.ts';
 import type { Configs } from '../config/config-definition.ts';
 import { EventLog } from '../config/events.ts';
@@ -46,7 +47,7 @@ const topicIdBytes = 16;
 
 /** Elects leaders and tracks live brokers. It never fails, and its decisions are durable. */
 export class Controller {
-  clusterId = 'memory';
+  clusterId: string;
   readonly producerIds: ProducerIdController;
   readonly configs: ClusterConfigs;
   readonly #settings: ClusterSettings;
@@ -71,6 +72,7 @@ export class Controller {
     this.#topicChanged = topicChanged;
     this.#transactionVersion = settings.transactionVersion;
     this.#settings = settings;
+    this.clusterId = newClusterId(settings.runtime, settings.seed);
     this.configs = new ClusterConfigs(settings);
     this.#codecs = codecs;
     this.#events = events;
@@ -366,6 +368,16 @@ export class Controller {
     this.#events.record({ type: 'topic-deleted', topic: name, topicId });
     for (const partition of partitions) partition.end();
     this.#topicChanged(name);
+  }
+
+  /** Becomes a new cluster, with empty topics of the same names. The brokers must be down. */
+  reformat(): void {
+    this.clusterId = newClusterId(this.#settings.runtime, this.#settings.seed);
+    this.producerIds.reformat();
+    for (const [name, { options, partitions }] of [...this.#topics]) {
+      this.deleteTopic(name);
+      if (!isInternal(name)) this.createValidTopic(name, { ...options, partitions: partitions.length });
+    }
   }
 
   #topicOrThrow(name: string): TopicEntry {

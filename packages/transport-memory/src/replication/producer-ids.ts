@@ -61,6 +61,12 @@ export class ProducerIdController implements ProducerIdBlockSource {
     this.#blockDelay = blockDelay ?? this.#options.blockDelay;
   }
 
+  /** A new cluster issues the same IDs again. */
+  reformat(): void {
+    this.#life++;
+    this.#nextId = this.#options.firstId;
+  }
+
   restart(): void {
     this.#life++;
     this.#options.record({ type: 'controller-restarted' });

@@ -48,7 +48,7 @@ export const servedMetadata = serve({
     const { brokers, topics } = reply.metadata;
     const references = distinct(requested ?? []);
     return {
-      clusterId: 'memory',
+      clusterId: reply.metadata.clusterId ?? null,
       brokers: brokers.map(({ brokerId }) => ({
         nodeId: brokerId,
         ...addressOf(brokerId),
