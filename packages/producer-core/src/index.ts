@@ -20,6 +20,7 @@ export {
   TransportError,
   type TransportErrorKind,
 } from './errors.ts';
+export { forwarded } from './forwarded.ts';
 export type { Guarantees } from './guarantees.ts';
 export type { BlockedPlace, ProducerHealth } from './health.ts';
 export { channelHooks, type RecordMessage } from './hooks/channel-hooks.ts';

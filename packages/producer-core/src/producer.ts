@@ -7,6 +7,7 @@ import { type CloseOptions, readSignal, type SendOptions } from './call-options.
 import type { ChurnWatch } from './churn.ts';
 import { Closing } from './closing.ts';
 import { ConfigError, DeliveryError, ProducerClosedError, ProducerFencedError, SendonceError } from './errors.ts';
+import { isForwarded } from './forwarded.ts';
 import { type Guarantees, guaranteesOf, startupReport } from './guarantees.ts';
 import { healthOf, type ProducerHealth } from './health.ts';
 import { withIdempotencyKey } from './idempotency-key.ts';
@@ -352,7 +353,7 @@ export class SessionProducer extends Producer {
     this.#checkOpen();
     checkRecord(record);
     const { idempotencyKey } = this.#options;
-    return idempotencyKey === undefined ? record : withIdempotencyKey(record, idempotencyKey);
+    return idempotencyKey === undefined || isForwarded(record) ? record : withIdempotencyKey(record, idempotencyKey);
   }
 
   #take(

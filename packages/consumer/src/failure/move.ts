@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { forwarded, SendonceError } from '@sendonce/producer-core/transport';
 import type { Failure, Redactor } from '../model/failure-policy.ts';
 import type { MovedRecord, ParkingProducer } from '../model/moved-record.ts';
 import { causesOf, fieldOf } from '../model/thrown.ts';
@@ -19,7 +19,7 @@ export async function moveTo(
   producer: ParkingProducer,
   redact: Redactor | undefined,
 ): Promise<void> {
-  const records = movedRecords(topic, failure, await reasonsOf(failure.error, redact));
+  const records = movedRecords(topic, failure, await reasonsOf(failure.error, redact)).map(forwarded);
   let cause: unknown;
   for (const record of records) {
     try {

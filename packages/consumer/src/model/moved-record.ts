@@ -1,7 +1,7 @@
 /** A record for a retry or dead-letter topic, or for a redrive. */
 export interface MovedRecord {
   readonly topic: string;
-  /** If absent, the producer's partitioner chooses. */
+  /** If absent, the key's hash chooses. */
   readonly partition?: number | undefined;
   readonly key: Buffer | null;
   readonly value: Buffer | null;

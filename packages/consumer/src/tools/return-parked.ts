@@ -10,7 +10,7 @@ import {
   withDefault,
   withMethods,
 } from '@sendonce/producer-core/option-reader';
-import { ConfigError, type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
+import { ConfigError, forwarded, type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
@@ -263,7 +263,7 @@ class Redrive {
     try {
       await this.#given.producer.transaction(async (tx) => {
         tx.consumed(group, parked);
-        const sent = Promise.all(records.map((record) => tx.send(record)));
+        const sent = Promise.all(records.map((record) => tx.send(forwarded(record))));
         sent.catch((error) => {
           refusal = error;
         });

@@ -1,4 +1,5 @@
 import { ConfigError } from '../errors.ts';
+import { isForwarded } from '../forwarded.ts';
 import type { Partitioner, ResolvedOptions } from '../options.ts';
 import { partitionForKey } from '../partitioner/murmur2.ts';
 import { kindOf, type ProducerRecord } from '../record.ts';
@@ -12,7 +13,7 @@ export function choosePartition(
 ): number {
   if (record.partition !== undefined) return record.partition;
   const { partitions } = topic;
-  if (partitioner !== undefined) {
+  if (partitioner !== undefined && !isForwarded(record)) {
     const partition = ask(partitioner, record, topic);
     if (!Number.isInteger(partition) || (partition as number) < 0 || (partition as number) >= partitions.length) {
       throw new ConfigError(

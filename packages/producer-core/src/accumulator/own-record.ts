@@ -1,3 +1,4 @@
+import { forwarded, isForwarded } from '../forwarded.ts';
 import type { ProducerRecord, RecordBytes, RecordHeaders } from '../record.ts';
 
 function ownBytes(bytes: RecordBytes): RecordBytes {
@@ -5,9 +6,9 @@ function ownBytes(bytes: RecordBytes): RecordBytes {
 }
 
 /** The record as it is at the call: a caller may reuse its buffers at once, whether or not the record had to wait. */
-export function ownRecord(record: ProducerRecord, timestamp: number): ProducerRecord {
+export function ownRecord(record: ProducerRecord, timestamp: number | undefined): ProducerRecord {
   const { topic, key, value, headers, partition } = record;
-  return {
+  const own = {
     // What else the application put there may matter to its partitioner.
     ...record,
     topic,
@@ -17,6 +18,7 @@ export function ownRecord(record: ProducerRecord, timestamp: number): ProducerRe
     ...(partition === undefined ? {} : { partition }),
     ...(headers === undefined ? {} : { headers: ownHeaders(headers) }),
   };
+  return isForwarded(record) ? forwarded(own) : own;
 }
 
 function ownHeaders(headers: RecordHeaders): RecordHeaders {

@@ -1,4 +1,5 @@
 import { RecordTooLargeError } from '../errors.ts';
+import { forwarded, isForwarded, permittedHeaders } from '../forwarded.ts';
 import type { RecordWatch } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import {
@@ -10,6 +11,7 @@ import {
 } from '../partition/settler.ts';
 import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record.ts';
 import type { Accumulator, TakeMode } from './accumulator.ts';
+import { ownRecord } from './own-record.ts';
 
 /** Wraps a record's settler when a hook watches the record: notifies the hook, then the caller. */
 export class WatchedRecord implements CallSettler {
@@ -43,7 +45,8 @@ export function takeWatched(
   mode: TakeMode,
   signal: AbortSignal | undefined,
 ): void {
-  const watch = observer.record(record);
+  // A hook that modifies a forwarded record gets to modify only a copy.
+  const watch = observer.record(isForwarded(record) ? ownRecord(record, record.timestamp) : record);
   if (watch === null) {
     accumulator.take(record, settler, rejectOrIndex, mode, signal);
     return;
@@ -70,9 +73,8 @@ export function takeWatched(
 }
 
 /** Field by field, so that all such records have one shape: spread is slower by more than the rest of the hook. */
-function withHeaders(
-  { topic, key, value, partition, timestamp }: ProducerRecord,
-  headers: RecordHeaders,
-): ProducerRecord {
-  return { topic, key, value, headers, partition, timestamp };
+function withHeaders(record: ProducerRecord, wanted: RecordHeaders): ProducerRecord {
+  const { topic, key, value, partition, timestamp } = record;
+  const changed = { topic, key, value, headers: permittedHeaders(record, wanted), partition, timestamp };
+  return isForwarded(record) ? forwarded(changed) : changed;
 }

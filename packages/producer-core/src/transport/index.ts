@@ -2,6 +2,7 @@
 
 export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 export { ConfigError, ProtocolError, SendonceError, TransportError, type TransportErrorKind } from '../errors.ts';
+export { forwarded, isForwarded, withFixedKey } from '../forwarded.ts';
 export { withIdempotencyKey } from '../idempotency-key.ts';
 export type { LoggedError } from '../log/logged-error.ts';
 export { type AnyLogger, type LogDetails, type LogEntry, type LogFields, writeLog } from '../log/logger.ts';
