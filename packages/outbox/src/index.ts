@@ -7,4 +7,4 @@ export type { OutboxOptions, RelayOptions } from './options.ts';
 export { createOutbox, type Outbox, outboxSchemaSql } from './outbox.ts';
 export type { OutboxClient } from './postgres/clients.ts';
 export type { OutboxPGlite, OutboxPool } from './postgres/database.ts';
-export type { OutboxRelay, RelayCloseOptions } from './relay/relay.ts';
+export type { OutboxRelay, RelayCloseOptions, RelayFlushOptions } from './relay/relay.ts';

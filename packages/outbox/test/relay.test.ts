@@ -1,7 +1,7 @@
 import { createProducerPool, type ProducerRecord } from '@sendonce/producer-core';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { platformRuntime, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
-import type pg from 'pg';
+import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createOutbox } from '../src/index.ts';
 import { begin, eventually, inTransaction, numbers, openPool, quiet, setUp } from './setup.testkit.ts';
@@ -191,6 +191,17 @@ describe('a refused row', () => {
     expect(sent).toEqual([...numbers(60), 'last']);
   });
 
+  it('shows its key as text in stats(), and not in health()', async () => {
+    const { outbox, commit, relay } = await setUp(pool);
+    const keys = ["zäh'\0", Uint8Array.of(0xff, 1), null, `x${'é'.repeat(200)}`];
+    await commit(...keys.map((key) => ({ topic: 'a', key, value: '', partition: 9 })));
+    const running = await relay();
+    await eventually(() => expect(running.health().failed).toHaveLength(4));
+    const { failed } = await outbox.stats();
+    expect(failed.map(({ key }) => key)).toEqual(["zäh'\0", '0xff01', null, `x${'é'.repeat(127)}…`]);
+    expect(running.health().failed[0]).not.toHaveProperty('key');
+  });
+
   it('is sent before the rest of its key when it is retried, by any relay', async () => {
     const { outbox, commit, relay, sent, backlog, cluster } = await setUp(pool);
     await commit({ ...record('k', '1'), partition: 1 }, record('k', '2'));
@@ -276,7 +287,113 @@ describe('other rows do not wait for', () => {
   });
 });
 
+describe('flush', () => {
+  it.each(['starting', 'standby'])(
+    'resolves when earlier commits are published, on a relay that is %s',
+    async (state) => {
+      const { fill, relay, sent } = await setUp(pool);
+      if (state === 'standby') {
+        const active = await relay();
+        await eventually(() => expect(active.health().state).toBe('active'));
+      }
+      await fill('a', 30, "'k'");
+      const running = await relay({ pollIntervalMs: 60_000 });
+      await Promise.all(numbers(100).map(() => running.flush()));
+      expect(sent).toEqual(numbers(30));
+    },
+  );
+
+  it('waits neither for an open transaction nor for later commits', async () => {
+    const { outbox, commit, relay, sent, cluster } = await setUp(pool);
+    await outbox.add(await begin(pool), record('k', 'open'));
+    await commit(record('k', 'before', 'late'));
+    const running = await relay();
+    const flushed = running.flush();
+    await expect(running.flush({ timeoutMs: 500 })).rejects.toMatchObject({ code: 'OUTBOX_FLUSH_TIMEOUT' });
+    await commit(record('k', 'after', 'missing'));
+    cluster.createTopic('late');
+    await flushed;
+    expect(sent).toEqual(['before']);
+  });
+
+  it('names a failed row once all other keys are published', async () => {
+    const { outbox, commit, fill, relay, sent } = await setUp(pool, smallTopics);
+    await commit(tooLarge('k'), record('k', 'held back'));
+    await fill('a', 20, "'other'");
+    const running = await relay();
+    await expect(running.flush({ timeoutMs: Number.POSITIVE_INFINITY })).rejects.toMatchObject({
+      code: 'OUTBOX_ROW_FAILED',
+      message: expect.stringMatching(/row 1 for topic a .*RECORD_TOO_LARGE/),
+    });
+    expect(sent).toEqual(numbers(20));
+    await outbox.discard({ id: '1' });
+    await running.flush();
+    expect(sent.at(-1)).toBe('held back');
+  });
+
+  it('says why it timed out, and rejects when the relay closes or the table is missing', async () => {
+    const { commit, relay, producer } = await setUp(pool);
+    await commit(record('k', '1', 'missing'));
+    const running = await relay({ producer: await producer({ maxBlockMs: 100 }) });
+    await eventually(() => expect(running.health().blockedTopics).toHaveLength(1));
+    await expect(running.flush({ timeoutMs: 10 })).rejects.toThrow('Topic missing is blocked');
+    await expect(running.flush({ timeoutMs: -1 })).rejects.toMatchObject({ fields: ['timeoutMs'] });
+    const closed = { code: 'OUTBOX_RELAY_CLOSED' };
+    await Promise.all([expect(running.flush()).rejects.toMatchObject(closed), running.close({ timeoutMs: 100 })]);
+    await expect(running.flush()).rejects.toMatchObject(closed);
+    const outbox = createOutbox({ pool, table: 'never_created' });
+    await using other = outbox.startRelay({ producer: await producer(), logger: quiet });
+    await expect(other.flush()).rejects.toMatchObject({ code: 'OUTBOX_NOT_MIGRATED' });
+  });
+});
+
+describe('close', () => {
+  it('publishes a small backlog without a warning, even before the relay has the lease', async () => {
+    const { outbox, fill, relay, sent } = await setUp(pool);
+    await fill('a', 10, "'k'");
+    const warnings: unknown[] = [];
+    await (await relay({ logger: { ...quiet, warn: (text) => warnings.push(text) } })).close();
+    expect([sent, warnings, (await outbox.stats()).backlog]).toEqual([numbers(10), [], 0]);
+  });
+
+  it.each(['a missing topic', 'a failed row', 'a closed producer', 'the lease of a dead relay'])(
+    'reports the rows that it leaves because of %s',
+    async (cause) => {
+      const { table, commit, relay, producer } = await setUp(pool, smallTopics);
+      const topic = cause === 'a missing topic' ? 'missing' : 'a';
+      await commit(cause === 'a failed row' ? tooLarge('k') : record('k', '1', topic), record('k', '2', topic));
+      const sender = await producer();
+      if (cause === 'a closed producer') await sender.close();
+      if (cause.includes('lease')) await pool.query(`INSERT INTO ${table}_lease VALUES (true, 'dead', 'infinity')`);
+      const logs: unknown[] = [];
+      await (await relay({ producer: sender, logger: (entry) => logs.push(entry) })).close({ timeoutMs: 1_000 });
+      const warning = { code: 'SENDONCE_OUTBOX_BACKLOG', message: expect.stringContaining('2 rows unpublished') };
+      await eventually(() => expect(logs).toContainEqual(expect.objectContaining(warning)));
+    },
+  );
+});
+
 describe('a relay', () => {
+  it('keeps the process alive when Postgres ends idle and checked-out connections', async () => {
+    const bare = new pg.Pool({ connectionString: service.url, application_name: 'bare' });
+    onTestFinished(() => bare.end());
+    await bare.query('SELECT');
+    const { outbox, commit, relay, sent } = await setUp(bare);
+    for (const _ of numbers(20)) createOutbox({ pool: bare });
+    expect(bare.listenerCount('error')).toBe(1);
+    const client = await bare.connect();
+    await outbox.stats();
+    const ended = new Promise((resolve) => client.once('end', resolve));
+    await pool.query("SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE application_name = 'bare'");
+    await ended;
+    await expect(client.query('COMMIT')).rejects.toThrow('not queryable');
+    client.release();
+    await eventually(() => expect(bare.totalCount).toBe(0));
+    await commit(record('k', '1'));
+    await (await relay()).flush();
+    expect(sent).toEqual(['1']);
+  });
+
   it('forgets discarded rows that wait in its producer', async () => {
     const { outbox, commit, relay, sent, backlog, cluster } = await setUp(pool);
     await commit(record('k', 'discarded', 'missing'));
@@ -399,7 +516,9 @@ describe('a relay', () => {
     const { commit, fill, relay, sent, backlog, producer } = await setUp(pool);
     await fill('a', 200, 'n % 2');
     const leaseMs = 3_600_000;
-    const first = await relay({ leaseMs });
+    // No time is left for the backlog, so it closes with records in flight.
+    const schedule: typeof platformRuntime.schedule = (ms, run) => platformRuntime.schedule(ms === 5_000 ? 0 : ms, run);
+    const first = await relay({ leaseMs, runtime: Object.assign(Object.create(platformRuntime), { schedule }) });
     await eventually(() => expect(sent.length).toBeGreaterThan(0));
     await first.close();
     expect(first.health()).toMatchObject({ state: 'closed', canPublish: false });

@@ -1,5 +1,6 @@
 import { SendonceError } from '@sendonce/producer-core';
 import { inOneLine } from '@sendonce/producer-core/transport';
+import type { FailedRow } from './rows.ts';
 
 export function noTransactionError(): SendonceError {
   return new SendonceError(
@@ -28,16 +29,37 @@ export function notMigratedError(cause: unknown): SendonceError | undefined {
   const error = given.code === undefined ? (given.cause ?? given) : given;
   const codes = [error.code, error.meta?.code, error.meta?.driverAdapterError?.cause?.originalCode];
   if (!codes.some((code) => missing.includes(code))) return undefined;
-  return new SendonceError(
-    `The outbox tables are missing: ${reasonOf(error)}. Create their schema if necessary, and run outbox.ensureSchema().`,
-    { code: 'OUTBOX_NOT_MIGRATED', cause },
-  );
+  return new SendonceError(`The outbox tables are missing: ${reasonOf(error)}. Run outbox.ensureSchema().`, {
+    code: 'OUTBOX_NOT_MIGRATED',
+    cause,
+  });
 }
 
 /** For the outbox's own statements. */
 export function databaseError(cause: unknown): SendonceError {
   const message = `An outbox statement failed: ${reasonOf(cause)}. Check the database and its grants.`;
   return notMigratedError(cause) ?? new SendonceError(message, { code: 'OUTBOX_DATABASE', retriable: true, cause });
+}
+
+export function rowFailedError(row: FailedRow): SendonceError {
+  return new SendonceError(
+    `The outbox cannot be flushed: row ${row.id} for topic ${row.topic} has failed, and holds back the later rows of its key. Fix the cause and call outbox.retry(), or outbox.discard({ id: '${row.id}' }). ${row.code}: ${row.reason}`,
+    { code: 'OUTBOX_ROW_FAILED' },
+  );
+}
+
+export function flushTimeoutError(timeoutMs: number, reason: string): SendonceError {
+  return new SendonceError(
+    `The outbox was not flushed within ${timeoutMs} ms. Its rows are kept, and are still being published. ${reason}`,
+    { code: 'OUTBOX_FLUSH_TIMEOUT', retriable: true },
+  );
+}
+
+export function relayClosedError(): SendonceError {
+  return new SendonceError(
+    'The relay was closed before the outbox was flushed. Any rows are kept for another relay. Await flush() before close().',
+    { code: 'OUTBOX_RELAY_CLOSED' },
+  );
 }
 
 export function codeOf(error: Error): string {

@@ -22,6 +22,11 @@ export interface FailedRow {
   /** For `outbox.retry` and `outbox.discard`. */
   readonly id: string;
   readonly topic: string;
+  /**
+   * The key that it holds back: its first 256 bytes as text, or as `0x…` if they are not UTF-8; `null` if it has none. Only `stats()`
+   * gives it, since `health()` is often public.
+   */
+  readonly key?: string | null;
   /** The code of the producer's error, such as `RECORD_TOO_LARGE`. */
   readonly code: string;
   readonly reason: string;
@@ -39,6 +44,14 @@ export interface OutboxStats {
   readonly failedRows: number;
   /** The first 100 of those. */
   readonly failed: readonly FailedRow[];
+}
+
+/** The ids that bound the table's rows. Without such a row, a first id is `Infinity` and the last is `beforeAllIds`. */
+export interface IdRange {
+  readonly firstId: number;
+  /** Of the rows that have not failed and are not held back. */
+  readonly firstDueId: number;
+  readonly lastId: number;
 }
 
 /** Selects rows to retry or discard: one row, or those of a topic. */

@@ -1,3 +1,4 @@
+import type { EventEmitter } from 'node:events';
 import { databaseError } from '../model/errors.ts';
 
 /** The part of `pg`'s `Pool` that is used. */
@@ -44,7 +45,19 @@ function database(run: (sql: string) => Promise<unknown>): Database {
   };
 }
 
+const ignore = (): void => {};
+
+/**
+ * pg emits `error` when a connection drops, which ends the process unless somebody listens: on the pool for an idle client, and on the
+ * client while it is checked out. Its queries reject all the same, and the pool replaces it.
+ */
+function ignoreErrorEvents(emitter: Partial<EventEmitter>): void {
+  if (emitter.listeners?.('error').includes(ignore) !== false) return;
+  emitter.on?.('error', ignore).on('acquire', ignoreErrorEvents);
+}
+
 export function poolDatabase(pool: OutboxPool): Database {
+  ignoreErrorEvents(pool as Partial<EventEmitter>);
   return database((text) => {
     const config = { text, query_timeout: responseTimeoutMs };
     return pool.query(config);

@@ -82,7 +82,7 @@ export const migrations: readonly ((names: TableNames) => string)[] = [migration
 
 /** Applies the missing migrations in one statement. With none missing, it needs only SELECT on the versions table. */
 export function schemaSql(names: TableNames): string {
-  const { versions } = names;
+  const { schema, versions } = names;
   const steps = migrations.map(
     (sql, index) => `IF NOT EXISTS (SELECT FROM ${versions} WHERE version = ${index + 1}) THEN
 ${sql(names)}
@@ -95,6 +95,10 @@ DECLARE
 BEGIN
 PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
 PERFORM pg_advisory_xact_lock(hashtextextended('${versions}', 0));
+-- CREATE SCHEMA IF NOT EXISTS needs a privilege even if it exists, and fails if another session creates it meanwhile.
+IF to_regnamespace('${schema}') IS NULL THEN
+  BEGIN CREATE SCHEMA ${schema}; EXCEPTION WHEN duplicate_schema OR unique_violation THEN NULL; END;
+END IF;
 -- Unlike to_regclass, this sees a table that was created while waiting for the lock.
 IF NOT EXISTS (SELECT FROM pg_tables WHERE format('"%s"."%s"', schemaname, tablename) = '${versions}') THEN
   CREATE TABLE ${versions} (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now());

@@ -4,6 +4,7 @@ import { fail } from '@sendonce/producer-core/option-reader';
 export interface TableNames {
   /** Unquoted, for messages and metrics. */
   readonly label: string;
+  readonly schema: string;
   readonly rows: string;
   /** The sequence that numbers rows at their commit. */
   readonly ids: string;
@@ -30,6 +31,7 @@ export function tableNames(given: unknown = 'sendonce_outbox'): TableNames {
   const name = (suffix: string): string => `"${schema}"."${table}${suffix}"`;
   return {
     label: `${schema}.${table}`,
+    schema: `"${schema}"`,
     rows: name(''),
     ids: name('_commit_seq'),
     lease: name('_lease'),

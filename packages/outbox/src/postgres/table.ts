@@ -1,13 +1,15 @@
 import { codeOf, reasonOf } from '../model/errors.ts';
-import type {
-  Committers,
-  FailedRow,
-  OutboxStats,
-  Outcomes,
-  ReadRequest,
-  RowSelector,
-  StoredRow,
-  TopicKey,
+import {
+  beforeAllIds,
+  type Committers,
+  type FailedRow,
+  type IdRange,
+  type OutboxStats,
+  type Outcomes,
+  type ReadRequest,
+  type RowSelector,
+  type StoredRow,
+  type TopicKey,
 } from '../model/rows.ts';
 import { type Database, type Row, textLiteral } from './database.ts';
 import { schemaSql } from './migrations.ts';
@@ -21,6 +23,7 @@ export interface ReadResult {
 }
 
 const failedShown = 100;
+const keyBytesShown = 256;
 
 /** The statements of relays and operators. */
 export class OutboxTable {
@@ -117,7 +120,8 @@ export class OutboxTable {
       'SET LOCAL enable_seqscan = on',
       `SELECT count(*)::text AS backlog, count(failed_at)::text AS failed,
         greatest(0, round(extract(epoch FROM clock_timestamp() - min(created_at)) * 1000))::text AS age FROM ${rows}`,
-      `SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since
+      `SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since,
+        encode(substr(key, 1, ${keyBytesShown + 1}), 'hex') AS key
       FROM (SELECT * FROM ${rows} WHERE failed_at IS NOT NULL OFFSET 0) f ORDER BY f.id LIMIT ${failedShown}`,
     );
     const { backlog, failed: failedRows, age } = totals![0]!;
@@ -127,6 +131,21 @@ export class OutboxTable {
       failedRows: Number(failedRows),
       failed: failed!.map(failedRow),
     };
+  }
+
+  async idRange(): Promise<IdRange> {
+    const { rows } = this.names;
+    const [ids] =
+      await this.#run(`SELECT (SELECT min(id) FROM ${rows})::text AS first, (SELECT max(id) FROM ${rows})::text AS last,
+      (SELECT id FROM ${rows} r WHERE ${this.#isDue} ORDER BY id LIMIT 1)::text AS due`);
+    const { first, due, last } = ids![0]!;
+    const none = Number.POSITIVE_INFINITY;
+    return { firstId: Number(first ?? none), firstDueId: Number(due ?? none), lastId: Number(last ?? beforeAllIds) };
+  }
+
+  async countUpTo(id: number): Promise<number> {
+    const [counts] = await this.#run(`SELECT count(*)::text AS count FROM ${this.names.rows} WHERE id <= ${id}`);
+    return Number(counts![0]!.count);
   }
 
   /** Whether a row that is due has an id up to `id`. */
@@ -169,10 +188,23 @@ function inAscii(text: string): string {
   return text.replaceAll('’', "'").replace(/[^ -~]/gu, '?');
 }
 
-function failedRow({ id, topic, error_code, error_message, since }: Row): FailedRow {
+function keyAsText(hex: string): string {
+  const bytes = Buffer.from(hex, 'hex');
+  const shown = bytes.subarray(0, keyBytesShown);
+  const rest = bytes.length > shown.length ? '…' : '';
+  try {
+    // As a stream, it accepts a character that was cut in two.
+    return new TextDecoder('utf-8', { fatal: true, ignoreBOM: true }).decode(shown, { stream: rest !== '' }) + rest;
+  } catch {
+    return `0x${shown.toString('hex')}${rest}`;
+  }
+}
+
+function failedRow({ id, topic, key, error_code, error_message, since }: Row): FailedRow {
   return {
     id: id!,
     topic: topic!,
+    key: key === null ? null : keyAsText(key!),
     code: error_code ?? '',
     reason: error_message ?? '',
     since: new Date(Number(since)).toISOString(),

@@ -2,7 +2,7 @@ import type { Runtime, TimerHandle } from '@sendonce/producer-core';
 import { backoffMs } from '@sendonce/producer-core/transport';
 import { retryPolicy } from './row-buffer.ts';
 
-/** Repeats a step that uses the database, with backoff after errors. The step resolves to the pause before the next one. */
+/** Repeats a step that uses the database, with backoff after errors. The step resolves to the pause before the next one, which may be infinite. */
 export class Loop {
   /** Of the last step; `null` if it succeeded. */
   error: Error | null = null;
@@ -13,7 +13,7 @@ export class Loop {
   #running: Promise<void> = Promise.resolve();
   #isStopped = false;
   #isWoken = false;
-  #timer: TimerHandle;
+  #timer: TimerHandle | null = null;
   #resume: (() => void) | null = null;
 
   constructor(runtime: Runtime, step: () => Promise<number>, onError: (error: Error) => void) {
@@ -65,14 +65,14 @@ export class Loop {
         // PGlite responds without a turn of the event loop, which the producer needs.
         if (pauseMs <= 0 || this.#isStopped) return runtime.endOfTurn(resolve);
         this.#resume = resolve;
-        this.#timer = runtime.schedule(pauseMs, () => this.#endPause());
+        this.#timer = Number.isFinite(pauseMs) ? runtime.schedule(pauseMs, () => this.#endPause()) : null;
       });
     }
   }
 
   #endPause(): void {
     if (this.#resume === null) return;
-    this.#runtime.cancel(this.#timer);
+    if (this.#timer !== null) this.#runtime.cancel(this.#timer);
     this.#runtime.endOfTurn(this.#resume);
     this.#resume = null;
   }

@@ -7,19 +7,28 @@ import {
   outsideCallers,
   writeLog,
 } from '@sendonce/producer-core/transport';
-import { reasonOf } from '../model/errors.ts';
+import { flushTimeoutError, reasonOf, relayClosedError } from '../model/errors.ts';
 import type { BlockedTopic, RelayHealth, RelayState } from '../model/health.ts';
 import { around, observed, type RelayInfo } from '../model/hooks.ts';
 import { beforeAllIds, type OutboxStats, type StoredRow } from '../model/rows.ts';
 import type { OutboxTable } from '../postgres/table.ts';
+import { Flushes } from './flushes.ts';
 import { Lease } from './lease.ts';
 import { Loop } from './loop.ts';
 import { Publisher, type PublisherOptions } from './publisher.ts';
 
 export interface RelayCloseOptions {
   /**
-   * How long to wait for acknowledgements and for the database. Rows that are left are sent by the next relay.
+   * How long closing may take. Half of it, and at most five seconds, is for publishing the backlog.
    * @defaultValue `10000`
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface RelayFlushOptions {
+  /**
+   * How long to wait for the rows to be published.
+   * @defaultValue `30000`
    */
   readonly timeoutMs?: number | undefined;
 }
@@ -28,8 +37,13 @@ export interface RelayCloseOptions {
 export interface OutboxRelay extends AsyncDisposable {
   health(): RelayHealth;
   /**
-   * Stops sending, removes the rows that Kafka acknowledges in time, and hands the lease to another relay. It closes neither the producer
-   * nor the pool. Repeated calls return the same promise. Rejects only for invalid options.
+   * Resolves when every record that was committed before the call has been published, by any relay, or discarded. Rejects with
+   * `OUTBOX_ROW_FAILED` once only failed rows and those behind them are left, and with `OUTBOX_FLUSH_TIMEOUT` or `OUTBOX_RELAY_CLOSED`.
+   */
+  flush(options?: RelayFlushOptions): Promise<void>;
+  /**
+   * Publishes a small backlog, hands the lease to another relay, and warns if it leaves rows that were committed before the call. It
+   * closes neither the producer nor the pool. Repeated calls return the same promise. Rejects only for invalid options.
    */
   close(options?: RelayCloseOptions): Promise<void>;
 }
@@ -43,6 +57,12 @@ const measureEveryMs = 2_000;
 const pausePerMeasuredMs = 50;
 /** A topic or the database counts as unresponsive after this long. */
 const unresponsiveAfterMs = 5_000;
+const maxClosingFlushMs = 5_000;
+
+function readTimeout(call: string, options: RelayCloseOptions, byDefault: number): number {
+  const timeoutMs = duration(byDefault, { maxMs: Number.POSITIVE_INFINITY });
+  return readOptions<{ timeoutMs: number }>(call, options, { timeoutMs }).timeoutMs;
+}
 
 export class Relay implements OutboxRelay {
   readonly #table: OutboxTable;
@@ -53,12 +73,14 @@ export class Relay implements OutboxRelay {
   readonly #electing: Loop;
   readonly #publishing: Loop;
   readonly #measuring: Loop;
+  readonly #flushes: Flushes;
   #state: RelayState = 'starting';
   #measured: { readonly stats: OutboxStats; readonly at: string } | null = null;
   /** What has been logged and is still so. */
   #reported = new Set<string>();
   #isDatabaseFailing = false;
   #closing: Promise<void> | null = null;
+  #isHandingOver = false;
 
   constructor(table: OutboxTable, settings: RelaySettings) {
     const { runtime, hooks } = settings;
@@ -74,8 +96,9 @@ export class Relay implements OutboxRelay {
     this.#electing = loop(() => this.#elect());
     this.#publishing = loop(() => this.#publisher.step());
     this.#measuring = loop(() => this.#measure());
+    this.#flushes = new Flushes(table, runtime, () => this.#publishing.wake());
     const start = (): void => {
-      for (const each of [this.#electing, this.#publishing, this.#measuring]) each.start();
+      for (const each of [this.#electing, this.#publishing, this.#measuring, this.#flushes.loop]) each.start();
     };
     // A relay that is started during a request must not run in that request's trace.
     outsideCallers(() => around((once) => hooks.aroundRelay?.(once, this.#info), start));
@@ -88,7 +111,7 @@ export class Relay implements OutboxRelay {
     const isRunning = state === 'active' || state === 'standby';
     const problem = this.#closing === null ? (databaseProblem ?? this.#producerProblem()) : null;
     const measured = databaseProblem === null && this.#closing === null ? this.#measured : null;
-    const failed = measured?.stats.failed ?? [];
+    const failed = measured?.stats.failed.map(({ key: _, ...row }) => row) ?? [];
     const blockedTopics = state === 'active' ? this.#blockedTopics() : [];
     const [holdUp = null] = [
       ...blockedTopics.map(({ topic, reason }) => `Topic ${topic} is blocked: ${reason}`),
@@ -110,12 +133,17 @@ export class Relay implements OutboxRelay {
     };
   }
 
+  async flush(options: RelayFlushOptions = {}): Promise<void> {
+    const timeoutMs = readTimeout('flush', options, 30_000);
+    if (this.#isHandingOver) throw relayClosedError();
+    const { error } = await this.#flushes.wait(timeoutMs, () => flushTimeoutError(timeoutMs, this.#whyNotFlushed()));
+    if (error !== null) throw error;
+  }
+
   close(options: RelayCloseOptions = {}): Promise<void> {
     try {
-      const { timeoutMs } = readOptions('close', options, {
-        timeoutMs: duration(10_000, { maxMs: Number.POSITIVE_INFINITY }),
-      });
-      this.#closing ??= this.#close(timeoutMs as number);
+      const timeoutMs = readTimeout('close', options, 10_000);
+      this.#closing ??= this.#close(timeoutMs);
       return this.#closing;
     } catch (error) {
       return Promise.reject(error);
@@ -132,7 +160,7 @@ export class Relay implements OutboxRelay {
   }
 
   async #close(timeoutMs: number): Promise<void> {
-    const { runtime, hooks } = this.#settings;
+    const { runtime, hooks, producer } = this.#settings;
     this.#state = 'closing';
     const timers: TimerHandle[] = [];
     const after = (delayMs: number): Promise<void> =>
@@ -140,19 +168,39 @@ export class Relay implements OutboxRelay {
         if (Number.isFinite(delayMs)) timers.push(runtime.schedule(delayMs, resolve));
       });
     // The rest of the time is for removing what was acknowledged and releasing the lease.
-    const drained = Promise.race([this.#publisher.drain(), after(timeoutMs * 0.8)]);
+    const [drainEnded, ended] = [after(timeoutMs * 0.8), after(timeoutMs)];
+    const canSend = producer.state === 'ready' || producer.state === 'initializing';
+    const flushMs = canSend ? Math.min(timeoutMs / 2, maxClosingFlushMs) : 0;
+    const flushed = flushMs > 0 ? await this.#flushes.wait(flushMs, relayClosedError, 'fail') : null;
+    this.#isHandingOver = true;
+    this.#flushes.stop(relayClosedError());
+    const drained = Promise.race([this.#publisher.drain(), drainEnded]);
     const handOver = async (): Promise<void> => {
       await Promise.all([this.#publishing.stop(), drained]);
       await this.#publisher.writeOutcomes();
       await this.#electing.stop();
       await this.#lease.release();
+      if (flushed?.error !== null) await this.#reportBacklog(flushed?.lastId ?? Number.MAX_SAFE_INTEGER);
     };
     const handedOver = handOver().catch((error: Error) => this.#databaseFailed(error));
-    await Promise.race([Promise.all([handedOver, this.#measuring.stop()]), after(timeoutMs)]);
+    await Promise.race([Promise.all([handedOver, this.#measuring.stop()]), ended]);
     void this.#electing.stop();
     for (const timer of timers) runtime.cancel(timer);
     this.#state = 'closed';
     observed(() => hooks.onRelayClosed?.(this.#info));
+  }
+
+  async #reportBacklog(lastId: number): Promise<void> {
+    const rows = await this.#table.countUpTo(lastId);
+    if (rows === 0) return;
+    const message = `closed with ${rows} ${rows === 1 ? 'row' : 'rows'} unpublished. Another relay sends what has not failed. To wait for that, await relay.flush() before close().`;
+    this.#log('warn', message, { code: 'SENDONCE_OUTBOX_BACKLOG' });
+  }
+
+  #whyNotFlushed(): string {
+    const { state, reason } = this.health();
+    const holder = state === 'standby' ? 'Another relay has the lease: check its health().' : null;
+    return this.#flushes.loop.error?.message ?? reason ?? holder ?? 'Raise timeoutMs.';
   }
 
   /**
@@ -166,11 +214,11 @@ export class Relay implements OutboxRelay {
     if (producer.state !== 'ready' || producer.guarantees.acks !== 'all') {
       if (wasHeld) await this.#lease.release();
     } else if (problem !== null && this.#lease.isPastFirstTerm) await this.#lease.offer();
-    else if (wasHeld || this.#closing === null) await this.#lease.keep();
+    else if (wasHeld || !this.#isHandingOver) await this.#lease.keep();
+    if (this.#lease.isHeld() && !wasHeld) this.#publishing.wake();
     if (this.#closing !== null) return this.#lease.pollMs;
     const state = this.#lease.isHeld() ? 'active' : 'standby';
     if (state !== this.#state) this.#log('info', `is ${state === 'active' ? state : 'on standby'}.`, {});
-    if (state === 'active' && !wasHeld) this.#publishing.wake();
     this.#state = state;
     this.#reportChanges(problem);
     return this.#lease.pollMs;
