@@ -19,6 +19,8 @@ export const responseHeader = { correlationId: int32('0+') };
 export type RequestHeader = ValueOf<typeof requestHeader>;
 
 const sizeBytes = 4;
+const errorCodeAt = 4;
+const errorCodeEnd = errorCodeAt + 2;
 const apiVersionsKey = 18;
 
 type Kind = 'request' | 'response';
@@ -106,8 +108,21 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
     version: number,
     frame: Buffer,
   ): { readonly header: ValueOf<typeof responseHeader>; readonly body: ValueOf<R> } {
-    const spoken = this.key === apiVersionsKey && isRefusal(frame) ? 0 : version;
-    return this.#decode('response', spoken, frame) as { header: { correlationId: number }; body: ValueOf<R> };
+    const decoded =
+      this.key === apiVersionsKey && isRefusal(frame)
+        ? this.#decodeRefusal(frame)
+        : this.#decode('response', version, frame);
+    return decoded as { header: { correlationId: number }; body: ValueOf<R> };
+  }
+
+  /** Some servers follow the error code with a body that is not v0. The code is enough to retry, so their list is empty. */
+  #decodeRefusal(frame: Buffer): object {
+    try {
+      return this.#decode('response', 0, frame);
+    } catch {
+      const emptyList = Buffer.alloc(4);
+      return this.#decode('response', 0, Buffer.concat([frame.subarray(0, errorCodeEnd), emptyList]));
+    }
   }
 
   #encode(kind: Kind, version: number, head: object, message: object): Uint8Array[] {
@@ -160,8 +175,7 @@ export class Api<Q extends Fields = Fields, R extends Fields = Fields> {
  * (KIP-511).
  */
 function isRefusal(frame: Buffer): boolean {
-  const errorCodeAt = 4;
-  return frame.length >= errorCodeAt + 2 && frame.readInt16BE(errorCodeAt) === protocolErrorCodes.UNSUPPORTED_VERSION;
+  return frame.length >= errorCodeEnd && frame.readInt16BE(errorCodeAt) === protocolErrorCodes.UNSUPPORTED_VERSION;
 }
 
 /** Reads the header fields common to all request versions. Returns `null` if the frame is too short. */

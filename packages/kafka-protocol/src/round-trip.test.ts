@@ -184,6 +184,14 @@ it('a broker that does not support the ApiVersions version responds in v0', () =
   expect(apiVersions.decodeResponse(4, frame).body).toMatchObject(refused);
 });
 
+it.each(['', '0100120000000200000000', 'ff'])(
+  'the error code of ApiVersions is read before the invalid body %j',
+  (rest) => {
+    const { header, body } = apiVersions.decodeResponse(3, Buffer.from(`000000070023${rest}`, 'hex'));
+    expect([header.correlationId, body.errorCode, body.apiKeys]).toEqual([7, unsupportedVersion, []]);
+  },
+);
+
 it('messages that are written one after the other do not overwrite one another', () => {
   const frames = Array.from({ length: 5_000 }, (_, correlationId) =>
     withoutSize(fetch.encodeRequest(11, { correlationId, clientId: 'client' }, {})),

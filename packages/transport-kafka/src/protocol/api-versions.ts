@@ -24,7 +24,7 @@ export const apiVersionsRequest = (
   versions: { min: version, max: version },
   body: client,
   maxResponseBytes: maxShortFrameBytes,
-  read: ({ errorCode, apiKeys }) => ({ errorCode, versions: offeredVersions(apiKeys) }),
+  read: ({ errorCode, apiKeys }) => ({ errorCode, versions: offeredVersions(errorCode === 0 ? apiKeys : []) }),
 });
 
 export function offeredVersions(apiKeys: ValueOf<Tables['response']>['apiKeys']): BrokerVersions {
