@@ -25,6 +25,9 @@ const authenticationErrors = new Set<number>([
   protocolErrorCodes.ILLEGAL_SASL_STATE,
 ]);
 
+/** Amazon MSK reports its limit on new connections as SASL_AUTHENTICATION_FAILED. A later attempt succeeds. */
+const connectionRateLimit = /too many connect/i;
+
 /** A shorter session would cause constant re-authentication. */
 const shortestSessionMs = 1_000;
 
@@ -81,7 +84,7 @@ export async function logIn(connection: Wire, { mechanism, authenticate, clientI
 
 function saslError(errorCode: number, details: string | null): Error {
   const text = `${protocolErrorName(errorCode)} (${errorCode})${details ? `: ${details}` : ''}`;
-  return authenticationErrors.has(errorCode)
+  return authenticationErrors.has(errorCode) && !connectionRateLimit.test(text)
     ? new CredentialsRefusedError(text)
     : new Error(`the broker returned ${text}`);
 }
