@@ -48,6 +48,9 @@ export function sharedTransport(
 
   return {
     limits: transport.limits,
+    get clusterId() {
+      return transport.clusterId;
+    },
     connect: (signal) => transport.connect(signal),
     close: async () => {},
     initProducerId: () => transport.initProducerId(),

@@ -5,13 +5,13 @@ import { maxBrokers } from './protocol/broker-addresses.ts';
 
 /** Connections to specific brokers: one per broker ID and connection name. */
 export class BrokerLinks {
-  readonly #createLink: (address: BrokerAddress) => BrokerLink;
+  readonly #createLink: (address: BrokerAddress, connection: string) => BrokerLink;
   /** One entry per broker, from metadata and leader hints. */
   readonly #addresses = new Map<number, BrokerAddress>();
   /** By broker, then by the connection's name. */
   readonly #links = new Map<number, Map<string, BrokerLink>>();
 
-  constructor(createLink: (address: BrokerAddress) => BrokerLink) {
+  constructor(createLink: (address: BrokerAddress, connection: string) => BrokerLink) {
     this.#createLink = createLink;
   }
 
@@ -31,7 +31,7 @@ export class BrokerLinks {
         code: 'UNKNOWN_BROKER',
       });
     }
-    const link = this.#createLink(address);
+    const link = this.#createLink(address, connection);
     this.#links.set(brokerId, links.set(connection, link));
     return link;
   }

@@ -41,10 +41,11 @@ const produceConnection = '';
 
 export class KafkaTransport implements ProtocolTransport {
   readonly limits: readonly string[];
+  clusterId: string | undefined;
   readonly #options: ResolvedOptions;
   readonly #opener: ConnectionOpener;
   readonly #produceContext: ProduceContext;
-  readonly #brokerLinks = new BrokerLinks((address) => this.#createLink(address));
+  readonly #brokerLinks = new BrokerLinks((address, connection) => this.#createLink(address, connection));
   readonly #controlLinks: ControlLinks;
   #isClosed = false;
 
@@ -109,6 +110,7 @@ export class KafkaTransport implements ProtocolTransport {
       }
     };
     const cluster = await request().catch((error) => (requiresRebootstrap(error) ? request() : Promise.reject(error)));
+    this.clusterId = cluster.clusterId ?? this.clusterId;
     this.#brokerLinks.learnAll(cluster.brokers);
     this.#controlLinks.prune();
     return cluster;
@@ -190,7 +192,7 @@ export class KafkaTransport implements ProtocolTransport {
     }
   }
 
-  #createLink(address: BrokerAddress): BrokerLink {
+  #createLink(address: BrokerAddress, connection?: string): BrokerLink {
     this.#assertOpen();
     const { runtime, connectionTimeoutMs, authenticationTimeoutMs, reauthenticationThresholdMs, sasl } = this.#options;
     const mayAuthenticate = sasl !== undefined || this.#options.connectionOpener !== undefined;
@@ -202,6 +204,7 @@ export class KafkaTransport implements ProtocolTransport {
       openTimeoutMs: connectionTimeoutMs + (mayAuthenticate ? authenticationTimeoutMs : 0),
       usesSasl: mayAuthenticate,
       reauthenticationThresholdMs,
+      checksCluster: connection === produceConnection && this.clusterId !== undefined,
       onRequest: this.#options.onRequest,
     });
   }

@@ -85,8 +85,8 @@ export interface KafkaTransportOptions {
    */
   readonly authenticationTimeoutMs?: number | undefined;
   /**
-   * How long before its expiry a SASL session is renewed (KIP-368). Renewal never starts before 80% of the session has
-   * passed.
+   * A SASL session is renewed (KIP-368) at a random 85 to 95% of its lifetime, or earlier to leave this much time. At
+   * most a fifth of the lifetime counts.
    * @defaultValue `10000`
    */
   readonly reauthenticationThresholdMs?: number | undefined;

@@ -9,6 +9,8 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
   readonly api: Call['api'];
   readonly expectsResponse: boolean;
   readonly mayWait: boolean;
+  readonly mayBeThrottled: boolean | undefined;
+  readonly clusterId: string | undefined;
   readonly maxResponseBytes: number;
   version = 0;
   readonly borrowsBytes: boolean | undefined;
@@ -24,6 +26,8 @@ export class ApiCall<Q extends Fields, R extends Fields, T> implements Call {
     this.api = spec.api;
     this.expectsResponse = spec.withoutResponse === undefined;
     this.mayWait = spec.mayWait ?? false;
+    this.mayBeThrottled = spec.mayBeThrottled;
+    this.clusterId = spec.clusterId;
     this.maxResponseBytes = spec.maxResponseBytes ?? maxFrameBytes;
     this.borrowsBytes = spec.borrowsBytes;
     this.onProgress = spec.onProgress;

@@ -197,6 +197,31 @@ describe('BrokerLink', () => {
     link.close();
   });
 
+  test('responses to acks none, which Azure Event Hubs sends, are ignored', async () => {
+    await using broker = await startScriptedBroker();
+    answerAll(broker);
+    const link = linkTo(broker);
+    await produce(link, 'alone', patientMs, 'none');
+    await broker.request(0);
+    const mixed = (['none', 'all', 'none', 'none', 'all'] as const).map((acks) => produce(link, 'a', patientMs, acks));
+    expect((await Promise.all(mixed)).flat().map(({ baseOffset }) => baseOffset)).toEqual([-1n, 2n, -1n, -1n, 5n]);
+    expect(broker.connections).toBe(1);
+    link.close();
+  });
+
+  test.each([
+    ['a second response to acks none', [0, 0]],
+    ['a response to acks none that overtakes another', [2]],
+  ])('%s is malformed', async (_, order) => {
+    await using broker = await startScriptedBroker();
+    const link = linkTo(broker);
+    const [, all] = (['none', 'all', 'none'] as const).map((acks) => produce(link, 'a', patientMs, acks));
+    await broker.request(2);
+    for (const index of order) broker.seen[index]!.reply(produceReply('payments'));
+    expect(await rejection(all!)).toMatchObject({ code: 'MALFORMED_REPLY' });
+    link.close();
+  });
+
   test('T3: a session is renewed under load: requests move to the new connection only after the old one’s replies', async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker, { sessionLifetimeMs: 250 });

@@ -2,7 +2,7 @@ import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';
-import { negotiateVersions } from './handshake.ts';
+import { negotiateVersions, requestClusterId } from './handshake.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
 import { type RequestEvent, RequestEvents } from './request-events.ts';
 import { renewAfterMs, retryRenewalAfterMs } from './session-renewal.ts';
@@ -16,8 +16,10 @@ export interface LinkOptions {
   /** Covers connecting, authentication and version negotiation. */
   readonly openTimeoutMs: number;
   readonly usesSasl: boolean;
-  /** The longest time before a SASL session expires at which its replacement is opened. */
+  /** How long before a SASL session expires its replacement is opened at the latest. */
   readonly reauthenticationThresholdMs: number;
+  /** Whether each connection first learns its broker's cluster ID, which calls with a `clusterId` must match. */
+  readonly checksCluster?: boolean | undefined;
   readonly onRequest?: ((event: RequestEvent) => void) | undefined;
 }
 
@@ -149,7 +151,7 @@ export class BrokerLink {
 
   /** Opens a connection and negotiates API versions. */
   async #open(): Promise<Connection> {
-    const { address, opener, runtime, openTimeoutMs } = this.#options;
+    const { address, opener, runtime, openTimeoutMs, checksCluster } = this.#options;
     const abort = new AbortController();
     this.#abort = abort;
     const timeout = new TransportError(`Connection setup with ${this.address} timed out after ${openTimeoutMs} ms.`, {
@@ -166,6 +168,7 @@ export class BrokerLink {
       if (abort.signal.aborted) onAbort();
       else abort.signal.addEventListener('abort', onAbort, { once: true });
       connection.brokerVersions = await negotiateVersions(connection, this.address);
+      connection.markReady(checksCluster ? await requestClusterId(connection) : undefined);
       abort.signal.removeEventListener('abort', onAbort);
       abort.signal.throwIfAborted();
       if (connection.isClosed)
@@ -335,6 +338,10 @@ export class BrokerLink {
     } else if (this.#state.name !== 'probing' || suspect.replies !== replies) {
       fresh.close(closedError());
       if (this.#state.name === 'probing') this.#use(suspect);
+    } else if (suspect.mayBeThrottled) {
+      fresh.close(closedError());
+      this.#silence.backOff();
+      this.#use(suspect);
     } else {
       this.#silence.backOff();
       this.#scheduleRenewal(fresh);
@@ -373,7 +380,7 @@ export class BrokerLink {
     if (sessionLifetimeMs <= 0) return;
     const { runtime, reauthenticationThresholdMs } = this.#options;
     const endsAtMs = runtime.monotonicMs() + sessionLifetimeMs;
-    const delayMs = renewAfterMs(sessionLifetimeMs, reauthenticationThresholdMs);
+    const delayMs = renewAfterMs(sessionLifetimeMs, reauthenticationThresholdMs, runtime.random());
     this.#renewalTimer = runtime.schedule(delayMs, () => this.#renew(endsAtMs));
   }
 
@@ -392,7 +399,7 @@ export class BrokerLink {
     }
     if (state.name !== 'ready') return;
     const { connection } = state;
-    if (connection.replies <= 1 && connection.inFlight === 0) {
+    if (!connection.isUsed) {
       // The session was never used; the next call opens a new one.
       connection.close(closedError());
       return;
@@ -435,7 +442,7 @@ export class BrokerLink {
 
   #finishDraining(): void {
     const state = this.#state;
-    if (state.name !== 'draining' || state.connection.inFlight > 0) return;
+    if (state.name !== 'draining' || !state.connection.isIdle) return;
     this.#use(state.fresh);
     state.connection.close(closedError());
   }

@@ -18,6 +18,10 @@ export interface Call {
   readonly expectsResponse: boolean;
   /** Whether the broker may legitimately delay the response, so that silence does not indicate a dead connection. */
   readonly mayWait: boolean;
+  /** Whether silence may be throttling, so that the call gets its whole timeout while the broker can be reached. */
+  readonly mayBeThrottled?: boolean | undefined;
+  /** If set, the call is not sent to a broker that is known to be in another cluster. */
+  readonly clusterId?: string | undefined;
   /** Larger responses are rejected as malformed. */
   readonly maxResponseBytes: number;
   /** Whether `onResponse` keeps nothing of the frame. */

@@ -14,6 +14,7 @@ import { reset } from './reset.ts';
 const maxBufferedBytes = 2 * 1024 * 1024;
 /** Fewer bytes are no progress, so that a peer cannot keep a request open by sending one byte at a time. */
 const progressBytes = 1024;
+const correlationIdMask = 0x7fff_ffff;
 
 export interface ConnectionOptions {
   readonly opened: OpenConnection;
@@ -45,6 +46,10 @@ export class Connection {
   #pendingWrites: Call[] = [];
   #newPendingWrites = 0;
   #correlationId = 0;
+  /** Responses come in order, so none can follow for an earlier request. */
+  #oldestUnansweredId = 0;
+  #clusterId: string | undefined;
+  #isUsed = false;
   #isFlushScheduled = false;
   #isThrottled = false;
   #throttleTimer: TimerHandle | null = null;
@@ -73,6 +78,22 @@ export class Connection {
     this.#target = { ...this.#target, brokerVersions };
   }
 
+  /** Ends the setup. `clusterId` is the broker's, if it was requested. */
+  markReady(clusterId: string | undefined): void {
+    this.#clusterId = clusterId;
+    this.#isUsed = false;
+  }
+
+  /** Whether a request was sent after the setup. */
+  get isUsed(): boolean {
+    return this.#isUsed;
+  }
+
+  /** Whether it can be closed without failing a call. */
+  get isIdle(): boolean {
+    return this.#inFlight.length === 0 && this.#pendingWrites.length === 0;
+  }
+
   get canSend(): boolean {
     return !this.#isThrottled && !this.#closedWith && this.#options.opened.socket.writableLength < maxBufferedBytes;
   }
@@ -93,6 +114,11 @@ export class Connection {
   get isResponseDue(): boolean {
     const [next] = this.#inFlight;
     return next !== undefined && !next.mayWait;
+  }
+
+  /** Whether the broker may be withholding the next response to enforce a quota. */
+  get mayBeThrottled(): boolean {
+    return this.#inFlight[0]?.mayBeThrottled ?? false;
   }
 
   get isThrottled(): boolean {
@@ -126,8 +152,11 @@ export class Connection {
       call.fail(this.#closedWith);
       return;
     }
+    if (call.clusterId !== undefined && this.#clusterId !== undefined && call.clusterId !== this.#clusterId) {
+      this.#refuseForOtherCluster(call);
+      return;
+    }
     const correlationId = this.#correlationId;
-    this.#correlationId = (correlationId + 1) & 0x7fff_ffff;
     call.correlationId = correlationId;
     try {
       call.encode(this.#target, correlationId);
@@ -135,6 +164,8 @@ export class Connection {
       call.fail(error as Error);
       return;
     }
+    this.#correlationId = (correlationId + 1) & correlationIdMask;
+    this.#isUsed = true;
     this.#options.events?.sent(call);
     if (call.expectsResponse) this.#inFlight.push(call);
     else {
@@ -156,11 +187,21 @@ export class Connection {
     this.#closedWith = error;
     if (this.#throttleTimer !== null) this.#options.runtime.cancel(this.#throttleTimer);
     const { socket, tcpSocket = socket } = this.#options.opened;
-    if (this.#inFlight.length > 0 || this.#pendingWrites.length > 0) reset(tcpSocket);
+    if (!this.isIdle) reset(tcpSocket);
     socket.destroy();
     for (const call of this.#inFlight.splice(0)) call.fail(errorOf(call));
     for (const call of this.#pendingWrites.splice(0)) call.fail(errorOf(call));
     this.#options.onClosed(error);
+  }
+
+  /** The connection is closed too, since the address may lead to the expected cluster next time. */
+  #refuseForOtherCluster(call: Call): void {
+    const message = `${this.#options.address} belongs to another cluster than the one that the request was made for.`;
+    const error = new TransportError(message, { sent: 'no', code: 'CLUSTER_CHANGED' });
+    call.fail(error);
+    afterMicrotasks(() => {
+      if (this.isIdle) this.close(error);
+    });
   }
 
   readonly #flush = (): void => {
@@ -185,7 +226,9 @@ export class Connection {
   #onHandedOver(count: number): (error?: Error | null) => void {
     return (error) => {
       // On failure, the socket's 'close' event fails the calls.
-      if (!error) for (const call of this.#pendingWrites.splice(0, count)) call.onWritten();
+      if (error || this.#closedWith) return;
+      for (const call of this.#pendingWrites.splice(0, count)) call.onWritten();
+      this.#options.onProgress();
     };
   }
 
@@ -215,16 +258,24 @@ export class Connection {
     if (this.#closedWith) return;
     const call = this.#inFlight[0];
     const correlationId = frame.readInt32BE(0);
-    if (call === undefined || call.correlationId !== correlationId) {
-      throw new Error(
-        `received correlation ID ${correlationId}, expected ${call === undefined ? 'none' : call.correlationId}`,
-      );
-    }
+    const isExpected = call !== undefined && call.correlationId === correlationId;
+    if (!isExpected && !this.#wasSentWithoutAcks(correlationId))
+      throw new Error(`received correlation ID ${correlationId}, expected ${call?.correlationId ?? 'none'}`);
+    this.#oldestUnansweredId = (correlationId + 1) & correlationIdMask;
+    // Azure Event Hubs responds to acks=0 too.
+    if (!isExpected) return;
     const throttleTimeMs = call.onResponse(frame, ownsBytes);
     this.#inFlight.shift();
     this.#replies++;
     this.#options.events?.completed(call, frame.length);
     if (throttleTimeMs > 0) this.#throttle(throttleTimeMs);
+  }
+
+  /** Every request between the last response and the oldest call in flight had acks=0. IDs wrap around. */
+  #wasSentWithoutAcks(correlationId: number): boolean {
+    const distanceTo = (id: number): number => (id - this.#oldestUnansweredId) & correlationIdMask;
+    const end = this.#inFlight[0]?.correlationId ?? this.#correlationId;
+    return correlationId >= 0 && distanceTo(correlationId) < distanceTo(end);
   }
 
   /** The broker mutes a throttled connection (KIP-219), so sending would only fill buffers. */

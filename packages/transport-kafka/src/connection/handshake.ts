@@ -1,15 +1,15 @@
-import { type Api, initProducerId, metadata, produce, type VersionRange } from '@sendonce/kafka-protocol';
+import { type Api, type Fields, initProducerId, metadata, produce, type VersionRange } from '@sendonce/kafka-protocol';
 import {
   ProtocolError,
   protocolErrorCodes,
   protocolErrorName,
   TransportError,
 } from '@sendonce/producer-core/transport';
-import { apiVersionsRequest, type BrokerVersions, type OfferedVersions } from '../protocol/api-versions.ts';
+import { apiVersionsRequest, type BrokerVersions } from '../protocol/api-versions.ts';
 import { producerIdVersions } from '../protocol/init-producer-id.ts';
-import { metadataVersions } from '../protocol/metadata.ts';
+import { metadataRequest, metadataVersions } from '../protocol/metadata.ts';
 import { produceVersions } from '../protocol/produce.ts';
-import { agreedVersion } from '../protocol/request-spec.ts';
+import { agreedVersion, type RequestSpec } from '../protocol/request-spec.ts';
 import { ApiCall } from './api-call.ts';
 import type { Connection } from './connection.ts';
 
@@ -20,15 +20,23 @@ const needed: readonly (readonly [Api, VersionRange])[] = [
   [initProducerId, producerIdVersions],
 ];
 
-function requestVersions(connection: Connection, version: 0 | 3): Promise<OfferedVersions> {
-  return new Promise((resolve, reject) => connection.send(new ApiCall(apiVersionsRequest(version), resolve, reject)));
+function request<Q extends Fields, R extends Fields, T>(
+  connection: Connection,
+  spec: RequestSpec<Q, R, T>,
+): Promise<T> {
+  return new Promise((resolve, reject) => connection.send(new ApiCall(spec, resolve, reject)));
+}
+
+/** The ID of the cluster at the other end of this very connection, if the broker reports one. */
+export async function requestClusterId(connection: Connection): Promise<string | undefined> {
+  return (await request(connection, metadataRequest([], false))).clusterId;
 }
 
 /** Fetches the broker's API versions and checks that the required APIs are supported. */
 export async function negotiateVersions(connection: Connection, address: string): Promise<BrokerVersions> {
-  let { errorCode, versions } = await requestVersions(connection, 3);
+  let { errorCode, versions } = await request(connection, apiVersionsRequest(3));
   if (errorCode === protocolErrorCodes.UNSUPPORTED_VERSION)
-    ({ errorCode, versions } = await requestVersions(connection, 0));
+    ({ errorCode, versions } = await request(connection, apiVersionsRequest(0)));
   if (errorCode !== 0) {
     throw new TransportError(
       `${address} rejected the ApiVersions request: ${protocolErrorName(errorCode)} (${errorCode}).`,

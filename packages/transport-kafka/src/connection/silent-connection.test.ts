@@ -38,9 +38,9 @@ function linkTo(broker: { host: string; port: number }, opener: ConnectionOpener
   });
 }
 
-function produce(link: BrokerLink, text: string): Promise<PartitionResult[]> {
+function produce(link: BrokerLink, text: string, mayBeThrottled = false): Promise<PartitionResult[]> {
   const partitions = [{ topic: 'payments', partition: 0, batch: Buffer.from(text) }];
-  const request: ProduceRequest = { acks: 'all', timeoutMs: requestTimeoutMs, partitions };
+  const request: ProduceRequest = { acks: 'all', timeoutMs: requestTimeoutMs, partitions, mayBeThrottled };
   return new Promise((resolve, reject) =>
     link.submit(new ApiCall(produceRequest(request, context), resolve, reject), requestTimeoutMs),
   );
@@ -71,6 +71,15 @@ test('T4: a silent connection is dropped long before the request timeout if the 
   expect((await produce(link, 'b'))[0]?.baseOffset).toBe(5n);
   expect(broker.seen.at(-1)?.connection).toBe(1);
   expect(broker.connections).toBe(2);
+  link.close();
+});
+
+test('a request that may be throttled gets its whole timeout while the broker responds on other connections', async () => {
+  await using broker = await startScriptedBroker();
+  const link = linkTo(broker, plainOpener(), runtimeAt(10));
+  expect(await outcome(produce(link, 'a', true))).toMatchObject({ code: 'REQUEST_TIMEOUT', sent: 'maybe' });
+  expect(broker.connections).toBeGreaterThan(1);
+  expect(broker.connections).toBeLessThan(6);
   link.close();
 });
 
@@ -108,17 +117,20 @@ test('a response that arrives during the probe keeps the old connection', async 
   link.close();
 });
 
-test('the connection is dropped if the probe fails too, so that callers look for another leader', async () => {
-  await using broker = await startScriptedBroker();
-  const never: ConnectionOpener['open'] = (_, signal) =>
-    new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
-  const link = linkTo(broker, openerWith(never));
-  const lost = await outcome(produce(link, 'a'));
-  expect(lost).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
-  expect((lost as Error).message).toContain('a new connection failed too');
-  expect(link.isConnected).toBe(false);
-  link.close();
-});
+test.each([false, true])(
+  'the connection is dropped if the probe fails too (mayBeThrottled: %s)',
+  async (mayBeThrottled) => {
+    await using broker = await startScriptedBroker();
+    const never: ConnectionOpener['open'] = (_, signal) =>
+      new Promise((_resolve, reject) => signal.addEventListener('abort', () => reject(signal.reason)));
+    const link = linkTo(broker, openerWith(never));
+    const lost = await outcome(produce(link, 'a', mayBeThrottled));
+    expect(lost).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe' });
+    expect((lost as Error).message).toContain('a new connection failed too');
+    expect(link.isConnected).toBe(false);
+    link.close();
+  },
+);
 
 test('an authentication failure of the probe does not close the existing session', async () => {
   await using broker = await startScriptedBroker();

@@ -66,6 +66,8 @@ export function produceRequest(
       if (response.nodeEndpoints.length > 0) context.onHints(brokersIn(produce, response));
       return results;
     },
+    mayBeThrottled: request.mayBeThrottled,
+    clusterId: request.clusterId,
     withoutResponse: request.acks === 'none' ? () => request.partitions.map(resultWithoutAcks) : undefined,
   };
 }

@@ -17,6 +17,10 @@ export interface RequestSpec<Q extends Fields, R extends Fields, T> {
   readonly withoutResponse?: ((version: number) => T) | undefined;
   /** The broker may legitimately delay the response, so silence does not indicate a dead connection. */
   readonly mayWait?: boolean;
+  /** Silence may be throttling, so the request gets its whole timeout while the broker can be reached. */
+  readonly mayBeThrottled?: boolean | undefined;
+  /** The request is not sent to a broker that is known to be in another cluster. */
+  readonly clusterId?: string | undefined;
   /** The result references the response's bytes, so they must outlive the read buffer. */
   readonly keepsBytes?: boolean;
   /** `read` copies what it keeps of a large response, so the memory in which that arrived can be reused. */

@@ -10,6 +10,7 @@ import {
   initProducerId,
   metadata,
   produce,
+  saslAuthenticate,
   type ValueOf,
 } from '@sendonce/kafka-protocol';
 import type { ConnectionOpener } from '../connection/connection-opener.ts';
@@ -61,17 +62,18 @@ export function answerBytes<R extends Fields>(api: Api<Fields, R>, version: numb
   return Buffer.concat(api.encodeResponse(version, 0, body)).subarray(sizeAndIdBytes);
 }
 
-/** ApiVersions 3: the requests that tests answer, all with these highest versions. */
-function versionsReply(produceVersion: number, metadataVersion: number): Buffer {
+/** ApiVersions: the requests that tests answer, all with these highest versions. */
+function versionsReply(version: number, produceVersion: number, metadataVersion: number): Buffer {
   const highest = new Map<Api, number>([
     [produce, produceVersion],
     [metadata, metadataVersion],
     [initProducerId, 4],
     [fetch, 12],
     [findCoordinator, 6],
+    [saslAuthenticate, 1],
   ]);
   const apiKeys = [...highest].map(([{ key }, maxVersion]) => ({ apiKey: key, maxVersion }));
-  return answerBytes(apiVersions, 3, { apiKeys });
+  return answerBytes(apiVersions, version, { apiKeys });
 }
 
 /** Produce reply 12 for partition 0 of one topic. */
@@ -90,10 +92,13 @@ export async function startScriptedBroker({
   produceVersion = 12,
   metadataVersion = 12,
   tls,
+  versionsRefusal,
 }: {
   produceVersion?: number;
   metadataVersion?: number;
   tls?: TlsOptions | undefined;
+  /** The response to any ApiVersions request above v0. */
+  versionsRefusal?: Buffer;
 } = {}): Promise<ScriptedBroker> {
   const seen: SeenRequest[] = [];
   const sockets = new Set<Socket>();
@@ -106,20 +111,21 @@ export async function startScriptedBroker({
     const reader = new FrameReader((view) => {
       const frame = Buffer.from(view);
       const apiKey = frame.readInt16BE(0);
+      const version = frame.readInt16BE(2);
       const correlationId = frame.readInt32BE(4);
       const reply = (...pieces: Buffer[]) => {
         const body = Buffer.concat([int32(correlationId), ...pieces]);
         socket.write(Buffer.concat([int32(body.length), body]));
       };
       if (apiKey === apiVersions.key) {
-        reply(versionsReply(produceVersion, metadataVersion));
+        reply((version > 0 && versionsRefusal) || versionsReply(version, produceVersion, metadataVersion));
         return;
       }
       const headerBytes = 10 + Math.max(0, frame.readInt16BE(8)) + 1;
       const request = {
         connection,
         apiKey,
-        version: frame.readInt16BE(2),
+        version,
         correlationId,
         body: frame.subarray(headerBytes),
         reply,

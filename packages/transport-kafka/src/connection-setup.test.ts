@@ -1,0 +1,64 @@
+import { metadata, produce, saslAuthenticate, saslHandshake } from '@sendonce/kafka-protocol';
+import { type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { expect, onTestFinished, test } from 'vitest';
+import { createKafkaTransport } from './kafka-transport.ts';
+import type { KafkaTransportOptions } from './options.ts';
+import {
+  answerBytes,
+  metadataReply,
+  produceReply,
+  type ScriptedBroker,
+  startScriptedBroker,
+} from './testkit/scripted-broker.testkit.ts';
+
+function transportTo({ host, port }: ScriptedBroker, options: Partial<KafkaTransportOptions> = {}): ProtocolTransport {
+  const transport = createKafkaTransport({ brokers: `${host}:${port}`, ...options });
+  onTestFinished(() => transport.close());
+  return transport;
+}
+
+test.each([
+  ['a body that is not v0', '00230100120000000200000000'],
+  ['an invalid version range', '002300000001001200030002'],
+])('ApiVersions is repeated as v0 after UNSUPPORTED_VERSION with %s', async (_, refusal) => {
+  await using broker = await startScriptedBroker({ versionsRefusal: Buffer.from(refusal, 'hex') });
+  broker.onRequest = ({ reply }) => reply(metadataReply(broker));
+  expect((await transportTo(broker).metadata([])).brokers).toHaveLength(1);
+});
+
+test.each([
+  ['[7d0ab893]: Too many connects', { code: 'NO_BROKER_REACHABLE', retriable: true }],
+  ['[7d0ab893]: Access denied', { code: 'AUTHENTICATION_FAILED', retriable: false }],
+])('Amazon MSK’s "%s" is %j', async (errorMessage, expected) => {
+  await using broker = await startScriptedBroker();
+  const refusal = { errorCode: protocolErrorCodes.SASL_AUTHENTICATION_FAILED, errorMessage };
+  broker.onRequest = ({ apiKey, reply }) =>
+    reply(apiKey === saslHandshake.key ? answerBytes(saslHandshake, 1, {}) : answerBytes(saslAuthenticate, 1, refusal));
+  const sasl = { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: 'made-up' }) } as const;
+  await expect(transportTo(broker, { sasl, unencryptedCredentialsTo: [broker.host] }).connect()).rejects.toMatchObject({
+    ...expected,
+    message: expect.stringContaining(errorMessage),
+  });
+});
+
+test('a batch is not sent to another cluster that took over the broker’s address', async () => {
+  await using broker = await startScriptedBroker();
+  let clusterId = 'first';
+  const brokers = [{ nodeId: 1, host: broker.host, port: broker.port }];
+  broker.onRequest = ({ apiKey, reply }) =>
+    reply(apiKey === produce.key ? produceReply('payments') : answerBytes(metadata, 12, { clusterId, brokers }));
+  const transport = transportTo(broker);
+  const partitions = [{ topic: 'payments', partition: 0, batch: Buffer.from('batch') }];
+  const send = (clusterId: string) => transport.produce(1, { acks: 'all', timeoutMs: 20_000, partitions, clusterId });
+  await transport.connect();
+  expect(transport.clusterId).toBe('first');
+
+  clusterId = 'second';
+  await expect(send('first')).rejects.toMatchObject({ code: 'CLUSTER_CHANGED', sent: 'no', retriable: true });
+  expect(broker.seen.filter(({ apiKey }) => apiKey === produce.key)).toEqual([]);
+
+  // The refused connection is not kept.
+  clusterId = 'first';
+  await transport.metadata([]);
+  expect(await send('first')).toMatchObject([{ errorCode: 0 }]);
+});
