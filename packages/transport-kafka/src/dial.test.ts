@@ -29,10 +29,12 @@ async function answerBy(socketFactory: ISocketFactory): Promise<string> {
   }
 }
 
-test('a kafkajs socket factory is called for TCP, and TLS is added to its socket', async () => {
-  const factory: ISocketFactory = ({ host, port, ssl: wanted, onConnect }) =>
-    wanted ? connectTls({ host, port, ...wanted }, onConnect) : connect({ host, port }, onConnect);
-  expect(await answerBy(factory)).toBe('hello');
+test('TLS is added to the TCP socket of a factory that ignores ssl', async () => {
+  expect(await answerBy(({ host, port, onConnect }) => connect({ host, port }, onConnect))).toBe('hello');
+});
+
+test('a factory that returns nothing is not bypassed', async () => {
+  await expect(answerBy((() => {}) as unknown as ISocketFactory)).rejects.toThrow('must return a socket');
 });
 
 test.each<[string, ISocketFactory]>([

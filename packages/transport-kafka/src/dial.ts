@@ -5,13 +5,13 @@ import { type BrokerAddress, isTlsSocket, type OpenConnection } from './connecti
 import { reset } from './connection/reset.ts';
 
 /**
- * Creates a TCP socket and calls `onConnect` once it is connected. Returning a TLS socket is deprecated and causes the
- * warning `SENDONCE_TLS_SOCKET`.
+ * Creates a socket and calls `onConnect` once it is ready. A TLS socket is used as it is. If `ssl` is set, TLS is added
+ * to any other.
  */
 export type SocketFactory = (address: {
   readonly host: string;
   readonly port: number;
-  /** Undefined, since TLS is added afterwards. A factory that then throws or returns a TLS socket is called again with the `ssl` option. */
+  /** As in kafkajs, the `ssl` option: it may also be `true`, and is undefined without TLS. */
   readonly ssl: ConnectionOptions;
   readonly onConnect: () => void;
 }) => Socket;
@@ -30,8 +30,7 @@ const readBufferBytes = 64 * 1024;
 const keepAliveDelayMs = 60_000;
 
 /**
- * Connects over TCP and adds TLS if configured. TLS is added here even with a `socketFactory`, because a reset needs
- * the TCP socket. Rejects with the socket's error or the signal's reason, leaving nothing open.
+ * Connects, and adds TLS if it is configured and a `socketFactory` has not. Rejects with the socket's error or the signal's reason, leaving nothing open.
  */
 export async function dial(address: BrokerAddress, options: DialOptions, signal: AbortSignal): Promise<Dialled> {
   signal.throwIfAborted();
@@ -61,8 +60,10 @@ export async function dial(address: BrokerAddress, options: DialOptions, signal:
 function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOptions, onConnect: () => void): Dialled {
   const base = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs };
   if (socketFactory || ssl) {
-    const socket =
-      (socketFactory && callFactory(socketFactory, { host, port, onConnect }, ssl)) ?? connectTcp(base, onConnect);
+    const socket = socketFactory
+      ? callFactory(socketFactory, { host, port, onConnect }, ssl)
+      : connectTcp(base, onConnect);
+    if (typeof socket?.setNoDelay !== 'function') throw new Error('`socketFactory` must return a socket');
     socket.setNoDelay(true);
     return { socket, tcpSocket: socket, onData: (listener) => socket.on('data', listener) };
   }
@@ -89,20 +90,19 @@ function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOpti
   };
 }
 
-/** Asks for a TCP socket. A factory that can only make TLS sockets needs the TLS options, which kafkajs always passes. */
+/** The factory gets `ssl` exactly as in kafkajs, since it may add checks of its own, such as a certificate pin. */
 function callFactory(
   factory: SocketFactory,
   target: Omit<Parameters<SocketFactory>[0], 'ssl'>,
   ssl: DialOptions['ssl'],
 ): Socket {
   try {
-    const socket = factory({ ...target, ssl: undefined as never });
-    if (!ssl || !isTlsSocket(socket)) return socket;
-    socket.on('error', () => {}).destroy();
+    return factory({ ...target, ssl: (ssl || undefined) as ConnectionOptions });
   } catch (error) {
-    if (!ssl) throw error;
+    if (ssl !== true) throw error;
+    // The factory may rely on its declared type, and assign to the options.
+    return factory({ ...target, ssl: {} });
   }
-  return factory({ ...target, ssl: ssl === true ? {} : ssl });
 }
 
 /** Resolves with `ready`; rejects if the socket closes or the signal aborts first. */
@@ -111,5 +111,8 @@ export async function untilReady<T>(socket: Socket, ready: Promise<T>, signal: A
   const ended = once(socket, 'close', { signal }).then(() => {
     throw new Error('the connection was closed');
   });
-  return await Promise.race([ready, ended]);
+  const result = await Promise.race([ready, ended]);
+  // A factory's own check may have destroyed the socket just after it was reported ready.
+  if (socket.errored) throw socket.errored;
+  return result;
 }

@@ -1,9 +1,9 @@
 import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
-import type { TlsOptions } from 'node:tls';
+import { connect as connectTls, type TlsOptions } from 'node:tls';
 import { type ProduceRequest, platformRuntime, type Runtime, TransportError } from '@sendonce/producer-core/transport';
 import type { KafkaConfig } from 'kafkajs';
 import { describe, expect, test } from 'vitest';
-import { dial } from '../dial.ts';
+import { dial, type SocketFactory } from '../dial.ts';
 import { produceRequest } from '../protocol/produce.ts';
 import { startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
 import { TextGuard } from '../text-guard.ts';
@@ -91,12 +91,12 @@ const waysToGiveUp: readonly [string, number, (scene: Scene) => void][] = [
   ['the other side said its last word', 60_000, ({ path }) => void path.first.end()],
 ];
 
-function linkTo(port: number, ssl: KafkaConfig['ssl']): BrokerLink {
+function linkTo(port: number, ssl: KafkaConfig['ssl'], socketFactory: SocketFactory | undefined): BrokerLink {
   return new BrokerLink({
     address: { host: '127.0.0.1', port },
     opener: {
       open: async (address, signal) => ({
-        ...(await dial(address, { ssl, connectionTimeoutMs: 5_000 }, signal)),
+        ...(await dial(address, { ssl, socketFactory, connectionTimeoutMs: 5_000 }, signal)),
         sessionLifetimeMs: 0,
       }),
     },
@@ -118,14 +118,20 @@ function produce(link: BrokerLink, timeoutMs: number, acks: ProduceRequest['acks
   );
 }
 
-describe.each<[string, TlsOptions | undefined, KafkaConfig['ssl']]>([
-  ['TCP', undefined, false],
-  ['TLS', tlsServer, tlsClient],
-])('T4: bytes on their way by %s when the connection ends', (_, tls, ssl) => {
+const directTls: SocketFactory = ({ host, port, ssl, onConnect }) => connectTls({ host, port, ...ssl }, onConnect);
+const layeredTls: SocketFactory = ({ host, port, ssl, onConnect }) =>
+  connectTls({ socket: connect(port, host), ...ssl }, onConnect);
+
+describe.each<[string, TlsOptions | undefined, KafkaConfig['ssl'], SocketFactory | undefined]>([
+  ['TCP', undefined, false, undefined],
+  ['TLS', tlsServer, tlsClient, undefined],
+  ['a factory’s TLS socket', tlsServer, tlsClient, directTls],
+  ['a factory’s TLS over its own TCP socket', tlsServer, tlsClient, layeredTls],
+])('T4: bytes on their way by %s when the connection ends', (_, tls, ssl, socketFactory) => {
   test('arrive when no response is pending: the close is graceful', async () => {
     await using broker = await startScriptedBroker({ tls });
     await using path = await startPath(broker);
-    const link = linkTo(path.port, ssl);
+    const link = linkTo(path.port, ssl, socketFactory);
     await link.connect();
     path.stall();
     await produce(link, 60_000, 'none');
@@ -137,7 +143,7 @@ describe.each<[string, TlsOptions | undefined, KafkaConfig['ssl']]>([
   test.each(waysToGiveUp)('do not arrive when it was dropped because %s', async (_name, timeoutMs, giveUp) => {
     await using broker = await startScriptedBroker({ tls });
     await using path = await startPath(broker);
-    const link = linkTo(path.port, ssl);
+    const link = linkTo(path.port, ssl, socketFactory);
     await link.connect();
     path.stall();
     const outcome = produce(link, timeoutMs).catch((error: unknown) => error);

@@ -39,16 +39,19 @@ export interface ConnectionOpener {
   open(address: BrokerAddress, signal: AbortSignal): Promise<OpenConnection>;
 }
 
-/** Warns once if `opener` hides the TCP socket of a TLS connection, since only a TCP socket can be reset. */
-export function withResetWarning(opener: ConnectionOpener): ConnectionOpener {
+/** Warns once if `opener` hides the TCP socket of a connection that `needsTcpSocket` for a reset. */
+export function withResetWarning(
+  opener: ConnectionOpener,
+  needsTcpSocket: (socket: Socket) => boolean = isTlsSocket,
+): ConnectionOpener {
   let hasWarned = false;
   return {
     open: async (address, signal) => {
       const opened = await opener.open(address, signal);
-      if (hasWarned || !isTlsSocket(opened.tcpSocket ?? opened.socket)) return opened;
+      if (hasWarned || !needsTcpSocket(opened.tcpSocket ?? opened.socket)) return opened;
       hasWarned = true;
       process.emitWarning(
-        'A TLS socket was given without its TCP socket, so an abandoned connection cannot be reset and may still deliver a request after its timeout. ' +
+        'A TLS socket was given without its TCP socket, so an abandoned connection may not be reset and can still deliver a request after its timeout. ' +
           'Let `socketFactory` return the TCP socket and set `ssl`, or let `connectionOpener` return it as `tcpSocket`.',
         { type: 'DeprecationWarning', code: 'SENDONCE_TLS_SOCKET' },
       );
