@@ -7,3 +7,4 @@ export { createKafkaTransport } from './kafka-transport.ts';
 export { type KafkajsCodec, type KafkajsCodecs, type KafkajsCodecsOptions, kafkajsCodecs } from './kafkajs-codecs.ts';
 export type { KafkaTransportOptions } from './options.ts';
 export type { OAuthBearerToken, SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
+export type { TlsProvider } from './tls-options.ts';

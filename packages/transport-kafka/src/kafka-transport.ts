@@ -16,6 +16,7 @@ import { BrokerLinks } from './broker-links.ts';
 import { ApiCall } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';
 import { type BrokerAddress, type ConnectionOpener, withResetWarning } from './connection/connection-opener.ts';
+import { canReset } from './connection/reset.ts';
 import { ControlLinks } from './control-links.ts';
 import { type KafkaTransportOptions, type ResolvedOptions, resolveOptions } from './options.ts';
 import { anyRequest } from './protocol/any-request.ts';
@@ -27,6 +28,7 @@ import type { RequestSpec } from './protocol/request-spec.ts';
 import { showsCredentials } from './sasl/mechanisms.ts';
 import { socketOpener } from './socket-opener.ts';
 import { TextGuard } from './text-guard.ts';
+import { tlsLimits } from './tls-options.ts';
 
 /**
  * Creates a transport to a Kafka cluster (2.8 to 4.x, or a protocol-compatible broker). It connects on first use.
@@ -54,7 +56,9 @@ export class KafkaTransport implements ProtocolTransport {
     this.#options = options;
     const texts = new TextGuard(options.sasl);
     this.#produceContext = { texts, onHints: (brokers) => this.#brokerLinks.learnHints(brokers) };
-    this.#opener = withResetWarning(options.connectionOpener ?? socketOpener(options, texts));
+    this.#opener = options.connectionOpener
+      ? withResetWarning(options.connectionOpener)
+      : withResetWarning(socketOpener(options, texts), (socket) => !canReset(socket));
     const book = { known: () => this.#brokerLinks.addresses, bootstrap: options.bootstrap };
     const hasCredentials = options.sasl !== undefined;
     this.#controlLinks = new ControlLinks(
@@ -225,18 +229,5 @@ function limitsOf({ ssl, sasl, unencryptedCredentialsTo }: ResolvedOptions): str
       `SASL credentials are sent unencrypted to ${unencryptedCredentialsTo.includes('*') ? 'every broker' : unencryptedCredentialsTo.join(', ')}: anyone on the network path can read and use them.`,
     );
   }
-  const { rejectUnauthorized, checkServerIdentity } = typeof ssl === 'object' ? ssl : {};
-  const isOffForAll = process.env.NODE_TLS_REJECT_UNAUTHORIZED === '0';
-  if (ssl && !(rejectUnauthorized ?? !isOffForAll)) {
-    const setting =
-      rejectUnauthorized === false ? 'ssl.rejectUnauthorized is false' : 'NODE_TLS_REJECT_UNAUTHORIZED is 0';
-    limits.push(
-      `${setting}: certificates are not verified, so anyone on the network path can impersonate the cluster.`,
-    );
-  } else if (checkServerIdentity !== undefined) {
-    limits.push(
-      'ssl.checkServerIdentity replaces hostname verification: anyone with a certificate that it accepts can impersonate the cluster.',
-    );
-  }
-  return limits;
+  return [...limits, ...tlsLimits(ssl)];
 }

@@ -35,6 +35,17 @@ describe('options', () => {
     ],
     ['time limits switched off', { brokers, enforceRequestTimeout: false }, ['enforceRequestTimeout']],
     ['ssl of a wrong type', { brokers, ssl: 'yes' }, ['ssl']],
+    ['ssl that was not awaited', { brokers, ssl: Promise.resolve({}) }, ['ssl']],
+    [
+      'credentials with a blank mechanism',
+      { brokers, sasl: { mechanism: ' ', password: 'hunter2' } },
+      ['sasl.mechanism'],
+    ],
+    [
+      'a blank ssl with a password',
+      { brokers, ssl: '', sasl: { mechanism: 'plain', username: 'a', password: 'hunter2' } },
+      ['sasl.mechanism', 'ssl'],
+    ],
     ['sasl without a mechanism', { brokers, sasl: { username: 'a', password: 'hunter2' } }, ['sasl.mechanism']],
     ['an unknown mechanism', { brokers, sasl: { mechanism: 'gssapi', password: 'hunter2' } }, ['sasl.mechanism']],
     ['a missing user name', { brokers, sasl: { mechanism: 'plain', password: 'hunter2' } }, ['sasl.username']],
@@ -69,6 +80,24 @@ describe('options', () => {
     }
     createKafkaTransport({ brokers, sasl, ssl: true } as KafkaTransportOptions);
     createKafkaTransport({ brokers, sasl, unencryptedCredentialsTo: ['127.0.0.1'] } as KafkaTransportOptions);
+  });
+
+  test.each<[object, string]>([
+    [{ 'bootstrap.servers': 'hunter2' }, '"bootstrap.servers": use `brokers`'],
+    [{ KAFKA_BOOTSTRAP_SERVERS: 'hunter2' }, 'use `brokers`'],
+    [
+      { brokers, securityProtocol: 'hunter2', 'sasl.jaas.config': 'hunter2' },
+      'SASL_PLAINTEXT. "sasl.jaas.config": use `sasl: {',
+    ],
+    [{ brokers, 'sasl.password=hunter2': '' }, '"sasl.password": use `sasl: {'],
+    [{ brokers, 'ssl.ca.location': 'hunter2' }, 'use `ssl: { ca: PEM }`'],
+    [{ brokers, 'group.id': 'hunter2' }, '`groupId` of createConsumer'],
+    [{ brokers, 'client.dns.lookup': 'hunter2' }, 'remove it'],
+    [{ brokers, sasl: { mechanism: 'AWS_MSK_IAM', password: 'hunter2' } }, 'use oauthbearer'],
+  ])('the error for %j names the replacement and no value', (options, advice) => {
+    const { message } = refusal(options);
+    expect(message).toContain(advice);
+    expect(message).not.toContain('hunter2');
   });
 
   test('what may be left out may be undefined, as a variable that the environment does not have', () => {
@@ -209,6 +238,14 @@ describe('options from environment files', () => {
       requestTimeoutMs: 4_000,
       allowAutoTopicCreation: false,
     });
+  });
+
+  test.each([undefined, '', ' \r', '""'])('ssl and sasl whose variables are %j are unset', (blank) => {
+    const blankSasl = { mechanism: blank, username: blank, password: blank };
+    for (const sasl of [blank, blankSasl]) expect(resolve({ brokers, sasl }).sasl).toBeUndefined();
+    expect(resolveOptions({ brokers, ssl: blank }).ssl).toBe(false);
+    expect(resolveOptions({ brokers: 'SSL://a', ssl: blank }).ssl).toBe(true);
+    expect(refusal({ brokers: 'SASL_SSL://a', sasl: blankSasl }).message).toContain('`sasl` is not enabled');
   });
 
   test('null is the default', () => {

@@ -6,14 +6,12 @@ import {
   type FieldReader,
   type FieldReaders,
   flag,
-  flagFromText,
   listFromText,
   longestTimerMs,
   optional,
   readOptions,
   runtime,
   text,
-  tlsFromText,
   unquoted,
   withDefault,
   withMethods,
@@ -26,11 +24,13 @@ import {
   parseBrokers,
   requiresTls,
 } from './bootstrap-brokers.ts';
+import { refuseClientProperties } from './client-properties.ts';
 import type { BrokerAddress, ConnectionOpener } from './connection/connection-opener.ts';
 import type { RequestEvent } from './connection/request-events.ts';
 import type { SocketFactory } from './dial.ts';
 import { mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
+import { isBlank, readSsl, type SslOption, type TlsProvider } from './tls-options.ts';
 
 /**
  * Options of {@link createKafkaTransport}. A kafkajs `KafkaConfig` can be passed unchanged: its option names are
@@ -53,10 +53,11 @@ export interface KafkaTransportOptions {
   readonly clientId?: string | undefined;
   /**
    * Enables TLS: `true`, or options of Node's `tls.connect` such as `ca`, and `cert` and `key` for mTLS. PEM text may
-   * use a literal `\n` for each line break.
+   * use a literal `\n` for each line break. A function is called for each connection, so that certificates can be
+   * rotated. Text is read as a flag, and is unset if blank.
    * @defaultValue `false`, unless a scheme in `brokers` requires TLS
    */
-  readonly ssl?: boolean | ConnectionOptions | undefined;
+  readonly ssl?: boolean | string | ConnectionOptions | TlsProvider | undefined;
   /**
    * The SASL mechanism and credentials, or a custom mechanism with `authenticationProvider`, in kafkajs's format.
    * @defaultValue none
@@ -162,7 +163,7 @@ export interface KafkaTransportOptions {
 export interface ResolvedOptions {
   readonly bootstrap: () => Promise<BrokerAddress[]>;
   readonly clientId: string;
-  readonly ssl: boolean | ConnectionOptions;
+  readonly ssl: SslOption;
   readonly sasl: SaslOptions | SaslPlugIn | undefined;
   readonly unencryptedCredentialsTo: readonly string[];
   readonly socketFactory: SocketFactory | undefined;
@@ -202,7 +203,7 @@ const readers = {
   brokers: (given: unknown) => (typeof given === 'function' ? (given as () => unknown) : parseBrokers(given)),
   clientId: readClientId,
   ssl: readSsl,
-  sasl: optional(readSasl),
+  sasl: readSasl,
   unencryptedCredentialsTo: optional(readHosts),
   socketFactory: optional(callback<SocketFactory>('that creates a socket')),
   connectionTimeoutMs: timer(1),
@@ -235,6 +236,7 @@ const readersOfNull = Object.fromEntries(
 
 /** Validates all options. A `ConfigError` names the field, but never shows a value that may hold a secret. */
 export function resolveOptions(options: KafkaTransportOptions): ResolvedOptions {
+  refuseClientProperties(options, Object.keys(readers));
   const read = readOptions<ReadOptions>('createKafkaTransport', options, readersOfNull);
   checkOpener(read);
   const { brokers, clientId, sasl, socketFactory, allowAutoTopicCreation, connectionOpener, runtime } = read;
@@ -265,13 +267,6 @@ function eitherName<K extends keyof ReadOptions>(read: ReadOptions, ours: K, the
     throw new ConfigError(`${ours} and ${theirs} are the same option. Keep one of them.`, [ours, theirs]);
   }
   return read[ours] ?? read[theirs];
-}
-
-function readSsl(given: unknown, field: string): boolean | ConnectionOptions | undefined {
-  const ssl = flagFromText(given);
-  if (ssl === undefined || typeof ssl === 'boolean') return ssl;
-  if (typeof ssl === 'object' && ssl !== null) return tlsFromText(ssl);
-  throw new ConfigError(`${field} must be true, false, or an object with options of tls.connect.`, [field]);
 }
 
 function readHosts(given: unknown, field: string): readonly string[] {
@@ -315,14 +310,20 @@ const requiredFields: Readonly<Record<string, readonly string[]>> = {
   aws: ['authorizationIdentity', 'accessKeyId', 'secretAccessKey'],
 };
 
-function readSasl(given: unknown, field: string): SaslOptions | SaslPlugIn {
-  const fields = (given ?? {}) as Record<string, unknown>;
+function readSasl(given: unknown, field: string): SaslOptions | SaslPlugIn | undefined {
+  if (isBlank(given)) return undefined;
+  const fields = given as Record<string, unknown>;
   const { mechanism, authenticationProvider } = fields;
+  // Variables that are all blank mean no SASL. Credentials without a mechanism are a mistake.
+  const values = [mechanism, fields.username, fields.password, authenticationProvider, fields.oauthBearerProvider];
+  if (typeof given === 'object' && 'mechanism' in fields && [...values, ...Object.values(fields)].every(isBlank))
+    return undefined;
   const wrong = (name: string, problem: string): never => {
     throw new ConfigError(`${field}.${name} ${problem}`, [`${field}.${name}`]);
   };
-  if (typeof mechanism !== 'string' || mechanism === '') {
-    return wrong('mechanism', 'must be a string, e.g. "scram-sha-512".');
+  if (typeof mechanism !== 'string' || isBlank(mechanism)) {
+    const problem = isBlank(mechanism) ? 'is not set. Omit sasl to connect without it; otherwise it ' : '';
+    return wrong('mechanism', `${problem}must be a string, e.g. "scram-sha-512".`);
   }
   if (authenticationProvider !== undefined) {
     if (typeof authenticationProvider !== 'function') wrong('authenticationProvider', 'must be a function.');
@@ -332,7 +333,10 @@ function readSasl(given: unknown, field: string): SaslOptions | SaslPlugIn {
   const required = requiredFields[bareMechanism.toLowerCase()];
   if (!required) {
     const known = Object.keys(requiredFields).join(', ');
-    return wrong('mechanism', `must be one of ${known}. Other mechanisms require sasl.authenticationProvider.`);
+    const advice = /msk|iam/i.test(mechanism)
+      ? 'For Amazon MSK with IAM, use oauthbearer with an oauthBearerProvider that calls aws-msk-iam-sasl-signer-js.'
+      : 'Other mechanisms require sasl.authenticationProvider.';
+    return wrong('mechanism', `must be one of ${known}. ${advice}`);
   }
   for (const name of required) {
     const value = fields[name];

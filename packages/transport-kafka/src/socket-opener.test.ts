@@ -1,17 +1,19 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
-import { connect as connectTls } from 'node:tls';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConnectionOpener } from './connection/connection-opener.ts';
+import type { SocketFactory } from './dial.ts';
 import { createKafkaTransport } from './kafka-transport.ts';
 import type { KafkaTransportOptions } from './options.ts';
 
 const request =
   'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout - -days 2 -subj /CN=localhost -addext subjectAltName=IP:127.0.0.1';
 /** A private key and its self-signed certificate. */
-const pem = execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' });
+const createPem = (): string => execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' });
+const pem = createPem();
 const tls = { key: pem, cert: pem };
 const users = { payments: 'secret' };
 const sasl = { mechanism: 'scram-sha-256', username: 'payments', password: 'secret' } as const;
@@ -26,6 +28,12 @@ async function countBrokers(listen: ListenOptions, options: Partial<KafkaTranspo
   } finally {
     await transport.close();
   }
+}
+
+function watchWarnings() {
+  const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+  onTestFinished(() => warnings.mockRestore());
+  return warnings;
 }
 
 describe('TLS and SASL settings from environment files', () => {
@@ -47,6 +55,82 @@ describe('TLS and SASL settings from environment files', () => {
   });
 });
 
+describe('ssl as a function', () => {
+  test('a rotated client certificate is used for the next connection', async () => {
+    await using address = await createMemoryCluster().listen({ tls: { ...tls, ca: pem, requestCert: true } });
+    let current = createPem();
+    const ssl = async () => ({ ca: pem.replaceAll('\n', '\\n'), cert: current, key: current });
+    const transport = createKafkaTransport({ brokers: address.brokers, ssl });
+    onTestFinished(() => transport.close());
+    await expect(transport.connect()).rejects.toMatchObject({ code: 'NO_BROKER_REACHABLE' });
+    current = pem;
+    expect((await transport.metadata([])).brokers).toHaveLength(1);
+  });
+
+  test('it counts as TLS for credentials', async () => {
+    const options = { ssl: () => ({ ca: pem }), sasl: { ...sasl, mechanism: 'plain' } } as const;
+    expect(await countBrokers({ tls, users }, options)).toBe(1);
+  });
+
+  test.each<[string, () => unknown]>([
+    ['the `ssl` function failed: no such file', () => Promise.reject(new Error('no such file'))],
+    ['the `ssl` function failed: it must return true', () => undefined],
+    ['the `ssl` function failed: it must return true', () => false],
+    ['timed out after 200 ms', () => new Promise(() => {})],
+  ])('a failure is retriable, and never means plain text: %s', async (cause, ssl) => {
+    const options = { ssl, connectionTimeoutMs: 200 } as Partial<KafkaTransportOptions>;
+    await expect(countBrokers({}, options)).rejects.toMatchObject({
+      retriable: true,
+      message: expect.stringContaining(cause),
+    });
+  });
+
+  test('one that turns verification off causes a warning', async () => {
+    const warnings = watchWarnings();
+    await countBrokers({ tls }, { ssl: () => ({ rejectUnauthorized: false }) });
+    expect(warnings.mock.calls).toEqual([
+      [expect.stringContaining('not verified'), expect.objectContaining({ code: 'SENDONCE_WEAK_GUARANTEES' })],
+    ]);
+  });
+});
+
+describe('a socketFactory with TLS settings of its own', () => {
+  const factoryWith =
+    (own: ConnectionOptions): SocketFactory =>
+    ({ host, port, ssl, onConnect }) =>
+      ssl ? connectTls({ host, port, ...ssl, ...own }, onConnect) : connect({ host, port }, onConnect);
+  const wrongPin = new Error('The pin does not match');
+
+  test('its CA is trusted, without a warning', async () => {
+    const warnings = watchWarnings();
+    expect(await countBrokers({ tls }, { ssl: true, socketFactory: factoryWith({ ca: pem }) })).toBe(1);
+    expect(warnings).not.toHaveBeenCalled();
+  });
+
+  test.each<[string, SocketFactory]>([
+    ['checkServerIdentity', factoryWith({ checkServerIdentity: () => wrongPin })],
+    [
+      'a secureConnect listener',
+      (target) => {
+        const socket = factoryWith({})(target);
+        return socket.on('secureConnect', () => socket.destroy(wrongPin));
+      },
+    ],
+  ])('its pin in %s is checked', async (_, socketFactory) => {
+    await expect(countBrokers({ tls, users }, { ssl: () => ({ ca: pem }), sasl, socketFactory })).rejects.toThrow(
+      wrongPin.message,
+    );
+  });
+
+  test('one that assigns to the options gets an object for `ssl: true`', async () => {
+    const socketFactory: SocketFactory = ({ host, port, ssl, onConnect }) => {
+      ssl.ca = pem;
+      return connectTls({ host, port, ...ssl }, onConnect);
+    };
+    expect(await countBrokers({ tls }, { ssl: true, socketFactory })).toBe(1);
+  });
+});
+
 describe('a connectionOpener without tcpSocket', () => {
   const openerOf = (open: (port: number, host: string) => Socket): ConnectionOpener => ({
     open: async ({ host, port }) => {
@@ -55,12 +139,6 @@ describe('a connectionOpener without tcpSocket', () => {
       return { socket, onData: (listener) => socket.on('data', listener), sessionLifetimeMs: 0 };
     },
   });
-
-  function watchWarnings() {
-    const warnings = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
-    onTestFinished(() => warnings.mockRestore());
-    return warnings;
-  }
 
   test('works over TCP', async () => {
     const warnings = watchWarnings();

@@ -12,26 +12,32 @@ import { logIn } from './sasl/log-in.ts';
 import { authenticateBy, mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
 import type { TextGuard } from './text-guard.ts';
+import { currentSsl, type SslOption } from './tls-options.ts';
 
-export interface SocketOpenerOptions extends DialOptions {
+/** The options of one connection. */
+interface OpenOptions extends DialOptions {
   readonly clientId: string;
   readonly sasl: SaslOptions | SaslPlugIn | undefined;
   readonly unencryptedCredentialsTo: readonly string[];
 }
 
+export type SocketOpenerOptions = Omit<OpenOptions, 'ssl'> & { readonly ssl: SslOption };
+
 /** Opens connections with Node's TCP and TLS, and authenticates if `sasl` is set. */
 export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): ConnectionOpener {
   return {
     open: async (address, signal) => {
+      let ssl: DialOptions['ssl'] = true;
       try {
-        return await open(address, options, texts, signal);
+        ssl = await currentSsl(options.ssl, signal);
+        return await open(address, { ...options, ssl }, texts, signal);
       } catch (thrown) {
         signal.throwIfAborted();
         if (thrown instanceof TransportError) throw thrown;
         throw describeOpeningFailure({
           error: thrown instanceof Error ? thrown : new Error(String(thrown)),
           address: addressText(address),
-          ssl: options.ssl,
+          ssl,
           sasl: options.sasl,
           texts,
         });
@@ -42,7 +48,7 @@ export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): Co
 
 async function open(
   address: BrokerAddress,
-  options: SocketOpenerOptions,
+  options: OpenOptions,
   texts: TextGuard,
   signal: AbortSignal,
 ): Promise<OpenConnection> {
@@ -76,7 +82,7 @@ async function open(
 function checkMayLogIn(
   address: BrokerAddress,
   sasl: SaslOptions | SaslPlugIn,
-  { ssl, unencryptedCredentialsTo }: SocketOpenerOptions,
+  { ssl, unencryptedCredentialsTo }: OpenOptions,
 ): void {
   if (ssl || !showsCredentials(sasl) || unencryptedCredentialsTo.includes('*')) return;
   const host = address.host.toLowerCase();

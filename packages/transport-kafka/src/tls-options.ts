@@ -1,0 +1,77 @@
+import type { ConnectionOptions } from 'node:tls';
+import { flagFromText, tlsFromText, unquoted } from '@sendonce/producer-core/option-reader';
+import { ConfigError } from '@sendonce/producer-core/transport';
+
+/** Returns the TLS options for one connection. */
+export type TlsProvider = () => true | ConnectionOptions | Promise<true | ConnectionOptions>;
+
+export type SslOption = boolean | ConnectionOptions | TlsProvider;
+
+/** A variable that is left blank is unset. */
+export const isBlank = (given: unknown): boolean =>
+  given == null || (typeof given === 'string' && unquoted(given) === '');
+
+export function readSsl(given: unknown, field: string): SslOption | undefined {
+  if (isBlank(given)) return undefined;
+  const ssl = flagFromText(given);
+  if (typeof ssl === 'boolean') return ssl;
+  if (typeof ssl === 'function') return checkedProvider(ssl as () => unknown);
+  if (isOptions(ssl)) return tlsFromText(ssl);
+  throw new ConfigError(
+    `${field} must be true, false, an object with options of tls.connect, or a function that returns one.`,
+    [field],
+  );
+}
+
+/** A promise would be taken for an object without options. */
+const isOptions = (given: unknown): given is ConnectionOptions =>
+  typeof given === 'object' && given !== null && !('then' in given);
+
+/** A function stands for TLS, so no result of it turns TLS off. */
+function checkedProvider(provide: () => unknown): TlsProvider {
+  let hasWarned = false;
+  return async () => {
+    const given = await provide();
+    if (given === true) return given;
+    if (!isOptions(given)) throw new Error('it must return true, or an object with options of tls.connect');
+    const options = tlsFromText(given);
+    // The transport's `limits` were reported before the first call.
+    if (options.rejectUnauthorized === false && !hasWarned) {
+      hasWarned = true;
+      process.emitWarning(unverifiedBy('ssl.rejectUnauthorized is false'), {
+        type: 'SendonceWarning',
+        code: 'SENDONCE_WEAK_GUARANTEES',
+      });
+    }
+    return options;
+  };
+}
+
+/** The TLS options for a new connection. Rejects if the function fails, or when `signal` aborts. */
+export async function currentSsl(ssl: SslOption, signal: AbortSignal): Promise<boolean | ConnectionOptions> {
+  if (typeof ssl !== 'function') return ssl;
+  signal.throwIfAborted();
+  const { promise, resolve, reject } = Promise.withResolvers<true | ConnectionOptions>();
+  const onAbort = (): void => reject(signal.reason);
+  signal.addEventListener('abort', onAbort, { once: true });
+  Promise.resolve(ssl()).then(resolve, (error: unknown) =>
+    reject(new Error(`the \`ssl\` function failed: ${error instanceof Error ? error.message : error}`)),
+  );
+  return await promise.finally(() => signal.removeEventListener('abort', onAbort));
+}
+
+const unverifiedBy = (setting: string): string =>
+  `${setting}: certificates are not verified, so anyone on the network path can impersonate the cluster.`;
+
+/** What the settings give up of the broker's verification. */
+export function tlsLimits(ssl: SslOption): string[] {
+  if (!ssl) return [];
+  const { rejectUnauthorized, checkServerIdentity } = typeof ssl === 'object' ? ssl : {};
+  if (rejectUnauthorized === false) return [unverifiedBy('ssl.rejectUnauthorized is false')];
+  if (!rejectUnauthorized && process.env.NODE_TLS_REJECT_UNAUTHORIZED === '0')
+    return [unverifiedBy('NODE_TLS_REJECT_UNAUTHORIZED is 0')];
+  if (checkServerIdentity === undefined) return [];
+  return [
+    'ssl.checkServerIdentity replaces hostname verification: anyone with a certificate that it accepts can impersonate the cluster.',
+  ];
+}
