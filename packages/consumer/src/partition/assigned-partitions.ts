@@ -111,6 +111,7 @@ export class AssignedPartitions {
     const isDrained = await drain.wait(Promise.all(released.map(({ name }) => this.#working.get(name))), timeoutMs);
     const waitedMs = this.#runtime.monotonicMs() - startMs;
     if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
+    if (!isDrained) for (const partition of released) partition.countMarked();
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
     await commit.wait(this.#commitAll(released, this.#runtime.monotonicMs() + leftMs), leftMs);

@@ -85,6 +85,8 @@ export class Partition implements TopicPartition {
   hasStartedMessages = (): boolean => this.isBusy;
   /** Set by its worker: gives back the records that it has not started, if it makes no progress. */
   evictIfStalled = (_nowMs: number): void => {};
+  /** Set by its worker: advances past the messages that a running `handleBatch` has marked as done. */
+  countMarked = (): void => {};
   /** It is not fetched, because its worker cannot take more records. */
   isSuspended = true;
   /** False while a handler from an earlier assignment keeps its worker from starting. */
