@@ -195,7 +195,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     const contextOf = (this.#store.kind === 'lease' ? single : (context: unknown) => context) as (
       context: BatchContextOf<S>,
     ) => ContextOf<S>;
-    const running = this.#run<T, R, BatchContextOf<S>>([message], at, 'batch', async (fresh, context) => [
+    const running = this.#run<T, R, BatchContextOf<S>>([message], at, 'batch', false, async (fresh, context) => [
       await handler(fresh[0]!, contextOf(context)),
     ]);
     return (await this.#track(running))[0]!;
@@ -215,7 +215,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     }
     checkIsolation(isolate);
     return this.#track(
-      this.#run<T, R | undefined, BatchContextOf<S>>(messages, at, isolate, async (fresh, context) => {
+      this.#run<T, R | undefined, BatchContextOf<S>>(messages, at, isolate, true, async (fresh, context) => {
         const given = [...fresh];
         return batchResults<T, R>(fresh, given, await handler(given, { markDone: markInTransaction, ...context }));
       }),
@@ -283,6 +283,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     messages: readonly T[],
     at: TopicPartition | undefined,
     isolate: Isolation,
+    isBatch: boolean,
     invoke: (fresh: readonly T[], context: Context) => Promise<readonly R[]>,
   ): Promise<Outcome<R>[]> {
     const startMs = performance.now();
@@ -300,6 +301,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     const job: Job<T, R, Context> = {
       groups,
       isolate,
+      isBatch,
       invoke: (fresh, context) =>
         invoke(
           fresh.map(({ message, index }) => {

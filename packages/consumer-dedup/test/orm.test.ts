@@ -10,6 +10,7 @@ import pg from 'pg';
 import { DataSource, type EntityManager, EntitySchema } from 'typeorm';
 import { afterAll, beforeAll, describe, expect, it } from 'vitest';
 import {
+  type HandlerClient,
   pgliteStore,
   postgresStore,
   prismaPool,
@@ -34,6 +35,8 @@ const legEntity = new EntitySchema<Leg>({
 let service: PostgresService;
 let pool: pg.Pool;
 let ledger: Ledger<pg.PoolClient>;
+let lite: PGlite;
+let liteLedger: Ledger<Transaction>;
 let dataSource: DataSource;
 let generated: GeneratedPrisma;
 let prisma: Prisma;
@@ -45,12 +48,17 @@ beforeAll(async () => {
   await pool.query(createLegs);
   await store.ensureSchema();
   ledger = { store, database: pool };
+  lite = await PGlite.create();
+  const liteStore = pgliteStore<Transaction>({ db: lite });
+  await lite.exec(createLegs);
+  await liteStore.ensureSchema();
+  liteLedger = { store: liteStore, database: lite };
   dataSource = await new DataSource({ type: 'postgres', url: service.url, entities: [legEntity] }).initialize();
   prisma = new generated.PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) });
 });
 
 afterAll(async () => {
-  await Promise.all([dataSource.destroy(), pool.end(), generated.remove()]);
+  await Promise.all([dataSource.destroy(), pool.end(), lite.close(), generated.remove()]);
   await service.close();
 });
 
@@ -94,18 +102,22 @@ function prismaOrm(tx: Prisma): Orm {
   };
 }
 
-function kyselyOf(client: pg.PoolClient): Kysely<{ legs: Leg }> {
+function kyselyOf(client: HandlerClient): Kysely<{ legs: Leg }> {
   return new Kysely({ dialect: new PostgresDialect({ pool: transactionPool(client) }) });
 }
 
-type Bridge = (client: pg.PoolClient, work: (orm: Orm) => Promise<unknown>) => Promise<unknown>;
+type Bridge<Client> = (client: Client, work: (orm: Orm) => Promise<unknown>) => Promise<unknown>;
 
-const bridges: Readonly<Record<string, Bridge>> = {
+const recipes: Readonly<Record<string, Bridge<HandlerClient>>> = {
   Drizzle: (client, work) => work(drizzleOrm(drizzle(transactionPool(client)))),
-  'Drizzle on the bare client': (client, work) => work(drizzleOrm(drizzle(client))),
   Kysely: (client, work) => work(kyselyOrm(kyselyOf(client))),
   TypeORM: (client, work) => work(typeormOrm(typeormManager(dataSource, client))),
   Prisma: (client, work) => withPrisma(prisma, client, (tx) => work(prismaOrm(tx))),
+};
+
+const bridges: Readonly<Record<string, Bridge<pg.PoolClient>>> = {
+  ...recipes,
+  'Drizzle on the bare client': (client, work) => work(drizzleOrm(drizzle(client))),
 };
 
 const decline = (): Promise<never> => Promise.reject(new Error('declined'));
@@ -187,6 +199,65 @@ describe.each(Object.entries(bridges))('D3: %s', (_, bridge) => {
   });
 });
 
+describe.each(Object.entries(recipes))('D3: %s on PGlite', (_, recipe) => {
+  it('commits with the key, and a transaction that fails undoes only its own writes', async () => {
+    const pay = (end: () => unknown) =>
+      book(liteLedger, ({ client, run }) =>
+        recipe(client, async (orm) => {
+          await Promise.all([orm.write({ run, leg: 'debit' }), orm.write({ run, leg: 'credit' })]);
+          await expect(orm.transaction((tx) => tx.write({ run, leg: 'fee' }).then(decline))).rejects.toThrow(
+            'declined',
+          );
+          await expect(orm.transaction((tx) => tx.raw('SELECT 1/0'))).rejects.toThrow();
+          await end();
+        }),
+      );
+    expect([await pay(decline), await pay(() => undefined)]).toEqual([
+      nothing('handler: declined'),
+      committed('credit', 'debit'),
+    ]);
+  });
+});
+
+describe('results on PGlite are those of pg', () => {
+  const select = `SELECT 1 AS int, 2::int8 AS big, '{3,NULL}'::int8[] AS bigs, 1.50 AS amount, true AS flag, NULL AS none,
+    '\\x00ff'::bytea AS bytes, '2024-02-29'::date AS day, '2024-02-29 10:00:00.5'::timestamp AS local,
+    '2024-02-29 10:00+02'::timestamptz AS instant, '{"a":[1]}'::jsonb AS json, '{a,"b c"}'::text[] AS texts`;
+  const readings: Readonly<Record<string, (client: HandlerClient) => Promise<unknown>>> = {
+    // Drizzle returns times as the server's text, which depends on its time zone.
+    Drizzle: async (client) =>
+      (
+        (await drizzle(transactionPool(client)).execute(
+          `SET LOCAL TimeZone = 'UTC'; ${select}`,
+        )) as unknown as pg.QueryResult[]
+      )[1]!.rows,
+    Kysely: async (client) => (await sql.raw(select).execute(kyselyOf(client))).rows,
+    Prisma: (client) => withPrisma(prisma, client, async (tx) => tx.$queryRawUnsafe(`${select}`)),
+    parameters: async (client) => {
+      const date = new Date(2024, 1, 29, 10);
+      const values = [date, date, Buffer.from([0, 255]), { a: 1 }, '{"b":2}', [['a"\\', null]], 'true', 2n ** 60n];
+      const text =
+        'SELECT $1::timestamp a, $2::timestamptz b, $3::bytea c, $4::jsonb d, $5::json e, $6::text[] f, $7::bool g, $8::int8 h';
+      return (await transactionPool(client).query(text, values)).rows;
+    },
+    'affected rows': async (client) => {
+      const db = kyselyOf(client);
+      await db
+        .insertInto('legs')
+        .values(['a', 'b'].map((leg) => ({ run: 'counted', leg })))
+        .execute();
+      return db.deleteFrom('legs').where('run', '=', 'counted').execute();
+    },
+  };
+
+  it.each(Object.entries(readings))('%s', async (_, read) => {
+    const results: unknown[] = [];
+    const handle = async ({ client }: { client: HandlerClient }) => results.push(await read(client));
+    expect([await book(ledger, handle), await book(liteLedger, handle)]).toEqual([committed(), committed()]);
+    expect(results[1]).toEqual(results[0]);
+  });
+});
+
 describe('D3: the bridges', () => {
   it('transactionPool tells nested transactions apart', async () => {
     const booked = await book(ledger, ({ client, run }) => {
@@ -254,13 +325,9 @@ describe('D3: the bridges', () => {
     outside.release();
   });
 
-  it('Drizzle’s transactions work on PGlite', async () => {
-    await using db = await PGlite.create();
-    const store = pgliteStore<Transaction>({ db });
-    await db.exec(createLegs);
-    await store.ensureSchema();
+  it('Drizzle’s own driver for PGlite works too', async () => {
     const pay = (end: () => unknown) =>
-      book({ store, database: db }, async ({ client, run }) => {
+      book(liteLedger, async ({ client, run }) => {
         const orm = drizzlePglite({ client: client as unknown as PGlite });
         await orm.transaction((tx) => tx.insert(legs).values({ run, leg: 'debit' }));
         await orm.transaction((tx) => tx.insert(legs).values({ run, leg: 'fee' }).then(decline)).catch(() => undefined);

@@ -1,5 +1,6 @@
 import { setImmediate } from 'node:timers/promises';
 import { DedupError } from '../model/errors.ts';
+import { isOutboxProbe } from '../run/handler-call.ts';
 import { withTimeout } from '../run/timeout.ts';
 import type { IsolationLevel, Session, TransactionConnection } from './database.ts';
 import {
@@ -12,6 +13,12 @@ import {
 } from './inner-transactions.ts';
 import { wantsRetry } from './sql-state.ts';
 import { type Control, type Statement, statementsOf } from './transaction-control.ts';
+
+/**
+ * The method of a handler's client that gives a further one, in the form of `pg`'s, for the same handler call. The inner transactions of
+ * these clients are kept apart.
+ */
+export const connectKey: unique symbol = Symbol.for('@sendonce/consumer-dedup/connect');
 
 /** SQL text from the handler, in a driver's terms. */
 export interface TextRequest<Result> {
@@ -63,6 +70,7 @@ export class HandlerSession implements Session {
 
   run<Result>(sender: Sender, request: TextRequest<Result>): Promise<Result> {
     if (this.#closed) return Promise.reject(this.#lateStatement());
+    if (isOutboxProbe(request.sql, this)) return Promise.resolve(request.emulate('SELECT'));
     const statements = statementsOf(request.sql);
     const attributed = this.#attribute(sender);
     const begins = statements.some(({ control }) => control?.kind === 'begin') ? 1 : 0;

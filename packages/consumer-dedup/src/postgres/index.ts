@@ -5,6 +5,8 @@ import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './
 
 export type { IsolationLevel } from './database.ts';
 export {
+  type CompatiblePool,
+  type HandlerClient,
   type PrismaTransactions,
   prismaPool,
   type TransactionPool,

@@ -1,36 +1,65 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import type { EventEmitter } from 'node:events';
 import { DedupConfigError } from '../model/errors.ts';
 import { isolationLevels } from './database.ts';
+import { connectKey } from './handler-session.ts';
 import type { PostgresClient, PostgresPool } from './pg-database.ts';
-import { siblingsOf } from './pg-handler-client.ts';
+
+/** The `client` of a handler, on Postgres or PGlite. */
+export interface HandlerClient {
+  query(sql: string, parameters?: never[]): Promise<unknown>;
+}
+
+/** A further connection in the handler's transaction. */
+function connect(client: HandlerClient): PostgresClient {
+  const method = (client as { readonly [connectKey]?: () => PostgresClient } | undefined)?.[connectKey];
+  if (method !== undefined) return method();
+  throw new DedupConfigError('client: must be the client that a handler gets from postgresStore() or pgliteStore()', [
+    'client',
+  ]);
+}
 
 /** A pool whose connections are all in one deduplication transaction. It can also be queried, as `pg`'s pool can. */
 export type TransactionPool<Client> = { connect(): Promise<Client>; end(): Promise<void>; options: object } & Client;
 
-/** Drizzle recognises a pool by the word in its class name. */
-class HandlerPool<Client> {
-  readonly options = {};
-  readonly connect: () => Promise<Client>;
+/** Members that the type of `pg`'s pool requires, and that no ORM reads. */
+type UnusedPoolMember = 'totalCount' | 'idleCount' | 'waitingCount' | 'expiredCount' | 'ending' | 'ended' | 'options';
 
-  constructor(sibling: () => Client) {
-    this.connect = async () => sibling();
+/** A {@link TransactionPool} for a client that is not typed as `pg`'s. It fits where a library asks for `pg`'s pool, whose types are optional. */
+export interface CompatiblePool extends EventEmitter, Readonly<Record<UnusedPoolMember, never>> {
+  connect<Connection = PostgresClient>(): Promise<Connection>;
+  query<Result = Promise<{ readonly rows: unknown[] }>>(query: unknown, values?: unknown): Result;
+  end(): Promise<void>;
+}
+
+/** Drizzle recognises a pool by the word in its class name. */
+class HandlerPool {
+  readonly options = {};
+  readonly connect: () => Promise<PostgresClient>;
+
+  constructor(client: HandlerClient) {
+    this.connect = async () => connect(client);
   }
 }
 
 /**
  * The handler's client as a pool, for Drizzle, Kysely and other libraries that take `pg`'s pool. Whatever they send commits with the
- * key, and their transactions become savepoints.
+ * key, and their transactions become savepoints. On PGlite it is such a pool too.
  *
  * ```ts
  * const db = drizzle(transactionPool(client));
  * const db = new Kysely<Tables>({ dialect: new PostgresDialect({ pool: transactionPool(client) }) });
  * ```
  */
-export function transactionPool<Client extends PostgresClient>(client: Client): TransactionPool<Client> {
-  const pool = new Proxy(new HandlerPool(siblingsOf(client)), {
-    get: (target, name) => Reflect.get(name in target ? target : client, name),
+export function transactionPool<Client extends PostgresClient>(client: Client): TransactionPool<Client>;
+export function transactionPool(client: HandlerClient): CompatiblePool;
+export function transactionPool(client: HandlerClient): object {
+  const connection = connect(client);
+  // With `pg`, a statement on the pool belongs to a transaction that the handler began on its client.
+  const direct = 'release' in client ? client : connection;
+  return new Proxy(new HandlerPool(client), {
+    get: (target, name) => Reflect.get(name in target ? target : direct, name),
   });
-  return pool as TransactionPool<Client>;
 }
 
 /** The part of TypeORM's `DataSource` that is used. */
@@ -45,8 +74,8 @@ export interface TypeormDataSource<Manager> {
  * await typeormManager(dataSource, client).save(entry);
  * ```
  */
-export function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, client: PostgresClient): Manager {
-  const connection = siblingsOf(client)();
+export function typeormManager<Manager>(dataSource: TypeormDataSource<Manager>, client: HandlerClient): Manager {
+  const connection = connect(client);
   const runner = dataSource.createQueryRunner();
   runner.connect = async () => connection;
   return runner.manager;
@@ -63,7 +92,7 @@ const starting = new AsyncLocalStorage<{ connection: PostgresClient | null }>();
  * ```
  */
 export function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool {
-  const connect = (...args: []): Promise<PostgresClient> => {
+  const take = (...args: []): Promise<PostgresClient> => {
     const start = starting.getStore();
     if (!start?.connection) return pool.connect(...args);
     const { connection } = start;
@@ -72,7 +101,7 @@ export function prismaPool<Pool extends PostgresPool>(pool: Pool): Pool {
   };
   return new Proxy(pool, {
     get(target, name) {
-      if (name === 'connect') return connect;
+      if (name === 'connect') return take;
       const value: unknown = Reflect.get(target, name);
       return typeof value === 'function' && name !== 'constructor' ? value.bind(target) : value;
     },
@@ -100,12 +129,12 @@ const noTimeouts = { maxWait: 2 ** 31 - 1, timeout: 2 ** 31 - 1 };
  */
 export async function withPrisma<Transaction, T>(
   prisma: PrismaTransactions<Transaction>,
-  client: PostgresClient,
+  client: HandlerClient,
   work: (transaction: Transaction) => Promise<T>,
 ): Promise<T> {
   // An interactive transaction is bound to its connection. Routing single queries by async context would not be safe, since Prisma
   // batches the queries of different callers.
-  const connection = siblingsOf(client)();
+  const connection = connect(client);
   const start: { connection: PostgresClient | null } = { connection };
   const checked = async (transaction: Transaction): Promise<T> => {
     if (start.connection === null) return work(confined(transaction as Transaction & object, connection));

@@ -1,5 +1,5 @@
-import { DedupConfigError } from '../model/errors.ts';
-import type { HandlerSession } from './handler-session.ts';
+import { sessionKey } from '../run/handler-call.ts';
+import { connectKey, type HandlerSession } from './handler-session.ts';
 import type { Sender } from './inner-transactions.ts';
 
 /** The forms of `query` that `pg` has beyond text and values. */
@@ -19,12 +19,12 @@ interface Submittable extends QueryConfig {
   handleError(error: unknown): void;
 }
 
-const siblings = new WeakMap<object, () => object>();
-
 /** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
 export function pgHandlerClient<Client extends object>(client: Client, session: HandlerSession): Client {
   const own: Readonly<Record<PropertyKey, unknown>> = {
     __proto__: null,
+    [sessionKey]: session,
+    [connectKey]: (): Client => pgHandlerClient(client, session),
     query: (...args: unknown[]): unknown => query(client as Queryable, session, proxy, args),
     release: (): void => {},
     end: async (callback?: () => void): Promise<void> => callback?.(),
@@ -39,15 +39,7 @@ export function pgHandlerClient<Client extends object>(client: Client, session: 
       };
     },
   });
-  siblings.set(proxy, () => pgHandlerClient(client, session));
   return proxy;
-}
-
-/** Gives further clients for the same handler call, whose inner transactions are told apart from each other. */
-export function siblingsOf<Client extends object>(client: Client): () => Client {
-  const sibling = siblings.get(client);
-  if (sibling !== undefined) return sibling as () => Client;
-  throw new DedupConfigError('client: must be the client that a handler gets from postgresStore()', ['client']);
 }
 
 function query(client: Queryable, session: HandlerSession, sender: Sender, args: readonly unknown[]): unknown {

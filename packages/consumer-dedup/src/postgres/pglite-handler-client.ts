@@ -1,4 +1,6 @@
-import type { HandlerSession } from './handler-session.ts';
+import { sessionKey } from '../run/handler-call.ts';
+import { connectKey, type HandlerSession } from './handler-session.ts';
+import { type PGliteClient, PGliteConnection } from './pglite-connection.ts';
 import { statementsOf } from './transaction-control.ts';
 
 /** PGlite's transaction, as far as it sends SQL. */
@@ -20,6 +22,8 @@ export function pgliteHandlerClient<Client extends object>(client: Client, sessi
     });
   const handle: Client = {
     ...client,
+    [sessionKey]: session,
+    [connectKey]: () => new PGliteConnection(pgliteHandlerClient(client, session) as PGliteClient),
     query,
     exec: (sql: string, options?: unknown): Promise<readonly unknown[]> =>
       session.run<readonly unknown[]>(handle, {

@@ -7,6 +7,7 @@ import { inProgress, type Outcome } from '../model/outcome.ts';
 import type { LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { type Found, failed, type KeyGroup, repeatOf } from './batch-plan.ts';
+import { callHandler } from './handler-call.ts';
 import { LeaseCalls } from './lease-calls.ts';
 import { type KeptLease, LeaseKeeper } from './lease-keeper.ts';
 import { type Held, handled, LeaseMarks } from './lease-marks.ts';
@@ -173,7 +174,8 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
     let results: readonly R[];
     let kept: readonly (string | null)[];
     try {
-      results = await job.invoke(
+      results = await callHandler(
+        job,
         held.map(({ group }) => group),
         {
           fences: held.map(({ lease }) => lease.fence),
@@ -181,6 +183,8 @@ export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
           signal: keeper.signal,
           markDone: progress.markDone,
         },
+        null,
+        this.#settings,
       );
       kept = results.map((result) => (keepResult ? encodeResult(result) : null));
     } catch (cause) {

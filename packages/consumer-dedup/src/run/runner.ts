@@ -8,6 +8,8 @@ export interface Job<M, R, Context> {
   /** Ordered as they are to be claimed: by key in a transaction, by message under leases. */
   readonly groups: readonly KeyGroup<M>[];
   readonly isolate: Isolation;
+  /** Whether the handler takes an array of messages. */
+  readonly isBatch: boolean;
   /** Runs the caller's handler on groups, given in message order; one result per group. */
   invoke(groups: readonly KeyGroup<M>[], context: Context): Promise<readonly R[]>;
   /** The offsets for `commitOffsets` to store, given the results so far; none if it is off. */

@@ -8,6 +8,7 @@ import { type FailureReason, inProgress, type Outcome } from '../model/outcome.t
 import type { DedupTransaction, TransactionStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { type Found, failed, inMessageOrder, type KeyGroup, repeatOf } from './batch-plan.ts';
+import { callHandler } from './handler-call.ts';
 import { encodeResult, type Job, type Runner } from './runner.ts';
 
 /**
@@ -103,7 +104,8 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
   ): Promise<{ cause: unknown } | null> {
     const { attempt } = transaction;
     const handle = async (): Promise<{ results: readonly R[]; kept: (string | null)[] }> => {
-      const results = await job.invoke(groups, { client: transaction.client, attempt });
+      const { client } = transaction;
+      const results = await callHandler(job, groups, { client, attempt }, client, this.#settings);
       await transaction.endHandler?.();
       return { results, kept: results.map((result) => (this.#settings.keepResult ? encodeResult(result) : null)) };
     };

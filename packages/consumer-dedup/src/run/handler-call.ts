@@ -1,0 +1,117 @@
+import { hash } from 'node:crypto';
+import { warn } from '../model/logger.ts';
+import type { ConsumedMessage } from '../model/message.ts';
+import type { Settings } from '../options.ts';
+import type { KeyGroup } from './batch-plan.ts';
+import type { Job } from './runner.ts';
+
+/**
+ * `@sendonce/outbox` follows handler calls, to derive the keys of the records that they add. It registers this under a global symbol,
+ * since the packages do not import each other and may each be loaded twice. Members can be added, but never changed.
+ */
+interface CallTracker {
+  /** Runs the handler. `client` is the one of its transaction, or `null` with a lease store. */
+  run<T>(call: HandlerCall, client: unknown, handler: () => T): T;
+  /** Whether this is the statement by which the outbox finds the handler behind an ORM's transaction. It need not be sent then. */
+  isProbe(sql: string, session: object): boolean;
+}
+
+const trackerKey: unique symbol = Symbol.for('@sendonce/outbox/call-tracker');
+const registry = globalThis as { readonly [trackerKey]?: CallTracker };
+
+/** The property by which all clients of one handler call name the same object. */
+export const sessionKey: unique symbol = Symbol.for('@sendonce/consumer-dedup/session');
+
+export function isOutboxProbe(sql: string, session: object): boolean {
+  return registry[trackerKey]?.isProbe(sql, session) === true;
+}
+
+/** Calls the job's handler. `client` is the one of its transaction, or `null` with a lease store. */
+export function callHandler<M, R, Context>(
+  job: Job<M, R, Context>,
+  groups: readonly KeyGroup<M>[],
+  context: Context,
+  client: unknown,
+  settings: Settings,
+): Promise<readonly R[]> {
+  const tracker = registry[trackerKey];
+  if (tracker === undefined) return job.invoke(groups, context);
+  const call = new HandlerCall(groups, job.isBatch, client !== null, settings);
+  return tracker.run(call, client, () => job.invoke(groups, context)).finally(() => call.end());
+}
+
+const warned = new WeakSet<Settings>();
+
+/** One call of a handler, as the source of idempotency keys. A repeated call gives the same keys in the same order. */
+class HandlerCall {
+  readonly hasTransaction: boolean;
+  readonly #isBatch: boolean;
+  readonly #settings: Settings;
+  /** Empty after the call, so that work which outlives it gets no key and retains no message. */
+  #groups: readonly KeyGroup<unknown>[];
+  #byMessage: Map<ConsumedMessage | string, KeyGroup<unknown> | null> | undefined;
+  #counts: Map<string, number> | undefined;
+
+  constructor(groups: readonly KeyGroup<unknown>[], isBatch: boolean, hasTransaction: boolean, settings: Settings) {
+    this.#groups = groups;
+    this.#isBatch = isBatch;
+    this.hasTransaction = hasTransaction;
+    this.#settings = settings;
+  }
+
+  /** The key of the next record with this subject that results from `message`; `null` if the message is not known. */
+  nextKey(message: ConsumedMessage | undefined, subject: string): string | null {
+    if (this.#groups.length === 0) return null;
+    // Also a batch of one must name its message, or its keys would depend on how messages happen to be batched.
+    const group = this.#isBatch || message !== undefined ? this.#find(message) : this.#groups[0]!;
+    if (group === null) return this.#warnOfUnnamed();
+    // Records of earlier releases are in topics, so the derivation must never change.
+    const series = JSON.stringify([this.#settings.namespace, group.key.toString('base64'), subject]);
+    this.#counts ??= new Map();
+    const count = this.#counts.get(series) ?? 0;
+    this.#counts.set(series, count + 1);
+    return uuidOf(series + count);
+  }
+
+  end(): void {
+    this.#groups = [];
+    this.#byMessage = undefined;
+    this.#counts = undefined;
+  }
+
+  /** A consumer gives its handler copies of the messages, which are recognised by their position. */
+  #find(message: ConsumedMessage | undefined): KeyGroup<unknown> | null {
+    if (message === undefined) return null;
+    if (this.#byMessage === undefined) {
+      this.#byMessage = new Map();
+      for (const group of this.#groups) {
+        const position = positionOf(group.message);
+        const isUsable = group.message.offset !== undefined && !this.#byMessage.has(position);
+        this.#byMessage.set(group.message, group).set(position, isUsable ? group : null);
+      }
+    }
+    return this.#byMessage.get(message) ?? this.#byMessage.get(positionOf(message)) ?? null;
+  }
+
+  #warnOfUnnamed(): null {
+    if (warned.has(this.#settings)) return null;
+    warned.add(this.#settings);
+    warn(
+      this.#settings,
+      'SENDONCE_MESSAGE_NOT_NAMED',
+      `${this.#settings.namespace}: a batch handler added a record without naming its message, or a handler named a message that it was not given, so the record has a random idempotency-key. If the message is handled again, as after a database failover, consumers take the repeat for a new event. Pass { message } after the record, or { message: null } for a record that belongs to no single message`,
+      this.#groups[0]!.source,
+    );
+    return null;
+  }
+}
+
+function positionOf({ topic, partition, offset }: ConsumedMessage): string {
+  return `${topic} ${partition} ${offset}`;
+}
+
+/** A UUID of version 8 (RFC 9562), since consumers may store the outbox's keys in a `uuid` column. */
+function uuidOf(name: string): string {
+  const hex = hash('sha256', name, 'hex');
+  return `${hex.slice(0, 8)}-${hex.slice(8, 12)}-8${hex.slice(12, 15)}-8${hex.slice(15, 18)}-${hex.slice(18, 30)}`;
+}
