@@ -1,5 +1,6 @@
 /** A transactional outbox for Postgres and Kafka. */
 
+export { type AddOptions, deriveIdempotencyKey } from './model/derived-key.ts';
 export type { BlockedTopic, RelayHealth, RelayState } from './model/health.ts';
 export type { OutboxHooks, RelayInfo } from './model/hooks.ts';
 export type { FailedRow, OutboxStats, RowSelector } from './model/rows.ts';

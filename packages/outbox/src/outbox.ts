@@ -1,4 +1,5 @@
 import type { ProducerRecord } from '@sendonce/producer-core';
+import { type AddOptions, derivedKey, readMessages } from './model/derived-key.ts';
 import { notMigratedError } from './model/errors.ts';
 import { newRow } from './model/record.ts';
 import type { OutboxStats, RowSelector } from './model/rows.ts';
@@ -9,7 +10,8 @@ import {
   resolveOutboxOptions,
   resolveRelayOptions,
 } from './options.ts';
-import type { OutboxClient } from './postgres/clients.ts';
+import { type OutboxClient, queryOf } from './postgres/clients.ts';
+import { ownerOf } from './postgres/handler-transaction.ts';
 import { insertRows } from './postgres/insert.ts';
 import { schemaSql } from './postgres/migrations.ts';
 import { tableNames } from './postgres/names.ts';
@@ -22,12 +24,13 @@ export interface Outbox {
   ensureSchema(): Promise<void>;
   /**
    * Writes records in the transaction of `client`, each with an `idempotency-key` header. They are published if it commits.
+   * In a deduplication handler the default key is derived from the message, so that handling it again repeats no event.
    *
    * An invalid record rejects with a `ConfigError` or `RecordTooLargeError`; nothing is written, and the transaction remains usable.
    * A client outside a transaction rejects with `OUTBOX_NO_TRANSACTION`, and a missing table with `OUTBOX_NOT_MIGRATED`. Other errors of
    * the database are passed on unchanged.
    */
-  add(client: OutboxClient, records: ProducerRecord | readonly ProducerRecord[]): Promise<void>;
+  add(client: OutboxClient, records: ProducerRecord | readonly ProducerRecord[], options?: AddOptions): Promise<void>;
   /**
    * Starts publishing in the background. Call it in every instance of the service: one relay is active, and the others stand by.
    * @throws {ConfigError} naming the invalid option.
@@ -58,9 +61,17 @@ export function createOutbox(options: OutboxOptions): Outbox {
   };
   return {
     ensureSchema: () => table.migrate(),
-    async add(client, records) {
-      const rows = [records].flat().map((record) => newRow(record, settings));
-      await insertRows(client, table.names, rows).catch((error: unknown) => {
+    async add(client, given, addOptions = {}) {
+      const records = [given].flat();
+      const messages = readMessages(addOptions, records.length);
+      const query = queryOf(client);
+      const found = ownerOf(client, query, Boolean(addOptions.message));
+      // Awaits only a probe, so that with a handler's own client the insert is queued before `add` returns.
+      const owner = found instanceof Promise ? await found : found;
+      const rows = records.map((record, index) =>
+        newRow(record, settings, (checked) => derivedKey(checked, messages[index], owner)),
+      );
+      await insertRows(client, query, table.names, rows).catch((error: unknown) => {
         throw notMigratedError(error) ?? error;
       });
     },

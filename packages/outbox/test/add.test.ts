@@ -1,8 +1,16 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { PGlite } from '@electric-sql/pglite';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { createConsumer } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
-import { pgliteStore, postgresStore, transactionPool } from '@sendonce/consumer-dedup/postgres';
+import {
+  pgliteStore,
+  postgresStore,
+  prismaPool,
+  transactionPool,
+  typeormManager,
+  withPrisma,
+} from '@sendonce/consumer-dedup/postgres';
 import type { ProducerRecord } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
@@ -56,6 +64,25 @@ const libraries: Readonly<Record<string, Library>> = {
     return { root: prisma, transaction: (work) => prisma.$transaction(work, { timeout: 60_000, maxWait: 60_000 }) };
   },
 };
+
+const recipes: Readonly<Record<string, (client: pg.PoolClient, work: Work) => Promise<unknown>>> = {
+  Drizzle: (client, work) => work(drizzle(transactionPool(client))),
+  'a transaction of Drizzle': (client, work) => drizzle(client).transaction((tx) => work(tx)),
+  Kysely: (client, work) => work(new Kysely({ dialect: new PostgresDialect({ pool: transactionPool(client) }) })),
+  TypeORM: (client, work) => typeormManager(dataSource, client).transaction((tx) => work(tx)),
+  Prisma: (client, work) =>
+    withPrisma(new generated.PrismaClient({ adapter: new PrismaPg(prismaPool(pool)) }), client, work),
+};
+
+/** A function whose promises resolve when it has been called twice. */
+function bothArrived(): () => Promise<void> {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  let count = 0;
+  return () => {
+    if (++count === 2) resolve();
+    return promise;
+  };
+}
 
 describe('add', () => {
   it.each(Object.keys(libraries))('commits and rolls back with a transaction of %s, and needs one', async (name) => {
@@ -134,6 +161,37 @@ describe('add', () => {
     await relay();
     await backlog(0);
     expect(sent).toEqual(['1', '2']);
+  });
+
+  it.each(Object.keys(recipes))('derives the keys of the handler’s client through %s', async (name) => {
+    const { outbox, table } = await setUp(pool);
+    const keysOf = async (add: (client: pg.PoolClient, work: Work) => Promise<unknown>): Promise<unknown[]> => {
+      const store = postgresStore({ pool, table: newTable() });
+      await store.ensureSchema();
+      await using dedup = createDeduplicator({ store, namespace: 'test', logger: quiet });
+      // Each handler's records are added in the async context of the other, as a shared queue may do.
+      const contexts = new Map<string, ReturnType<typeof AsyncLocalStorage.snapshot>>();
+      const [started, added] = [bothArrived(), bothArrived()];
+      const handle = (id: string, other: string) =>
+        dedup.process(
+          message(id),
+          async (_, { client }) => {
+            contexts.set(id, AsyncLocalStorage.snapshot());
+            await started();
+            await contexts.get(other)!(add, client, async (tx: OutboxClient) => {
+              await Promise.all([outbox.add(tx, record(`${id}1`)), outbox.add(tx, record(`${id}2`))]);
+            }).finally(added);
+            await outbox.add(client, record(`${id}3`));
+          },
+          source,
+        );
+      await Promise.all([handle('x', 'y'), handle('y', 'x')]);
+      const taken = `WITH taken AS (DELETE FROM ${table} RETURNING *) SELECT value::text, headers FROM taken ORDER BY 1`;
+      return (await pool.query(taken)).rows;
+    };
+    const direct = await keysOf((client, work) => work(client));
+    expect(direct).toHaveLength(6);
+    expect(await keysOf(recipes[name]!)).toEqual(direct);
   });
 
   it('works with PGlite, also in a deduplication handler', async () => {

@@ -41,8 +41,15 @@ export function isTopicName(given: unknown): given is string {
   return typeof given === 'string' && topicName.test(given);
 }
 
+/** The key of a record that has none of its own; `null` for a random one. */
+type DefaultKey = (record: ProducerRecord) => string | null;
+
 /** @throws {ConfigError | RecordTooLargeError} for whatever is known to be unsendable without asking a broker. */
-export function newRow(given: ProducerRecord, { maxRecordBytes, idempotencyKey, hooks }: RecordRules): NewRow {
+export function newRow(
+  given: ProducerRecord,
+  { maxRecordBytes, idempotencyKey, hooks }: RecordRules,
+  defaultKey?: DefaultKey,
+): NewRow {
   checkRecord(given);
   // A misspelt `headers` would otherwise replace the business key with a random one.
   checkFields('A record', given, recordFields);
@@ -56,7 +63,11 @@ export function newRow(given: ProducerRecord, { maxRecordBytes, idempotencyKey, 
   if (partition !== undefined && partition > maxPartition) {
     throw new ConfigError(`The record's partition must be at most ${maxPartition}, not ${partition}.`, ['partition']);
   }
-  const keyed = withUsableKey({ topic, key, value, partition, timestamp, headers: given.headers }, idempotencyKey);
+  const keyed = withUsableKey(
+    { topic, key, value, partition, timestamp, headers: given.headers },
+    idempotencyKey,
+    defaultKey,
+  );
   const headers = observed(() => hooks.onAdd?.(keyed)) ?? keyed.headers;
   const bytes = batchHeaderBytes + encodedRecordSize(key, value, headers);
   if (bytes > maxRecordBytes) {
@@ -69,7 +80,11 @@ export function newRow(given: ProducerRecord, { maxRecordBytes, idempotencyKey, 
 }
 
 /** A relay may send a row twice, so every row needs one key that the deduplicator accepts. */
-function withUsableKey(record: ProducerRecord, read: IdempotencyKeyReader | undefined): ProducerRecord {
+function withUsableKey(
+  record: ProducerRecord,
+  read: IdempotencyKeyReader | undefined,
+  defaultKey: DefaultKey | undefined,
+): ProducerRecord {
   const isKey = (name: string): boolean => name.toLowerCase() === 'idempotency-key';
   const headers = headerPairs(record.headers).filter(([name, value]) => value !== null || !isKey(name));
   const own = new Set(headers.filter(([name]) => isKey(name)).map(([, value]) => base64(value)));
@@ -79,7 +94,7 @@ function withUsableKey(record: ProducerRecord, read: IdempotencyKeyReader | unde
   // A blank header is a mistake that a random key would hide.
   return withIdempotencyKey({ ...record, headers }, (each) => {
     const key = read?.(each);
-    return key === undefined && own.size === 0 ? randomUUID() : key;
+    return key === undefined && own.size === 0 ? (defaultKey?.(each) ?? randomUUID()) : key;
   });
 }
 

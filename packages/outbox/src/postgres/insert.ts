@@ -1,14 +1,18 @@
 import { noTransactionError } from '../model/errors.ts';
 import type { NewRow } from '../model/record.ts';
-import { type OutboxClient, type Query, queryOf } from './clients.ts';
+import type { OutboxClient, Query } from './clients.ts';
 import type { TableNames } from './names.ts';
 
 /** The last unfinished insert of each client, which the next must not overtake. */
 const unfinished = new WeakMap<OutboxClient, Promise<unknown>>();
 
 /** Inserts the rows in the client's transaction, or writes nothing and rejects if it has none. */
-export async function insertRows(client: OutboxClient, names: TableNames, rows: readonly NewRow[]): Promise<void> {
-  const query = queryOf(client);
+export async function insertRows(
+  client: OutboxClient,
+  query: Query,
+  names: TableNames,
+  rows: readonly NewRow[],
+): Promise<void> {
   if (rows.length === 0) return;
   const inserting = insert(query, insertSql(names), JSON.stringify(rows), unfinished.get(client));
   const ended = inserting.catch(() => {});

@@ -1,0 +1,60 @@
+import { hash } from 'node:crypto';
+import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
+import { checkFields, fail } from '@sendonce/producer-core/option-reader';
+import { headerPairs } from '@sendonce/producer-core/record-batch';
+import { type HandlerCall, handlerCalls } from './handler-calls.ts';
+
+export interface AddOptions {
+  /**
+   * In a deduplication handler: the message that the records result from, or an array with the message of each record. Their default
+   * `idempotency-key` is derived from it, so a batch handler must pass it. `null` gives them random keys.
+   * @defaultValue the message of a single-message handler
+   */
+  readonly message?: object | readonly (object | null)[] | null | undefined;
+}
+
+/**
+ * For a record that a deduplication handler sends without the outbox: the next `idempotency-key` that `add` would derive outside the
+ * handler's transaction. `null` outside a handler, or if the message is not known.
+ */
+export function deriveIdempotencyKey(
+  record: ProducerRecord,
+  options: { readonly message?: object | null | undefined } = {},
+): string | null {
+  return derivedKey(record, options.message, undefined);
+}
+
+/** `owner` is the handler call whose transaction the record is written in, if any. */
+export function derivedKey(
+  record: ProducerRecord,
+  message: object | null | undefined,
+  owner: HandlerCall | undefined,
+): string | null {
+  if (message === null) return null;
+  // That transaction commits all records of a message or none. So a repeat's nth record for a topic is the same event, even with a new
+  // timestamp or generated ID in it.
+  if (owner !== undefined) return owner.nextKey(message, record.topic);
+  const call = handlerCalls.current();
+  // A handler that has a transaction and writes in another one wants that record whatever becomes of the message.
+  if (call === undefined || (call.hasTransaction && message === undefined)) return null;
+  // A repeat may skip what the first call committed, and the context may have leaked to other work. A key that two events share loses
+  // one of them, so only equal records can share it.
+  return call.nextKey(message, `${record.topic} ${contentDigest(record)}`);
+}
+
+function contentDigest({ key = null, value, partition, headers }: ProducerRecord): string {
+  const digest = (bytes: RecordBytes): string | null => (bytes === null ? null : hash('sha256', bytes, 'base64'));
+  const pairs = headerPairs(headers).map(([name, each]) => [name, digest(each)]);
+  return hash('sha256', JSON.stringify([digest(key), digest(value), partition, pairs]), 'base64');
+}
+
+/** The message of each record. @throws {ConfigError} */
+export function readMessages(options: AddOptions, records: number): readonly (object | null | undefined)[] {
+  checkFields('outbox.add', options, ['message']);
+  const { message } = options;
+  const messages: readonly unknown[] = Array.isArray(message) ? message : new Array(records).fill(message);
+  if (message !== undefined && (messages.length !== records || messages.some((each) => typeof each !== 'object'))) {
+    fail('message', 'a message of the handler, an array with one for each record, or null', message);
+  }
+  return messages as readonly (object | null | undefined)[];
+}
