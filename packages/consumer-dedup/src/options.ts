@@ -5,7 +5,7 @@ import { checkOriginalTopics, type KeyScopeOptions } from './key/key-scope.ts';
 import { type DedupHooks, hookNames } from './model/hooks.ts';
 import type { DedupLogEntry, DedupLogger } from './model/logger.ts';
 import type { ConsumedMessage, OriginalTopic } from './model/message.ts';
-import { choice, fail, flag, flagOrAuto, given, wholeNumber } from './model/option-values.ts';
+import { choice, fail, flag, flagOrAuto, given, lowerCase, wholeNumber } from './model/option-values.ts';
 import type { DedupStore } from './model/store.ts';
 
 export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
@@ -196,7 +196,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
     key: (given(options.key) ?? { header: idempotencyKeyHeader }) as KeySource,
     scope: { scope, tenant: tenant as KeySource | undefined, originalTopics },
     legacyKeys: flagOrAuto('legacyKeys', options.legacyKeys),
-    fingerprint: (given(options.fingerprint) ?? 'value') as FingerprintSource,
+    fingerprint: (lowerCase(options.fingerprint) ?? 'value') as FingerprintSource,
     retentionMs,
     onMissingKey,
     waitMs: onInProgress === 'report' ? 0 : wholeNumber('waitMs', options.waitMs, 30_000, 1, maxTimerMs),

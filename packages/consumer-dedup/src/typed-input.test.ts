@@ -1,3 +1,4 @@
+import { flagFromText, numberFromText } from '@sendonce/producer-core/option-reader';
 import fc from 'fast-check';
 import { describe, expect, it } from 'vitest';
 import {
@@ -141,7 +142,49 @@ describe('options from an environment file', () => {
     expect(memoryStore({ maxKeys: '10' } as never).name).toBe('memory');
   });
 
-  it.each(['7d', '1,000', '1e4', '0x1000'])('the ambiguous number %j is refused as it is written', (retentionMs) => {
+  it('may be quoted', () => {
+    const options = { retentionMs: '"60000"', keepResult: "'true'", onMissingKey: '"use-position"\r', waitMs: '""' };
+    const expected = { retentionMs: 60_000, keepResult: true, onMissingKey: 'use-position', waitMs: 30_000 };
+    expect(resolved(options)).toMatchObject(expected);
+    const sources = { store: memoryStore(), namespace: 'ledger', key: '"Record-Key"', fingerprint: '"VALUE"' };
+    expect(createDeduplicator(sources as never).eachBatch(() => {}, { isolate: '"message"' } as never)).toBeTypeOf(
+      'function',
+    );
+  });
+
+  it('are read as the other packages read them', () => {
+    const orRefused = (option: 'waitMs' | 'keepResult', text: string): unknown => {
+      try {
+        return resolved({ [option]: text })[option];
+      } catch {
+        return 'refused';
+      }
+    };
+    const values = [
+      '1',
+      '0',
+      'TRUE',
+      'no',
+      '+5',
+      '-5',
+      '1e4',
+      '1.5e3',
+      '2.0',
+      '2.5',
+      '2.000',
+      '1_000',
+      '1_0',
+      '5 # s',
+      '"5',
+    ];
+    for (const text of values.flatMap((value) => [value, ` ${value}\r`, `"${value}"`, `' ${value} '\n`])) {
+      const [number, flag] = [numberFromText(text), flagFromText(text)];
+      expect(orRefused('waitMs', text), text).toBe(Number.isInteger(number) && Number(number) > 0 ? number : 'refused');
+      expect(orRefused('keepResult', text), text).toBe(typeof flag === 'boolean' ? flag : 'refused');
+    }
+  });
+
+  it.each(['7d', '1,000', '30.000', '0x1000'])('the ambiguous number %j is refused as it is written', (retentionMs) => {
     expect(() => resolved({ retentionMs })).toThrow(`retentionMs: is "${retentionMs}"`);
   });
 

@@ -1,10 +1,10 @@
-import { checkIsolation, checkOptions, maxBatchMessages } from '../call-checks.ts';
+import { checkOptions, maxBatchMessages } from '../call-checks.ts';
 import { DedupConfigError, PartitionBlockedError, StoreBehindError } from '../model/errors.ts';
 import type { Isolation } from '../model/handler.ts';
 import { reasonOf } from '../model/logger.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { snapshotOf } from '../model/message-snapshot.ts';
-import { wholeNumber } from '../model/option-values.ts';
+import { choice, wholeNumber } from '../model/option-values.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
 import { type Block, BlockedPartitions } from './blocked-partitions.ts';
 import { StoredOffsets } from './stored-offsets.ts';
@@ -108,8 +108,8 @@ export function createEachBatch<M extends ConsumedMessage>(
   given: EachBatchOptions<M> = {},
 ): EachBatch<M> {
   checkOptions(given, ['onUncommittable', 'seek', 'isolate', 'maxMessages']);
-  const { isolate = 'batch', maxMessages: most, ...options } = given;
-  checkIsolation(isolate);
+  const { isolate: wanted, maxMessages: most, ...options } = given;
+  const isolate = choice('isolate', wanted, ['batch', 'message']);
   const maxMessages = wholeNumber('maxMessages', most, defaultMaxMessages, 1, maxBatchMessages);
   const gate = new CommitGate(onBlocked, options);
   return async (payload) => {

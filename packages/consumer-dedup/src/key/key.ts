@@ -7,7 +7,7 @@ import {
   headerValues,
   type MessageSource,
 } from '../model/message.ts';
-import { given, notAsync } from '../model/option-values.ts';
+import { lowerCase, notAsync } from '../model/option-values.ts';
 import { parseJsonPointer, resolveJsonPointer } from './json-pointer.ts';
 import { hasRegistryFrame, jsonDocument, jsonText } from './json-text.ts';
 
@@ -68,7 +68,7 @@ function createSourceReader(
   option: string,
 ): (message: ConsumedMessage, onFormer: OnFormer | undefined) => unknown {
   if (typeof source === 'function') return (message) => notAsync(option, source(message));
-  if (given(source) === 'record-key') return (message) => message.key;
+  if (lowerCase(source) === 'record-key') return (message) => message.key;
   if (typeof source === 'object' && source !== null) {
     if ('header' in source && typeof source.header === 'string' && source.header !== '') {
       return headerReader(source.header);

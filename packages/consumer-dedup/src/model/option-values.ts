@@ -1,17 +1,31 @@
 import { DedupConfigError } from './errors.ts';
 
-/** An option as an environment file gives it: text is trimmed, and blank text is an option that is not set. */
+/**
+ * An option as an environment file gives it: white space and quotes around text are removed, and blank text is an option that is not set.
+ * This package installs alone, so it repeats the rules of producer-core's option reader; a test compares the two.
+ */
 export function given(value: unknown): unknown {
-  return typeof value === 'string' ? value.trim() || undefined : value;
+  if (typeof value !== 'string') return value;
+  const text = value.trim();
+  return (/^("[^"]*"|'[^']*')$/.test(text) ? text.slice(1, -1).trim() : text) || undefined;
 }
+
+/** Without `30.000`, which is thirty in English and thirty thousand in German. */
+const numeral = /^(?![1-9]\d{0,2}\.\d{3}$)[+-]?\d+(_\d{3})*(\.\d+)?(e\d+)?$/i;
+const numberAdvice: readonly (readonly [RegExp, string])[] = [
+  [/^\d+([., ']\d+)+$/, ', without digit grouping or a fraction'],
+  [/^[\d.]+\s*[a-z]+$/i, ', without a unit'],
+  [/^\S+\s+#/, '; move the comment to a line of its own'],
+];
 
 export function wholeNumber(field: string, value: unknown, fallback: number, min: number, max: number): number {
   const text = given(value) ?? fallback;
-  const number = typeof text === 'string' && /^\+?\d+(_\d{3})*$/.test(text) ? Number(text.replaceAll('_', '')) : text;
+  const number = typeof text === 'string' && numeral.test(text) ? Number(text.replaceAll('_', '')) : text;
   if (typeof number === 'number' && Number.isSafeInteger(number) && number >= min && number <= max) return number;
   const unit = field.endsWith('Ms') ? ' of milliseconds' : '';
   const range = max === Number.MAX_SAFE_INTEGER ? `, at least ${min}` : ` from ${min} to ${max}`;
-  return fail(field, `is ${shown(value)}; it must be a whole number${unit}${range}`);
+  const [, advice = ''] = numberAdvice.find(([form]) => typeof text === 'string' && form.test(text)) ?? [];
+  return fail(field, `is ${shown(value)}; it must be a whole number${unit}${range}${advice}`);
 }
 
 const flags = new Map<unknown, boolean>([
@@ -64,7 +78,7 @@ export function strayCharacterWarning(field: string, name: string): string | nul
   return `${field}: ${shown(name)} contains ${characterNames[stray] ?? 'an invisible character'}, ${code}, so its keys are separate from those of the name without it. Check the file that it comes from. Keys stored under this name are no longer found once it is corrected`;
 }
 
-function lowerCase(value: unknown): unknown {
+export function lowerCase(value: unknown): unknown {
   const text = given(value);
   return typeof text === 'string' ? text.toLowerCase() : text;
 }
