@@ -91,6 +91,7 @@ export {
   type Uncommittable,
 } from './model/outcome.ts';
 export type {
+  Announcement,
   ClaimRequest,
   DedupStore,
   DedupTransaction,

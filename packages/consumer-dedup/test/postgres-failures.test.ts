@@ -21,8 +21,6 @@ let pool: pg.Pool;
 beforeAll(async () => {
   service = await startPostgres({ own: true, settings: { wal_level: 'logical' } });
   pool = new pg.Pool({ connectionString: service.url, max: 10 });
-  // Without a listener, an idle connection that breaks ends the process: that is the pool's owner's to handle.
-  pool.on('error', () => {});
   await pool.query('CREATE TABLE effects (name text NOT NULL)');
   await pool.query('CREATE TABLE accounts (id text PRIMARY KEY, balance int NOT NULL)');
   await postgresStore({ pool }).ensureSchema();
@@ -83,7 +81,29 @@ describe('a handler that is careless with its client', () => {
   });
 });
 
+it('processes that start together create the schema once', async () => {
+  const stores = Array.from({ length: 8 }, () => postgresStore({ pool, table: 'together.dedup' }));
+  await Promise.all(stores.map((store) => store.ensureSchema()));
+  expect((await stores[0]!.inspectSchema()).missing).toEqual([]);
+  const dedup = createDeduplicator({ store: stores[0]!, namespace: 'ledger' });
+  expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
+});
+
 describe('when the database is unavailable', () => {
+  it.each(['idle', 'checked out'])('a connection that is dropped while %s does not end the process', async (state) => {
+    const own = new pg.Pool({ connectionString: service.url });
+    const store = postgresStore({ pool: own });
+    const client = await own.connect();
+    const { rows } = await client.query('SELECT pg_backend_pid() AS pid');
+    const ended = new Promise((resolve) => client.once('end', resolve));
+    if (state === 'idle') client.release();
+    await pool.query('SELECT pg_terminate_backend($1)', [rows[0].pid]);
+    await ended;
+    if (state !== 'idle') client.release();
+    expect((await store.withTransaction((fresh) => fresh.query('SELECT 1 AS one'))).rows).toEqual([{ one: 1 }]);
+    await own.end();
+  });
+
   it('D6: a message is not processed while it is down, and the outcome says why', async () => {
     const name = uniqueName('down');
     const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: name });

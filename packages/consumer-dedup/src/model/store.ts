@@ -80,6 +80,14 @@ export interface LegacyKeysAnswer {
   readonly warnings?: readonly string[] | undefined;
 }
 
+/** An entry that a consumer has announced. */
+export interface Announcement {
+  /** JSON text, stored verbatim. */
+  readonly entry: string;
+  /** When it was last announced, by the store's clock. */
+  readonly atMs: number;
+}
+
 /**
  * A store in which the claim and the effect are separate steps (rule D4). All times are by the
  * store's clock. Each call returns one entry per request, in order, and rejects if the store is
@@ -99,6 +107,12 @@ export interface LeaseStore {
   open(): Promise<void>;
   /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
+  /**
+   * Records `entry` for the namespace with the current time, for at least `keepMs`, and returns the namespace's other entries; its own
+   * and expired ones may be among them. Called after `open`, every five seconds for each consumer, to detect groups that share a namespace.
+   * Without it, only groups that use the same store object are detected.
+   */
+  announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
   /**
    * Claims each key that is neither done nor held under a lease that is still running. A held key stays held for
    * `leaseMs`, whatever happens to its holder, and nothing of a claim outlives `leaseMs` and `retentionMs` together.
@@ -218,6 +232,12 @@ export interface TransactionStore<Client> {
   open(retentionMs: number): Promise<readonly string[]>;
   /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
+  /**
+   * Records `entry` for the namespace with the current time, for at least `keepMs`, and returns the namespace's other entries; its own
+   * and expired ones may be among them. Called after `open`, every five seconds for each consumer, to detect groups that share a namespace.
+   * Without it, only groups that use the same store object are detected.
+   */
+  announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
   /**
    * Runs `work` in a transaction and commits, or rolls back if it throws. Retries it in a new
    * transaction after a retriable database error.

@@ -1,7 +1,7 @@
 import { DedupConfigError } from '../model/errors.ts';
 import { type ClientOf, PgDatabase, type PostgresClient, type PostgresPool } from './pg-database.ts';
 import { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from './pglite-database.ts';
-import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './store.ts';
+import { type BuiltInPostgresStore, DatabaseStore, type PostgresStoreOptions } from './store.ts';
 
 export type { IsolationLevel } from './database.ts';
 export {
@@ -17,7 +17,7 @@ export {
 } from './orm.ts';
 export type { ClientOf, PostgresClient, PostgresPool } from './pg-database.ts';
 export type { PGliteDatabaseLike, PGliteTransaction } from './pglite-database.ts';
-export type { PostgresStore, PostgresStoreOptions } from './store.ts';
+export type { BuiltInPostgresStore, PostgresStore, PostgresStoreOptions, SchemaStatus } from './store.ts';
 
 export interface PostgresPoolOptions {
   /**
@@ -31,13 +31,14 @@ export interface PostgresPoolOptions {
 
 /**
  * Stores keys in PostgreSQL 13 or later, in the same transaction as the effect. `pool` is a `pg`
- * pool, which the caller must end; PgBouncer in transaction mode is supported. The handler's
+ * pool, which the caller must end; PgBouncer in transaction mode is supported. The store listens
+ * for the pool's errors, so that a dropped connection does not end the process. The handler's
  * `client` is the pool's client, inside the transaction. Transactions that the handler starts on it
  * become savepoints.
  */
 export function postgresStore<Pool extends PostgresPool>(
   options: PostgresStoreOptions & PostgresPoolOptions & { readonly pool: Pool },
-): PostgresStore<ClientOf<Pool>> {
+): BuiltInPostgresStore<ClientOf<Pool>> {
   const { pool, reservedConnections, ...rest } = options;
   if (typeof pool?.connect !== 'function') throw new DedupConfigError("pool: must be pg's Pool", ['pool']);
   // The type of `connect` says so; a generic pool can't be followed that far.
@@ -52,7 +53,7 @@ export function postgresStore<Pool extends PostgresPool>(
  */
 export function pgliteStore<Transaction extends PGliteTransaction>(
   options: PostgresStoreOptions & { readonly db: PGliteDatabaseLike<Transaction> },
-): PostgresStore<Transaction> {
+): BuiltInPostgresStore<Transaction> {
   const { db, ...rest } = options;
   if (typeof db?.transaction !== 'function') throw new DedupConfigError("db: must be PGlite's database", ['db']);
   return new DatabaseStore(new PGliteDatabase(db), rest);

@@ -21,6 +21,8 @@ export interface TableNames {
   readonly versions: string;
   /** For each namespace, whether it held format 1 keys when it was last searched. */
   readonly surveys: string;
+  /** What consumer groups have announced lately. */
+  readonly groups: string;
   readonly schema: string;
   /** `state` as a search_path would find it; `null` where the caller named the schema. */
   readonly unqualifiedState: string | null;
@@ -68,6 +70,7 @@ export function tableNames(configured: string = defaultTable): TableNames {
     legacyClaims: Array.from({ length: epochPhases }, (_, phase) => name(`_claim_${phase}`)),
     versions: name('_versions'),
     surveys: name('_surveys'),
+    groups: name('_v4_groups'),
     schema: `"${schema}"`,
     unqualifiedState: parts.length === 2 ? null : `"${table}_state"`,
   };

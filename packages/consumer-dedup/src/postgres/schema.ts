@@ -1,6 +1,7 @@
 import { claimTypes } from './claim-function.ts';
 import { migration2 } from './migration-2.ts';
 import { migration3, versionsTable } from './migration-3.ts';
+import { migration4 } from './migration-4.ts';
 import { pinned, trustedOnly } from './migration-sql.ts';
 import type { TableNames } from './names.ts';
 
@@ -13,14 +14,25 @@ export interface Migration {
  * Append-only. A migration is idempotent, and adds objects without changing those that an earlier release uses: such a
  * release runs its own migrations again after a rollback and during a rolling deploy.
  */
-export const migrations: readonly Migration[] = [{ version: 2, sql: migration2 }, recorded(3, migration3)];
+export const migrations: readonly Migration[] = [
+  { version: 2, sql: migration2 },
+  recorded(3, migration3),
+  recorded(4, migration4),
+];
 
-/** The version that this release needs. It also works with later ones. */
+/** The oldest version that this release works with, although without announcements. */
+export const requiredVersion = 3;
+/** The latest version. This release also works with later ones. */
 export const schemaVersion: number = migrations.at(-1)!.version;
 
 /** Brings an empty database, or one of any earlier release, to {@link schemaVersion}. For PostgreSQL 13 and later. */
 export function schemaSql(names: TableNames): string {
   return [recordMigration1(names), ...migrations.map(({ sql }) => sql(names))].join('\n');
+}
+
+/** Brings tables of `version`, {@link requiredVersion} or later, to {@link schemaVersion}. */
+export function upgradeSql(names: TableNames, version: number): string {
+  return migrations.flatMap((each) => (each.version > version ? [each.sql(names)] : [])).join('\n');
 }
 
 function recorded(version: number, sql: Migration['sql']): Migration {

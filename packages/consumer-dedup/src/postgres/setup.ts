@@ -2,26 +2,16 @@ import { StoreSetupError } from '../model/errors.ts';
 import type { Row } from './database.ts';
 import type { TableNames } from './names.ts';
 import { type Clocks, inMs } from './retention.ts';
-import { schemaVersion } from './schema.ts';
+import { requiredVersion } from './schema.ts';
 
 const minServerVersion = 130_000;
 /** `schema_version` of the state table. Every release refuses another value, so it changes only to lock earlier releases out. */
 const compatibility = 1;
 const hourMs = 3_600_000;
 
-/** Reads the catalog only, so it works whichever tables exist. Migration 1 is not upgraded implicitly: that locks a table in use. */
-export function selectInstallation({ versions, retentions }: TableNames): string {
-  return `SELECT (to_regclass('${versions}') IS NOT NULL)::text AS versioned,
-  EXISTS (SELECT FROM pg_class WHERE oid = to_regclass('${retentions}') AND pg_get_userbyid(relowner) = current_user)::text AS upgradable`;
-}
-
-export function selectVersion({ versions }: TableNames): string {
-  return `SELECT coalesce(max(version), 0)::text AS version FROM ${versions}`;
-}
-
 export function notMigrated({ state }: TableNames): StoreSetupError {
   return new StoreSetupError(
-    `the tables (${state} and others) are missing or older than schema version ${schemaVersion}; run ensureSchema() or the migration, migrations/postgres.sql, as their owner. Consumers of earlier releases keep working after it`,
+    `the tables (${state} and others) are missing or older than schema version ${requiredVersion}; run ensureSchema() or the migration, migrations/postgres.sql, as their owner. Consumers of earlier releases keep working after it`,
   );
 }
 

@@ -1,8 +1,10 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOptions } from '../call-checks.ts';
-import { StoreUnavailableError } from '../model/errors.ts';
+import { StoreSetupError, StoreUnavailableError } from '../model/errors.ts';
+import { warn } from '../model/logger.ts';
 import { choice, given, wholeNumber } from '../model/option-values.ts';
 import type {
+  Announcement,
   DedupTransaction,
   LegacyKeysAnswer,
   LegacyKeysQuery,
@@ -11,15 +13,17 @@ import type {
   TransactionSettings,
   TransactionStore,
 } from '../model/store.ts';
+import { announce } from './announcements.ts';
 import { type Begun, type Database, type IsolationLevel, isolationLevels, ownLeaseMs } from './database.ts';
 import { lockOf } from './generations.ts';
 import { IsolationLevelRequired } from './inner-transactions.ts';
+import { type Inspection, inspect, prepareSql, refuseLosses, repairSql } from './inspection.ts';
 import { findLegacyKeys } from './legacy-keys.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
 import { applyRetention, promise, readClocks } from './retention.ts';
-import { schemaSql, schemaVersion } from './schema.ts';
-import { checkSetup, notMigrated, selectInstallation, selectSetup, selectVersion } from './setup.ts';
+import { requiredVersion, schemaSql, schemaVersion, upgradeSql } from './schema.ts';
+import { checkSetup, notMigrated, selectSetup } from './setup.ts';
 import { wantsRetry } from './sql-state.ts';
 import { type ClaimStatements, claimStatements, type OffsetStatements, offsetStatements } from './statements.ts';
 import { explain, PostgresTransaction, StaleEpoch } from './transaction.ts';
@@ -47,15 +51,49 @@ export interface PostgresStoreOptions {
 
 /** A store whose tables `ensureSchema` can create. */
 export interface PostgresStore<Client> extends TransactionStore<Client> {
-  /** Creates or upgrades the tables, as `migrations/postgres.sql` does. Safe to call from many processes at once. */
+  /**
+   * Creates or upgrades the tables, as `migrations/postgres.sql` does, and their schema if it does not exist. Recreates dropped objects that
+   * held no keys, and rejects with `STORE_SETUP` if data is missing. Safe to call from many processes at once.
+   */
   ensureSchema(): Promise<void>;
 }
 
+/** The store of `postgresStore` and `pgliteStore`. */
+export interface BuiltInPostgresStore<Client> extends PostgresStore<Client> {
+  /** Reports the state of the tables, and changes nothing. */
+  inspectSchema(): Promise<SchemaStatus>;
+  /** Runs `work` in a transaction like a handler's, without a key: the same `client`, guards and retries. Needs no tables. */
+  withTransaction<T>(work: (client: Client) => T | Promise<T>): Promise<T>;
+}
+
+export interface SchemaStatus {
+  /** The latest recorded migration; 0 if there is none, or this role may not read it. */
+  readonly version: number;
+  /** The store does not open below this version. */
+  readonly requiredVersion: number;
+  /** The version that `ensureSchema()` installs. */
+  readonly latestVersion: number;
+  /** Objects that were dropped, such as `view "public"."sendonce_dedup_keys"`. Empty if nothing is installed. */
+  readonly missing: readonly string[];
+  /** The retention in force; `null` until a deduplicator has opened the store. */
+  readonly retentionMs: number | null;
+}
+
 const setupTimeoutMs = 30_000;
+/** Adding a primary key reads its whole table. */
+const repairTimeoutMs = 600_000;
+const withoutKey: TransactionSettings = {
+  namespace: '',
+  waitMs: 30_000,
+  storeTimeoutMs: 30_000,
+  leaseMs: 30_000,
+  onRetry: () => {},
+};
 const retryBackoffMs = 5;
 const retryBackoffMaxMs = 500;
 /** A transaction that finds a newer epoch begins again; epochs change far too rarely for this many in a row. */
 const maxStaleEpochs = 20;
+const announcementsVersion = 4;
 /** Serializes concurrent `ensureSchema`: CREATE TABLE IF NOT EXISTS fails when two run at the same moment. */
 const schemaLock = 7_310_582_441;
 
@@ -69,7 +107,7 @@ function epochOf(names: TableNames, epoch: number): EpochInUse {
 }
 
 /** The store on a {@link Database}, which hides the differences between PostgreSQL and PGlite. */
-export class DatabaseStore<Client> implements PostgresStore<Client> {
+export class DatabaseStore<Client> implements BuiltInPostgresStore<Client> {
   readonly kind = 'transaction';
   readonly checksOffsets = true;
   readonly #database: Database<Client>;
@@ -81,6 +119,8 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   #retentionMs: number | null = null;
   /** The last known; a transaction that finds another one begins again. */
   #epochInUse: EpochInUse;
+  /** The schema version when it was last read. */
+  #version = 0;
 
   constructor(database: Database<Client>, options: PostgresStoreOptions) {
     checkOptions(options, ['table', 'isolationLevel', 'maxAttempts']);
@@ -96,25 +136,52 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     return this.#database.name;
   }
 
-  ensureSchema(): Promise<void> {
-    const sql = `SELECT pg_catalog.pg_advisory_xact_lock(${schemaLock}); ${schemaSql(this.#names)}`;
-    return this.#apart(sql, async () => undefined);
+  async ensureSchema(): Promise<void> {
+    const names = this.#names;
+    await this.#migrate(prepareSql(names));
+    const found = await this.#inspect();
+    refuseLosses(found);
+    const timeoutMs = found.withoutPrimaryKey.length > 0 ? repairTimeoutMs : setupTimeoutMs;
+    await this.#migrate(`${repairSql(names, found)}${schemaSql(names)}`, timeoutMs);
+    if (!found.isWiped) return;
+    const what = `The tables (${names.state} and others) had been dropped, and were recreated without keys: duplicates of earlier messages are not detected. Exclude them from schema tools such as drizzle-kit push and prisma db push`;
+    warn({}, 'SENDONCE_KEYS_LOST', what);
+  }
+
+  async inspectSchema(): Promise<SchemaStatus> {
+    const { version, missing, state } = await this.#inspect();
+    return { version, requiredVersion, latestVersion: schemaVersion, missing, retentionMs: state?.retentionMs || null };
+  }
+
+  async #inspect(): Promise<Inspection> {
+    const found = await this.#apart(useSafeSearchPath, ({ open }) =>
+      inspect((sql) => open.query(sql, [], setupTimeoutMs), this.#names),
+    );
+    this.#version = found.version;
+    return found;
+  }
+
+  async #migrate(sql: string, timeoutMs?: number): Promise<void> {
+    await this.#apart(`SELECT pg_catalog.pg_advisory_xact_lock(${schemaLock}); ${sql}`, async () => {}, timeoutMs);
   }
 
   /** Upgrades tables that this role owns, so that a program which never calls `ensureSchema()` survives an upgrade. */
   async #requireSchema(): Promise<void> {
     const names = this.#names;
-    const { version, upgradable } = await this.#apart(
-      `${useSafeSearchPath}; ${selectInstallation(names)}`,
-      async ({ open, preamble }) => {
-        const { versioned, upgradable } = preamble[1]![0]!;
-        const [row] = versioned === 'true' ? await open.query(selectVersion(names), [], setupTimeoutMs) : [];
-        return { version: Number(row?.version ?? 0), upgradable: upgradable === 'true' };
-      },
-    );
-    if (version >= schemaVersion) return;
-    if (!upgradable) throw notMigrated(names);
-    await this.ensureSchema();
+    const { version, isUpgradable, withoutPrimaryKey } = await this.#inspect();
+    if (version < requiredVersion) {
+      if (!isUpgradable) throw notMigrated(names);
+      return this.ensureSchema();
+    }
+    // Anything else that is missing makes a statement fail. This would make every key look new.
+    const unguarded = names.keys.filter((table) => withoutPrimaryKey.includes(table));
+    if (unguarded.length > 0) {
+      throw new StoreSetupError(
+        `the primary key of ${unguarded.join(', ')} is missing, so duplicates would not be detected; run ensureSchema() as the owner of the tables`,
+      );
+    }
+    // Messages do not need these migrations: `announce` reports it if they are missing.
+    if (version < schemaVersion && isUpgradable) await this.#migrate(upgradeSql(names, version)).catch(() => {});
   }
 
   async open(retentionMs: number): Promise<readonly string[]> {
@@ -136,14 +203,40 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     return this.#apart(useSafeSearchPath, ({ open }) => findLegacyKeys(open, this.#names, query));
   }
 
-  async transaction<T>(
+  async announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
+    // A table of that name is trusted only once the migration has checked its owner.
+    if (this.#version < announcementsVersion && (await this.#inspect()).version < announcementsVersion) {
+      throw new StoreSetupError(
+        `the tables have schema version ${this.#version}; run ensureSchema() or migrations/postgres/004.sql as their owner`,
+      );
+    }
+    const preamble = `${useSafeSearchPath}; SET LOCAL synchronous_commit = off`;
+    return this.#apart(preamble, ({ open }) => announce(open, this.#names, namespace, entry, keepMs));
+  }
+
+  transaction<T>(
     settings: TransactionSettings,
     work: (transaction: DedupTransaction<Client>) => Promise<T>,
+  ): Promise<T> {
+    return this.#retried(settings, true, work);
+  }
+
+  withTransaction<T>(work: (client: Client) => T | Promise<T>): Promise<T> {
+    return this.#retried(withoutKey, false, async (transaction) => {
+      await transaction.begin();
+      return work(transaction.client);
+    });
+  }
+
+  async #retried<T>(
+    settings: TransactionSettings,
+    claims: boolean,
+    work: (transaction: PostgresTransaction<Client>) => Promise<T>,
   ): Promise<T> {
     let level = this.#isolationLevel;
     for (let attempt = 1, staleEpochs = 0; ; ) {
       try {
-        return await this.#database.withPoolSlot(() => this.#next(settings, attempt, level).run(work));
+        return await this.#database.withPoolSlot(() => this.#next(settings, claims, attempt, level).run(work));
       } catch (error) {
         if (error instanceof StaleEpoch) {
           this.#moveTo(error.epoch);
@@ -170,10 +263,15 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     }
   }
 
-  #next(settings: TransactionSettings, attempt: number, level: IsolationLevel): PostgresTransaction<Client> {
+  #next(
+    settings: TransactionSettings,
+    claims: boolean,
+    attempt: number,
+    level: IsolationLevel,
+  ): PostgresTransaction<Client> {
     const { epoch, statements } = this.#epochInUse;
     return new PostgresTransaction<Client>(
-      (first, responseTimeoutMs) => this.#begin(settings, level, epoch, first, responseTimeoutMs),
+      (first, responseTimeoutMs) => this.#begin(settings, level, claims ? epoch : null, first, responseTimeoutMs),
       attempt,
       settings,
       epoch,
@@ -189,11 +287,11 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   async #begin(
     { waitMs, storeTimeoutMs, leaseMs }: TransactionSettings,
     isolationLevel: IsolationLevel,
-    epoch: number,
+    epoch: number | null,
     first: string | null,
     responseTimeoutMs: number,
   ): Promise<Begun<Client>> {
-    const lock = `LOCK TABLE ${this.#names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
+    const lock = epoch === null ? '' : `LOCK TABLE ${this.#names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
     try {
       return await this.#database.begin({
         isolationLevel,
@@ -231,13 +329,18 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   }
 
   /** Runs one of the store's own transactions, separate from any message. */
-  async #apart<T>(preamble: string, work: (begun: Begun<Client>) => Promise<T>): Promise<T> {
+  async #apart<T>(
+    preamble: string,
+    work: (begun: Begun<Client>) => Promise<T>,
+    timeoutMs = setupTimeoutMs,
+  ): Promise<T> {
     let begun: Begun<Client> | null = null;
     try {
       begun = await this.#database.begin({
         isolationLevel: 'read committed',
         preamble,
         timeoutMs: setupTimeoutMs,
+        responseTimeoutMs: timeoutMs,
         waitMs: setupTimeoutMs,
         leaseMs: ownLeaseMs,
       });

@@ -72,7 +72,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   /** Runs `work` and commits, or rolls back. */
-  async run<T>(work: (transaction: DedupTransaction<Client>) => Promise<T>): Promise<T> {
+  async run<T>(work: (transaction: this) => Promise<T>): Promise<T> {
     try {
       const result = await work(this);
       await this.endHandler();
@@ -108,6 +108,11 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     if (this.#begun?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
     if (error instanceof StoreUnavailableError) return error;
     return this.#begun?.outage ?? this.#retryCause ?? error;
+  }
+
+  /** For a transaction without a claim. */
+  async begin(): Promise<void> {
+    this.#begun = (await this.#begin(null, this.#settings.storeTimeoutMs)).open;
   }
 
   get client(): Client {

@@ -5,7 +5,8 @@ import { fingerprintsDiffer } from '../key/fingerprint.ts';
 import { DedupConfigError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
 import { flag, flagOrAuto, strayCharacterWarning } from '../model/option-values.ts';
-import type { ClaimRequest, LeaseStore, LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
+import type { Announcement, ClaimRequest, LeaseStore, LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
+import { announce } from './announcements.ts';
 import { ignoredKeyPrefix, type RedisClient, withoutKeyPrefix } from './client.ts';
 import { withoutCommand } from './client-errors.ts';
 import { refuseEviction } from './eviction.ts';
@@ -120,6 +121,15 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
       // Keys without `keyPrefix` may be of either format.
       if (warnings.length > 0 || this.#writesUnprefixed) return { keys: 'present', warnings };
       return { keys: await this.#legacy.format1(query, query.scopedKey) };
+    } catch (error) {
+      throw withoutCommand(error);
+    }
+  }
+
+  async announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
+    const prefix = (this.#client.options?.keyPrefix ?? '') + this.#prefix;
+    try {
+      return await announce(withoutKeyPrefix(this.#client), prefix, namespace, entry, keepMs);
     } catch (error) {
       throw withoutCommand(error);
     }

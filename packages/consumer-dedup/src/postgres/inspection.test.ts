@@ -1,0 +1,121 @@
+import { PGlite } from '@electric-sql/pglite';
+import { afterAll, afterEach, beforeAll, describe, expect, it, vi } from 'vitest';
+import { createDeduplicator } from '../deduplicator.ts';
+import { messageOf } from '../testing/messages.ts';
+import { pgliteStore } from './index.ts';
+import { schemaVersion } from './schema.ts';
+
+let db: PGlite;
+beforeAll(async () => {
+  db = await PGlite.create();
+}, 60_000);
+afterEach(async () => {
+  vi.restoreAllMocks();
+  await db.exec('RESET ROLE; DROP SCHEMA IF EXISTS own CASCADE');
+});
+afterAll(() => db.close());
+
+const open = () => pgliteStore({ db, table: 'own.d' });
+
+async function statusOf(key: string): Promise<string> {
+  await using dedup = createDeduplicator({ store: open(), namespace: 'ledger' });
+  await dedup.ready();
+  return (await dedup.process(messageOf(key), () => undefined)).status;
+}
+
+async function damaged(sql: string): Promise<void> {
+  await open().ensureSchema();
+  expect(await statusOf('a')).toBe('processed');
+  await db.exec(sql);
+}
+
+describe('ensureSchema()', () => {
+  it('creates the schema, and inspectSchema() reports before and after', async () => {
+    const versions = { requiredVersion: 3, latestVersion: schemaVersion };
+    expect(await open().inspectSchema()).toEqual({ ...versions, version: 0, missing: [], retentionMs: null });
+    await damaged('SELECT 1');
+    await db.exec('SET default_transaction_read_only = on');
+    const status = await open()
+      .inspectSchema()
+      .finally(() => db.exec('RESET default_transaction_read_only'));
+    expect(status).toEqual({ ...versions, version: schemaVersion, missing: [], retentionMs: 604_800_000 });
+  });
+
+  it('needs CREATE on the database only if the schema is absent', async () => {
+    await db.exec('CREATE ROLE service; SET ROLE service');
+    await expect(open().ensureSchema()).rejects.toThrow(/the schema "own" does not exist/);
+    await db.exec('RESET ROLE; CREATE SCHEMA own AUTHORIZATION service; SET ROLE service');
+    await open().ensureSchema();
+    expect(await statusOf('a')).toBe('processed');
+  });
+
+  it.each([
+    ['DROP VIEW own.d_keys', 'view "own"."d_keys"'],
+    ['DROP FUNCTION own.d_v3_claim_0', 'function "own"."d_v3_claim_0"'],
+    ['ALTER TABLE own.d_keys_0 DROP CONSTRAINT d_keys_0_pkey', 'the primary key of "own"."d_keys_0"'],
+    ['ALTER TABLE own.d_state DROP CONSTRAINT d_state_pkey', 'the primary key of "own"."d_state"'],
+    ['DROP TABLE own.d_keys_1 CASCADE', 'table "own"."d_keys_1"'],
+    [
+      'DROP TABLE own.d_epoch_0, own.d_offsets, own.d_retentions, own.d_versions, own.d_surveys, own.d_v4_groups',
+      'table "own"."d_offsets"',
+    ],
+  ])('repairs %s, and keeps the keys', async (sql, missing) => {
+    await damaged(sql);
+    expect((await open().inspectSchema()).missing).toContain(missing);
+    await open().ensureSchema();
+    expect(await open().inspectSchema()).toMatchObject({ version: schemaVersion, missing: [] });
+    expect([await statusOf('a'), await statusOf('b')]).toEqual(['duplicate', 'processed']);
+  });
+
+  it.each([
+    ['DROP TABLE own.d_keys_0 CASCADE', 'table "own"."d_keys_0"'],
+    ['UPDATE own.d_state SET epoch = 2; DROP TABLE own.d_keys_0 CASCADE', 'table "own"."d_keys_0"'],
+    ['DROP TABLE own.d_state', 'table "own"."d_state"'],
+    ['DELETE FROM own.d_state', 'the row of "own"."d_state"'],
+    ['ALTER TABLE own.d_keys_0 DROP COLUMN fingerprint CASCADE', 'column fingerprint of "own"."d_keys_0"'],
+    [
+      'ALTER TABLE own.d_keys_0 DROP CONSTRAINT d_keys_0_pkey; INSERT INTO own.d_keys_0 TABLE own.d_keys_0',
+      'the primary key (key, namespace) of "own"."d_keys_0"',
+    ],
+  ])('names what is missing after %s', async (sql, missing) => {
+    await damaged(sql);
+    await expect(open().ensureSchema()).rejects.toMatchObject({
+      code: 'STORE_SETUP',
+      message: expect.stringContaining(missing),
+    });
+  });
+
+  it('starts afresh after all tables were truncated, as between tests', async () => {
+    await damaged('TRUNCATE own.d_keys_0, own.d_state, own.d_versions, own.d_retentions');
+    await open().ensureSchema();
+    expect(await statusOf('a')).toBe('processed');
+  });
+
+  it('warns when it recreates tables that were all dropped', async () => {
+    const warning = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    await damaged('DROP TABLE own.d_keys_0, own.d_keys_1, own.d_keys_2, own.d_state CASCADE');
+    await open().ensureSchema();
+    await open().ensureSchema();
+    expect(warning.mock.calls).toMatchObject([[expect.any(String), { code: 'SENDONCE_KEYS_LOST' }]]);
+    expect(await statusOf('a')).toBe('processed');
+  });
+});
+
+it('the store does not open without the primary key that detects duplicates', async () => {
+  await damaged('ALTER TABLE own.d_keys_0 DROP CONSTRAINT d_keys_0_pkey');
+  await expect(statusOf('a')).rejects.toThrow(/primary key of "own"."d_keys_0" is missing/);
+});
+
+it('withTransaction() commits or rolls back as a whole, and needs no tables', async () => {
+  await db.exec('CREATE SCHEMA own; CREATE TABLE own.entries (name text)');
+  const failure = new Error('declined');
+  const pay = (name: string) =>
+    open().withTransaction(async (client) => {
+      await client.exec(`BEGIN; INSERT INTO own.entries VALUES ('${name}'); COMMIT`);
+      if (name === 'declined') throw failure;
+      return name;
+    });
+  expect(await pay('accepted')).toBe('accepted');
+  await expect(pay('declined')).rejects.toBe(failure);
+  expect((await db.query('TABLE own.entries')).rows).toEqual([{ name: 'accepted' }]);
+});

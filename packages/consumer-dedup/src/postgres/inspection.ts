@@ -1,0 +1,189 @@
+import { StoreSetupError } from '../model/errors.ts';
+import type { Row } from './database.ts';
+import { tablesInUse } from './generations.ts';
+import { pinned, trustedOnly } from './migration-sql.ts';
+import type { TableNames } from './names.ts';
+import { ownRefusal } from './sql-state.ts';
+
+interface Table {
+  readonly name: string;
+  /** The migration that creates it. */
+  readonly since: number;
+  readonly primaryKey: readonly string[];
+  /** The other columns, except those that a migration adds where they are absent. */
+  readonly columns: readonly string[];
+}
+
+function tablesOf(names: TableNames): readonly Table[] {
+  const table = (name: string, since: number, primaryKey = '', columns = ''): Table => {
+    const words = (text: string): string[] => text.match(/\w+/g) ?? [];
+    return { name, since, primaryKey: words(primaryKey), columns: words(columns) };
+  };
+  return [
+    ...names.keys.map((name) =>
+      table(name, 1, 'key namespace', 'fingerprint topic partition offset processed_at note result'),
+    ),
+    ...names.epochs.map((name) => table(name, 1)),
+    table(names.state, 1, 'only_row', 'schema_version epoch spare_dirty rotated_at retention_ms'),
+    table(names.offsets, 1, 'namespace topic partition', 'next_offset updated_at'),
+    table(names.retentions, 2, 'retention_ms', 'promised_until'),
+    table(names.versions, 3, 'version', 'applied_at'),
+    table(names.surveys, 3, 'namespace', 'has_legacy_keys surveyed_at'),
+    table(names.groups, 4, 'namespace digest', 'entry announced_at'),
+  ];
+}
+
+/** What the database has of the store's objects. Tools such as `drizzle-kit push` drop those that they do not know. */
+export interface Inspection {
+  /** The latest recorded migration; 0 if none is. */
+  readonly version: number;
+  /** `null` without the state table's row. */
+  readonly state: { readonly epoch: number; readonly retentionMs: number } | null;
+  /** Whether this role owns the tables. Those of migration 1 do not count: their upgrade locks a table in use. */
+  readonly isUpgradable: boolean;
+  /** Everything that is absent although {@link version} has it, as text. Empty where nothing was ever installed. */
+  readonly missing: readonly string[];
+  /** The part of it that held data. */
+  readonly lost: readonly string[];
+  /** Whether only the functions are left, so that all keys are gone. */
+  readonly isWiped: boolean;
+  readonly withoutPrimaryKey: readonly string[];
+}
+
+/** Only reads, and works whichever objects exist. `query` must run with the safe search_path. */
+export async function inspect(query: (sql: string) => Promise<readonly Row[]>, names: TableNames): Promise<Inspection> {
+  const tables = tablesOf(names);
+  const objects = await query(selectObjects(names, tables));
+  const found = new Map(objects.map((row) => [row.name, row]));
+  const droppedColumns = ({ name, primaryKey, columns }: Table): string[] => {
+    const present = String(found.get(name)?.columns).split(' ');
+    return [...primaryKey, ...columns].filter((column) => !present.includes(column));
+  };
+  const present = tables.filter(({ name }) => found.has(name));
+  const read = async (table: string, columns: string): Promise<Row | undefined> => {
+    const isReadable = present.some((each) => each.name === table && droppedColumns(each).length === 0);
+    return isReadable && found.get(table)?.may_read
+      ? (await query(`SELECT ${columns} FROM ${table} LIMIT 1`))[0]
+      : undefined;
+  };
+  const version = Number((await read(names.versions, 'max(version)::text AS version'))?.version ?? 0);
+  const row = await read(names.state, 'epoch::float8 AS epoch, retention_ms::float8 AS ms');
+  const state = row === undefined ? null : { epoch: row.epoch as number, retentionMs: row.ms as number };
+
+  const lost = present.flatMap((table) => droppedColumns(table).map((column) => `column ${column} of ${table.name}`));
+  const stateRow = found.has(names.state) ? `the row of ${names.state}` : `table ${names.state}`;
+  const isStateGone = state === null && found.get(names.state)?.may_read !== false && lost.length === 0;
+  if (state !== null) {
+    const gone = filledTables(state.epoch)
+      .map((index) => names.keys[index]!)
+      .filter((name) => !found.has(name));
+    lost.push(...gone.map((name) => `table ${name}`));
+  } else if (isStateGone) {
+    // Without the epoch, nothing says which key tables are current.
+    let hasKeys = false;
+    for (const name of names.keys) hasKeys ||= (await read(name, '1')) !== undefined;
+    if (hasKeys) lost.push(stateRow);
+  }
+
+  const withoutPrimaryKey = present.map(({ name }) => name).filter((name) => !found.get(name)?.has_key);
+  const absent = (kind: string, wanted: readonly string[]): string[] =>
+    wanted.filter((name) => !found.has(name)).map((name) => `${kind} ${name}`);
+  const hasClaims = names.claims.some((name) => found.has(name));
+  const installed = Math.max(version, hasClaims ? 3 : 1);
+  const missing = [
+    ...absent(
+      'table',
+      tables.filter(({ since }) => since <= installed).map(({ name }) => name),
+    ),
+    ...absent('view', [names.view]),
+    ...absent('function', installed >= 3 ? names.claims : []),
+    ...withoutPrimaryKey.map((name) => `the primary key of ${name}`),
+    ...(isStateGone ? [stateRow] : []),
+    ...lost,
+  ];
+  return {
+    version,
+    state,
+    isUpgradable: found.get(names.retentions)?.is_owned === true,
+    missing: found.size === 0 ? [] : [...new Set(missing)],
+    lost,
+    isWiped: hasClaims && state === null && !names.keys.some((name) => found.has(name)),
+    withoutPrimaryKey,
+  };
+}
+
+/** The key tables that may hold keys which count. The first generation has none before it. */
+function filledTables(epoch: number): readonly number[] {
+  const { written, read } = tablesInUse(epoch);
+  return epoch < 2 ? written : [...written, read];
+}
+
+/** Reads one snapshot of the catalog. `to_regclass` does not, and could show half of a concurrent installation. */
+function selectObjects({ schema, view, claims }: TableNames, tables: readonly Table[]): string {
+  const relations = [...tables, { name: view, primaryKey: [] }].map(
+    ({ name, primaryKey }) => `('${name}', '{${primaryKey.join(',')}}'::text[])`,
+  );
+  const ownName = '(parse_ident(name))[2]::name';
+  return `SELECT name, pg_get_userbyid(relowner) = current_user AS is_owned, has_table_privilege(pg_class.oid, 'SELECT') AS may_read,
+  cardinality(key) = 0 OR ${hasUniqueIndex('pg_class.oid', 'key')} AS has_key,
+  (SELECT string_agg(attname::text, ' ') FROM pg_attribute WHERE attrelid = pg_class.oid AND NOT attisdropped) AS columns
+FROM (VALUES ${relations.join(', ')}) AS wanted (name, key)
+JOIN pg_class ON relname = ${ownName} AND relnamespace = (${selectSchema(schema)})
+UNION ALL
+SELECT name, NULL, NULL, NULL, NULL FROM unnest(ARRAY[${claims.map((name) => `'${name}'`).join(', ')}]) AS name
+JOIN pg_proc ON proname = ${ownName} AND pronamespace = (${selectSchema(schema)})`;
+}
+
+function selectSchema(schema: string): string {
+  return `SELECT oid FROM pg_namespace WHERE nspname = (parse_ident('${schema}'))[1]::name`;
+}
+
+/** SQL for whether ON CONFLICT has an index on exactly these columns. Both arguments are SQL. */
+function hasUniqueIndex(table: string, columns: string): string {
+  return `EXISTS (SELECT FROM pg_index WHERE indrelid = ${table} AND indisunique AND indisvalid AND indimmediate AND indpred IS NULL
+  AND indnkeyatts = cardinality(${columns})
+  AND ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = indrelid AND attnum = ANY (indkey)) @> ${columns})`;
+}
+
+/** Throws if data is gone: empty replacements would let duplicates through unnoticed. */
+export function refuseLosses({ lost }: Inspection): void {
+  if (lost.length === 0) return;
+  throw new StoreSetupError(
+    `the deduplication tables have lost data that cannot be recreated; missing: ${lost.join(', ')}. Restore that from a backup, or drop the store's remaining tables to start without keys, which lets duplicates of earlier messages through. Exclude these tables from schema tools such as drizzle-kit push and prisma db push`,
+  );
+}
+
+/** Creates the schema, and rejects another role's tables before they are inspected. */
+export function prepareSql(names: TableNames): string {
+  // IF NOT EXISTS would need CREATE on the database even if the schema exists. The outbox may be creating it at this moment.
+  const schema = `  IF NOT EXISTS (${selectSchema(names.schema)}) THEN
+    BEGIN
+      CREATE SCHEMA ${names.schema};
+    EXCEPTION
+      WHEN duplicate_schema OR unique_violation THEN NULL;
+      WHEN insufficient_privilege THEN
+        RAISE EXCEPTION USING ERRCODE = '${ownRefusal}', MESSAGE = 'the schema ${names.schema} does not exist, and this role may not create it; create it with this role as its owner, or grant CREATE on the database';
+    END;
+  END IF;`;
+  const tables = tablesOf(names).map(({ name }) => name);
+  return pinned(schema) + trustedOnly(names, tables, []);
+}
+
+/** Adds missing primary keys, which the migrations take for granted in a table that exists. */
+export function repairSql(names: TableNames, { withoutPrimaryKey }: Inspection): string {
+  const keys = tablesOf(names)
+    .filter(({ name }) => withoutPrimaryKey.includes(name))
+    .map(
+      ({
+        name,
+        primaryKey,
+      }) => `  IF NOT ${hasUniqueIndex(`'${name}'::regclass`, `'{${primaryKey.join(',')}}'::text[]`)} THEN
+    BEGIN
+      ALTER TABLE ${name} ADD PRIMARY KEY (${primaryKey.join(', ')});
+    EXCEPTION WHEN unique_violation OR invalid_table_definition THEN
+      RAISE EXCEPTION USING ERRCODE = '${ownRefusal}', MESSAGE = 'the primary key (${primaryKey.join(', ')}) of ${name} is missing, and cannot be added: ' || SQLERRM || '. Messages may have been processed twice meanwhile. Delete the repeated rows or drop the other primary key, and run ensureSchema() again';
+    END;
+  END IF;`,
+    );
+  return pinned(keys.join('\n'));
+}

@@ -1,0 +1,32 @@
+import type { Announcement } from '../model/store.ts';
+import { leaseHead, type RedisClient, runScript } from './client.ts';
+import { script } from './script.ts';
+
+/**
+ * A namespace's entries are one JSON object, from entry to time. One key suits a Cluster, and needs no command that the other scripts do not
+ * use. ARGV: 1 the entry, 2 how long it is kept.
+ */
+const announceScript = script(`
+local _, now_ms = now()
+local kept = {}
+for entry, at_ms in pairs(cjson.decode(redis.call('GET', KEYS[1]) or '{}')) do
+  if math.abs(now_ms - tonumber(at_ms)) < tonumber(ARGV[2]) then kept[entry] = at_ms end
+end
+kept[ARGV[1]] = string.format('%.3f', now_ms)
+local text = cjson.encode(kept)
+redis.call('SET', KEYS[1], text, 'PX', ARGV[2])
+return text
+`);
+
+/** See `announce` of a store. `client` applies no `keyPrefix`. */
+export async function announce(
+  client: RedisClient,
+  prefix: string,
+  namespace: string,
+  entry: string,
+  keepMs: number,
+): Promise<readonly Announcement[]> {
+  const reply = await runScript(client, announceScript, [`${leaseHead(prefix)}groups:${namespace}`], [entry, keepMs]);
+  const times = JSON.parse(String(reply)) as Record<string, string>;
+  return Object.entries(times).map(([each, atMs]) => ({ entry: each, atMs: Number(atMs) }));
+}
