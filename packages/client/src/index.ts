@@ -1,1 +1,23 @@
-export {};
+/** One client for the whole path, with what its users need from the other packages. */
+
+export { type Consumer, type ConsumerMessage, UnprocessableError } from '@sendonce/consumer';
+export { prismaPool, transactionPool, typeormManager, withPrisma } from '@sendonce/consumer-dedup/postgres';
+export { ConfigError, SendonceError } from '@sendonce/producer-core';
+export type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
+export type { ConsumeOptions } from './consuming/options.ts';
+export { createClient, type KeyStoreOf, type SqlClientOf } from './create-client.ts';
+export type { Postgres } from './database/postgres.ts';
+export type { DatabaseHealth } from './database/probe.ts';
+export type { ClientHealth, ClientState } from './health.ts';
+export type { TopicOptions, Topics } from './kafka/topics.ts';
+export type {
+  BatchContext,
+  HandlerContext,
+  KeyStore,
+  Publish,
+  PublishOptions,
+  SqlClient,
+  TransactionContext,
+} from './model/context.ts';
+export type { OutgoingEvent, OutgoingEvents } from './model/event.ts';
+export type { ClientOptions, ClientTelemetry, TransportSource } from './settings/options.ts';

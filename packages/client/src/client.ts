@@ -1,0 +1,60 @@
+import type { Consumer } from '@sendonce/consumer';
+import type { LeaseStore } from '@sendonce/consumer-dedup';
+import type { Outbox, OutboxRelay } from '@sendonce/outbox';
+import type { Producer } from '@sendonce/producer-core';
+import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { ConsumeOptions } from './consuming/options.ts';
+import type { ClientHealth } from './health.ts';
+import type { Topics } from './kafka/topics.ts';
+import type { KeyStore, Publish, SqlClient, TransactionContext } from './model/context.ts';
+
+export interface ClientCloseOptions {
+  /**
+   * The most that all steps together take. Handlers and transactions get three fifths of it.
+   * @defaultValue `25_000`
+   */
+  readonly timeoutMs?: number | undefined;
+}
+
+export interface IdleOptions {
+  /** @defaultValue `30_000` */
+  readonly timeoutMs?: number | undefined;
+}
+
+/** The whole path in one object. Its methods can be passed on unbound. */
+export interface Client<Sql = SqlClient, Store extends KeyStore = 'postgres'> extends AsyncDisposable {
+  /**
+   * Runs `work` in a Postgres transaction. Its events are published if and only if it commits. After a deadlock or serialization failure,
+   * `work` runs again.
+   */
+  transaction<T>(work: (context: TransactionContext<Sql>) => T | Promise<T>): Promise<T>;
+  /** Publishes events on their own, or with `{ transaction }` in your ORM's transaction. In a handler, use the `publish` of its context. */
+  readonly publish: Publish;
+  /** Starts a consumer, which runs until it or the client is closed. */
+  consume<Value = Buffer | null>(options: ConsumeOptions<Value, Sql, Store>): Promise<Consumer>;
+  /** With a lease store of its own, as for emails in a service that otherwise uses Postgres. */
+  consume<Value = Buffer | null>(
+    options: ConsumeOptions<Value, Sql, 'redis'> & { readonly dedup: { readonly store: LeaseStore } },
+  ): Promise<Consumer>;
+  /** Creates the topics that are missing. Existing ones are not changed. */
+  ensureTopics(topics: Topics): Promise<void>;
+  /**
+   * Resolves when the outbox is empty and this client's consumers have caught up, also with the events that their handlers publish. Rejects with
+   * `NOT_IDLE`, which says what is left.
+   */
+  idle(options?: IdleOptions): Promise<void>;
+  health(): ClientHealth;
+  /**
+   * Stops the consumers, waits for running transactions, publishes a small backlog and closes the producer. The pool stays open. Rejects only
+   * for invalid options.
+   */
+  close(options?: ClientCloseOptions): Promise<void>;
+  /** A new connection with the client's settings, for a part that you create and close yourself. */
+  transport(): ProtocolTransport;
+  /** Sends directly to Kafka, whatever becomes of a database transaction. */
+  readonly producer: Producer;
+  /** `null` without `postgres`. */
+  readonly outbox: Outbox | null;
+  /** `null` without `postgres`, or with `relay: false`. */
+  readonly relay: OutboxRelay | null;
+}

@@ -1,0 +1,114 @@
+import {
+  type Consumer,
+  type ConsumerMessage,
+  combineConsumerHooks,
+  createConsumer,
+  delayThenPark,
+  type FailurePolicy,
+  retryThenPark,
+} from '@sendonce/consumer';
+import { createDeduplicator, type DedupHooks, type Deduplicator, type DedupStore } from '@sendonce/consumer-dedup';
+import type { Producer } from '@sendonce/producer-core';
+import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { Topics } from '../kafka/topics.ts';
+import type { KeyStore } from '../model/context.ts';
+import { mergedHooks } from '../model/hooks.ts';
+import type { Log } from '../model/log.ts';
+import type { Publisher } from '../publishing/publisher.ts';
+import type { Settings } from '../settings/options.ts';
+import type { ConsumeOptions } from './options.ts';
+import { retryTopicsOf, topicsFor, warnOfUnreadRetryTopic } from './retry-topics.ts';
+
+export interface ConsumeParts {
+  readonly settings: Settings;
+  readonly transport: ProtocolTransport;
+  readonly producer: Producer;
+  readonly publisher: Publisher;
+  readonly store: DedupStore | null;
+  readonly log: Log;
+  ensureTopics(topics: Topics): Promise<void>;
+}
+
+export interface RunningConsumer {
+  readonly consumer: Consumer;
+  readonly dedup: Deduplicator<DedupStore, ConsumerMessage> | undefined;
+}
+
+export const consumingGuarantees: Readonly<Record<KeyStore, string>> = {
+  postgres: 'Each event has exactly one effect in Postgres.',
+  redis: 'Redis suppresses duplicates, but a crash directly after an effect repeats it.',
+  none: 'Each message is handled at least once: a crash or rebalance repeats effects. Pass postgres or redis to deduplicate.',
+};
+
+export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts): Promise<RunningConsumer> {
+  const { deadLetterTopic, attempts, retryDelaysMs = [], handle, handleBatch, hooks = {}, ...rest } = options;
+  const { settings, transport, producer, publisher, log } = parts;
+  const store: DedupStore | null = options.dedup?.store ?? parts.store;
+  const { logger, telemetry, waitForBrokersMs } = settings;
+  const retryTopics = retryTopicsOf(options.groupId, retryDelaysMs);
+  const policyFor = (topic: string): FailurePolicy =>
+    retryTopics.length > 0
+      ? delayThenPark({ producer, topic, delays: retryTopics })
+      : retryThenPark({ producer, topic, attempts });
+  const onFailure = deadLetterTopic === undefined ? options.onFailure : policyFor(deadLetterTopic);
+  // What the consumer would refuse, such as a generator, reaches it unwrapped.
+  const withPublish = <Given>(handler: ((given: Given, context: never) => unknown) | undefined) =>
+    /^\[object (Async)?Function\]$/.test(Object.prototype.toString.call(handler))
+      ? (given: Given, context: object) => publisher.scoped(context, (own) => handler!(given, own as never))
+      : (handler as undefined);
+
+  const dedup = store === null ? undefined : deduplicatorFor(options, store, parts);
+  try {
+    await dedup?.ready();
+    if (retryTopics.length > 0) await parts.ensureTopics(topicsFor(retryTopics));
+    const consumer = await createConsumer({
+      ...rest,
+      logger: rest.logger ?? logger,
+      waitForBrokersMs: rest.waitForBrokersMs ?? waitForBrokersMs,
+      hooks: telemetry === undefined ? hooks : combineConsumerHooks(telemetry.consumerHooks, hooks),
+      transport,
+      dedup,
+      onFailure,
+      handle: withPublish(handle),
+      handleBatch: withPublish(handleBatch),
+    });
+    if (options.onFailure === undefined)
+      void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);
+    return { consumer, dedup };
+  } catch (error) {
+    await Promise.all([dedup?.close(), transport.close()]);
+    throw error;
+  }
+}
+
+function deduplicatorFor(
+  { groupId, concurrency = 1, dedup = {} }: ConsumeOptions,
+  store: DedupStore,
+  { settings, log }: ConsumeParts,
+): Deduplicator<DedupStore, ConsumerMessage> {
+  const ownHooks = dedup.onMissingKey === undefined ? positionWarning(groupId, log) : undefined;
+  return createDeduplicator({
+    ...dedup,
+    store,
+    namespace: dedup.namespace ?? groupId,
+    onMissingKey: dedup.onMissingKey ?? 'use-position',
+    // Stored offsets reveal effects that a database failover has lost, so that their messages are read again.
+    commitOffsets: dedup.commitOffsets ?? (store.kind === 'transaction' && Number(concurrency) === 1),
+    logger: dedup.logger ?? settings.logger,
+    hooks: mergedHooks(settings.telemetry?.dedupHooks, ownHooks, dedup.hooks),
+  });
+}
+
+function positionWarning(groupId: string, log: Log): DedupHooks {
+  let hasWarned = false;
+  return {
+    onOutcome({ key, source: { topic } }) {
+      if (hasWarned || !key?.includes('position:') || !/(^|\/)position:\d+:\d+:/.test(String(key))) return;
+      hasWarned = true;
+      log(
+        `Group "${groupId}" got a message of topic "${topic}" without a business key, and deduplicates such messages by position. That catches redelivery, but not an event that was sent twice. Have the sender set an idempotency-key header, or set dedup.key.`,
+        { code: 'SENDONCE_POSITION_KEY', groupId, topic: topic ?? undefined },
+      );
+    },
+  };
+}

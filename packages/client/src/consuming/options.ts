@@ -1,0 +1,86 @@
+import type { BatchMarks, ConsumerMessage, ConsumerOptions } from '@sendonce/consumer';
+import type { DeduplicatorOptions, LeaseStore } from '@sendonce/consumer-dedup';
+import { ConfigError } from '@sendonce/producer-core';
+import { arrayOf, duration, isPlainObject, optional, text, wholeNumber } from '@sendonce/producer-core/option-reader';
+import type { BatchContext, HandlerContext, KeyStore, SqlClient } from '../model/context.ts';
+import { partOptions } from '../settings/options.ts';
+
+/** The consumer's options, and these. */
+export interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, Store extends KeyStore = 'postgres'>
+  extends Omit<
+    ConsumerOptions<unknown, unknown, never, Value>,
+    'transport' | 'transactions' | 'dedup' | 'handle' | 'handleBatch'
+  > {
+  /** Handles one message per call. Set either this or `handleBatch`. */
+  readonly handle?:
+    | ((message: ConsumerMessage<NoInfer<Value>>, context: HandlerContext<Sql, Store>) => unknown)
+    | undefined;
+  /** Handles a batch of new messages from one partition per call. */
+  readonly handleBatch?:
+    | ((
+        messages: readonly ConsumerMessage<NoInfer<Value>>[],
+        context: BatchContext<Sql, Store> & BatchMarks<NoInfer<Value>>,
+      ) => unknown)
+    | undefined;
+  /**
+   * Where a message goes after its last attempt, or at once if it is invalid. The topic must exist.
+   * @defaultValue none: a failing message is retried for ever, and blocks its partition
+   */
+  readonly deadLetterTopic?: string | undefined;
+  /**
+   * Attempts in place, which keep the partition's order, before a message is dead-lettered.
+   * @defaultValue `10`
+   */
+  readonly attempts?: number | undefined;
+  /**
+   * Instead of `attempts`: a failed message waits this long in the topics `<groupId>.retry-1`, `<groupId>.retry-2` and so on, while later
+   * messages overtake it. The client creates these topics.
+   * @defaultValue none
+   */
+  readonly retryDelaysMs?: readonly number[] | undefined;
+  /**
+   * Options of the deduplicator. Unlike there, `namespace` defaults to `groupId`, `onMissingKey` to `'use-position'`, and with Postgres
+   * `commitOffsets` is on unless `concurrency` is set. A `store` such as `redisStore(…)` replaces the client's for this consumer.
+   * @defaultValue `{}`
+   */
+  readonly dedup?:
+    | Partial<DeduplicatorOptions<Store extends 'redis' ? LeaseStore : never, ConsumerMessage>>
+    | undefined;
+}
+
+/** Validates the client's own options; the consumer and the deduplicator validate the rest. @throws {ConfigError} */
+export function readConsumeOptions(given: ConsumeOptions, store: KeyStore): ConsumeOptions {
+  if (!isPlainObject(given as unknown)) throw new ConfigError('consume needs an object of options.', ['options']);
+  partOptions('transport', 'transactions')(given, 'consume');
+  const options = {
+    ...given,
+    groupId: text(given.groupId, 'groupId'),
+    deadLetterTopic: optional(text)(given.deadLetterTopic, 'deadLetterTopic'),
+    attempts: optional(wholeNumber(undefined, { min: 1 }))(given.attempts, 'attempts'),
+    retryDelaysMs: optional(arrayOf('delays', duration(undefined, { minMs: 1 }), { min: 1 }))(
+      given.retryDelaysMs,
+      'retryDelaysMs',
+    ),
+    dedup: partOptions<ConsumeOptions['dedup']>()(given.dedup, 'dedup'),
+  };
+  const has = (name: keyof ConsumeOptions): boolean => options[name] !== undefined;
+  for (const [one, other] of [
+    ['attempts', 'retryDelaysMs'],
+    ['deadLetterTopic', 'onFailure'],
+  ] as const) {
+    if (has(one) && has(other)) throw new ConfigError(`Options ${one} and ${other} conflict: set one.`, [one, other]);
+  }
+  for (const name of ['attempts', 'retryDelaysMs'] as const) {
+    if (has(name) && !has('deadLetterTopic'))
+      throw new ConfigError(`Option ${name} needs a deadLetterTopic, for after the last attempt.`, [name]);
+  }
+  const own = options.dedup?.store as LeaseStore | undefined;
+  // The handler's events must go into the outbox of the database that it writes to.
+  if (own !== undefined && own?.kind !== 'lease')
+    throw new ConfigError("dedup.store must be a redisStore or memoryStore. For Postgres, use the client's.", [
+      'dedup',
+    ]);
+  if (has('dedup') && own === undefined && store === 'none')
+    throw new ConfigError('Option dedup needs a store: pass postgres or redis to createClient.', ['dedup']);
+  return options;
+}

@@ -1,0 +1,65 @@
+import type { ClientOf, PGliteDatabaseLike, PostgresPool } from '@sendonce/consumer-dedup/postgres';
+import type { RedisClient } from '@sendonce/consumer-dedup/redis';
+import type { OutboxRelay } from '@sendonce/outbox';
+import { outsideCallers } from '@sendonce/producer-core/transport';
+import type { Client } from './client.ts';
+import { openDatabases } from './database/open.ts';
+import type { Postgres } from './database/postgres.ts';
+import { startProducer } from './kafka/producer.ts';
+import type { SqlClient } from './model/context.ts';
+import { logTo } from './model/log.ts';
+import { RunningClient } from './running-client.ts';
+import { type ClientOptions, resolveOptions, type Settings } from './settings/options.ts';
+
+/** The type of `client` in a transaction of this database. */
+export type SqlClientOf<Database> = [Database] extends [undefined]
+  ? never
+  : [Database] extends [PostgresPool]
+    ? ClientOf<Database>
+    : [Database] extends [PGliteDatabaseLike<infer Transaction>]
+      ? Transaction
+      : SqlClient;
+
+/** Where a client with these options keeps its keys. */
+export type KeyStoreOf<Database, Redis> = Redis extends undefined
+  ? Database extends undefined
+    ? 'none'
+    : 'postgres'
+  : 'redis';
+
+/**
+ * Connects the outbox, the producer, consumers and deduplication. With `postgres` it resolves also while Kafka is down.
+ * @throws {ConfigError} naming the invalid option.
+ */
+export async function createClient<
+  Database extends Postgres | undefined = undefined,
+  Redis extends RedisClient | undefined = undefined,
+>(
+  options: ClientOptions<Database, Redis> = {},
+): Promise<Client<SqlClientOf<NoInfer<Database>>, KeyStoreOf<NoInfer<Database>, NoInfer<Redis>>>> {
+  // The types pair each store with its context; at run time the store supplies it.
+  return (await startClient(resolveOptions(options))) as never;
+}
+
+async function startClient(settings: Settings): Promise<Client> {
+  const { logger, telemetry, relay: relayOptions = {} } = settings;
+  const log = logTo(logger);
+  const databases = await openDatabases(settings, {
+    hooks: telemetry?.outboxHooks,
+    idempotencyKey: settings.producer?.idempotencyKey,
+    maxRecordBytes: settings.producer?.maxRequestSize,
+  });
+  const { postgres, redisProbe } = databases;
+  const producer = await startProducer(settings, log);
+  let relay: OutboxRelay | null = null;
+  try {
+    if (postgres !== null && relayOptions !== false)
+      relay = postgres.outbox.startRelay({ ...relayOptions, logger: relayOptions.logger ?? logger, producer });
+  } catch (error) {
+    await producer.close({ timeoutMs: 0 });
+    throw error;
+  }
+  const untraced = telemetry?.untraced ?? outsideCallers;
+  await Promise.all([postgres?.probe, redisProbe].map((probe) => untraced(() => probe?.start())));
+  return new RunningClient({ ...databases, settings, log, producer, relay });
+}

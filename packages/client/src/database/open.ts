@@ -1,0 +1,80 @@
+import type { DedupStore } from '@sendonce/consumer-dedup';
+import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
+import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
+import { createOutbox, type Outbox, type OutboxOptions } from '@sendonce/outbox';
+import { SendonceError } from '@sendonce/producer-core';
+import { mergedHooks } from '../model/hooks.ts';
+import { isPool, type Postgres, selectRow } from './postgres.ts';
+import { Probe, probeTimeoutMs } from './probe.ts';
+import { locateTables } from './tables.ts';
+
+export interface DatabaseSettings {
+  readonly postgres: Postgres | undefined;
+  readonly redis: RedisClient | undefined;
+  readonly migrate: boolean;
+  readonly outbox: Omit<OutboxOptions, 'pool' | 'db'> | undefined;
+  readonly store: { readonly table?: string | undefined } | undefined;
+}
+
+export interface OpenPostgres {
+  readonly outbox: Outbox;
+  readonly probe: Probe;
+  /** Runs `work` with the kind of client that a handler gets. */
+  transaction<T>(work: (client: unknown) => T | Promise<T>): Promise<T>;
+}
+
+export interface Databases {
+  readonly postgres: OpenPostgres | null;
+  readonly redisProbe: Probe | null;
+  /** Holds the consumers' keys. */
+  readonly store: DedupStore | null;
+}
+
+/** Starts nothing in the background. `outboxDefaults` are overridden by the user's options; hooks are merged. */
+export async function openDatabases(
+  { postgres, redis, migrate, outbox: outboxOptions, store: storeOptions }: DatabaseSettings,
+  outboxDefaults: Pick<OutboxOptions, 'hooks' | 'idempotencyKey' | 'maxRecordBytes'>,
+): Promise<Databases> {
+  const inRedis = redis && redisStore({ ...(storeOptions as object), client: redis });
+  const redisProbe = redis ? new Probe('Redis', async () => redis.call('PING')) : null;
+  if (postgres === undefined) return { postgres: null, redisProbe, store: inRedis ?? null };
+
+  const tables = await locateTables(postgres);
+  const keys = inRedis ? {} : { ...storeOptions, table: storeOptions?.table ?? tables.keys };
+  const store = isPool(postgres) ? postgresStore({ ...keys, pool: postgres }) : pgliteStore({ ...keys, db: postgres });
+  const outbox = createOutbox({
+    ...outboxDefaults,
+    ...outboxOptions,
+    ...(isPool(postgres) ? { pool: postgres } : { db: postgres }),
+    table: outboxOptions?.table ?? tables.outbox,
+    hooks: mergedHooks(outboxDefaults.hooks, outboxOptions?.hooks),
+  });
+  if (migrate) {
+    await outbox.ensureSchema();
+    if (!inRedis) await store.ensureSchema();
+  }
+  return {
+    postgres: {
+      outbox,
+      probe: new Probe('Postgres', () => checkWritable(postgres)),
+      transaction: (work) => store.withTransaction(work).catch(rethrowUnknownCommit),
+    },
+    redisProbe,
+    store: inRedis ?? store,
+  };
+}
+
+async function checkWritable(postgres: Postgres): Promise<void> {
+  const sql = "SELECT pg_catalog.current_setting('transaction_read_only') AS read_only";
+  const row = await selectRow(postgres, sql, probeTimeoutMs);
+  if (row.read_only === 'on') throw new Error('the server is read-only, as a standby is');
+}
+
+/** The store's advice is for a message, which can simply be processed again. */
+function rethrowUnknownCommit(cause: unknown): never {
+  if ((cause as { readonly commit?: unknown } | null)?.commit !== 'unknown') throw cause;
+  throw new SendonceError(
+    'The response to COMMIT was lost, so the transaction and its events may have committed, together. Check for its rows before you repeat it.',
+    { code: 'COMMIT_UNKNOWN', cause },
+  );
+}

@@ -1,0 +1,53 @@
+import { platformRuntime } from '@sendonce/producer-core/transport';
+import { reasonOf } from '../model/log.ts';
+import { Deadline } from '../model/time.ts';
+
+export interface DatabaseHealth {
+  readonly isAvailable: boolean;
+  /** Why it is not available; otherwise `null`. */
+  readonly reason: string | null;
+}
+
+const intervalMs = 1_000;
+export const probeTimeoutMs = 5_000;
+
+/** Checks a database in the background, so that `health()` need not wait. */
+export class Probe {
+  readonly #name: string;
+  readonly #check: () => Promise<unknown>;
+  #reason: string | null = null;
+  #stop: (() => void) | null = null;
+  #isClosed = false;
+
+  constructor(name: string, check: () => Promise<unknown>) {
+    this.#name = name;
+    this.#check = check;
+  }
+
+  health(): DatabaseHealth {
+    return { isAvailable: this.#reason === null, reason: this.#reason };
+  }
+
+  /** Resolves after the first check. Never rejects. */
+  async start(): Promise<void> {
+    const checking = this.#check().then(
+      () => null,
+      (error: unknown) => `${this.#name} is unavailable: ${reasonOf(error)}`,
+    );
+    const timeout = `${this.#name} has not responded for ${probeTimeoutMs / 1_000} s, or no connection is free.`;
+    const reason = await new Deadline(probeTimeoutMs).wait(checking);
+    this.#reason = reason === undefined ? timeout : reason;
+    // One check at a time, or they would queue up in the pool during an outage.
+    void checking.then((late) => {
+      this.#reason = late;
+      if (this.#isClosed) return;
+      const timer = platformRuntime.schedule(intervalMs, () => void this.start());
+      this.#stop = () => platformRuntime.cancel(timer);
+    });
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#stop?.();
+  }
+}

@@ -1,0 +1,51 @@
+import type { ConsumerHealth } from '@sendonce/consumer';
+import type { RelayHealth } from '@sendonce/outbox';
+import type { ProducerHealth } from '@sendonce/producer-core';
+import type { DatabaseHealth } from './database/probe.ts';
+
+export type ClientState = 'running' | 'closing' | 'closed';
+
+/** Plain JSON, for health endpoints. A part that the client does not have is `null`. */
+export interface ClientHealth {
+  /** False once the client is closed, or an internal error has stopped a consumer. An outage does not change it, since a restart would not help. */
+  readonly isLive: boolean;
+  /**
+   * Whether the service can accept work: its databases are available, and it is not closing. Kafka counts only without `postgres`, since
+   * the outbox keeps events during an outage.
+   */
+  readonly isReady: boolean;
+  /** Every current problem, also those that leave `isReady` true. Empty when all is well. */
+  readonly reasons: readonly string[];
+  readonly state: ClientState;
+  readonly postgres: DatabaseHealth | null;
+  readonly redis: DatabaseHealth | null;
+  readonly producer: ProducerHealth;
+  readonly relay: RelayHealth | null;
+  readonly consumers: readonly (ConsumerHealth & { readonly groupId: string })[];
+}
+
+/** One that the application closed has no such incident. */
+function hasCrashed({ state, reason, incidents }: ConsumerHealth): boolean {
+  return state === 'closed' && incidents.some((incident) => incident.reason === reason);
+}
+
+export function healthOf(parts: Omit<ClientHealth, 'isLive' | 'isReady' | 'reasons'>): ClientHealth {
+  const { state, postgres, redis, producer, relay, consumers } = parts;
+  if (state !== 'running')
+    return { isLive: state !== 'closed', isReady: false, reasons: [`The client is ${state}.`], ...parts };
+  const ofKafka = producer.canSend ? null : `Kafka: ${producer.reason}`;
+  // The relay repeats the problems of the producer and of Postgres.
+  const ofRelay = ofKafka === null && postgres?.isAvailable && relay?.state !== 'starting' ? relay?.reason : null;
+  const ofConsumers = consumers
+    .filter((each) => each.state !== 'closed' || hasCrashed(each))
+    .flatMap(({ groupId, reason, blocked }) =>
+      [...new Set([reason, ...blocked.map((each) => each.reason)])].map((each) => each && `Group ${groupId}: ${each}`),
+    );
+  const reasons = [postgres?.reason, redis?.reason, ofKafka, ofRelay && `Outbox: ${ofRelay}`, ...ofConsumers];
+  return {
+    isLive: !consumers.some(hasCrashed),
+    isReady: (postgres?.isAvailable ?? producer.canSend) && (redis?.isAvailable ?? true),
+    reasons: reasons.filter((each) => typeof each === 'string'),
+    ...parts,
+  };
+}

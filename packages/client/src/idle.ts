@@ -1,0 +1,75 @@
+import type { Consumer } from '@sendonce/consumer';
+import type { Outbox } from '@sendonce/outbox';
+import { type Producer, SendonceError } from '@sendonce/producer-core';
+import { reasonOf } from './model/log.ts';
+import { Deadline, pause } from './model/time.ts';
+
+export interface IdleParts {
+  readonly producer: Producer;
+  readonly outbox: Outbox | null;
+  readonly consumers: () => readonly Consumer[];
+  /** Current problems, which explain a timeout. */
+  readonly reasons: () => readonly string[];
+}
+
+/** What is left to do, or else the end offsets at which nothing was. */
+type Reading = { readonly busy: string } | { readonly ends: string };
+
+const pollMs = 10;
+
+/**
+ * A handler commits its events before its offset advances, and a row leaves the outbox after it reaches the log. So if the outbox is empty
+ * between two readings that find every consumer at the same end offsets, no event is under way.
+ * @throws {SendonceError} `NOT_IDLE`
+ */
+export async function untilIdle(parts: IdleParts, timeoutMs: number): Promise<void> {
+  const deadline = new Deadline(timeoutMs);
+  let busy = 'Kafka or Postgres has not responded';
+  let previous: string | null = null;
+  do {
+    const reading = await deadline.wait(read(parts));
+    if (reading === undefined) break;
+    if ('ends' in reading && reading.ends === previous) return;
+    previous = 'ends' in reading ? reading.ends : null;
+    busy = 'busy' in reading ? reading.busy : 'new records keep arriving';
+    if (previous === null) await pause(pollMs);
+  } while (deadline.leftMs > 0);
+  throw notIdle([`After ${timeoutMs} ms, ${busy}.`, ...parts.reasons()].join(' '));
+}
+
+async function read({ producer, outbox, consumers }: IdleParts): Promise<Reading> {
+  try {
+    await producer.flush();
+    const { backlog = 0, failed: [row] = [] } = (await outbox?.stats()) ?? {};
+    if (row !== undefined)
+      throw notIdle(`Outbox row ${row.id} for topic ${row.topic} has failed: ${row.reason} Retry or discard it.`);
+    if (backlog > 0) return { busy: `the outbox has ${backlog} rows left` };
+    const readings = await Promise.all(consumers().map(readConsumer));
+    return readings.find((each) => 'busy' in each) ?? { ends: JSON.stringify(readings) };
+  } catch (error) {
+    if (error instanceof SendonceError && error.code === 'NOT_IDLE') throw error;
+    return { busy: `progress cannot be read: ${reasonOf(error)}` };
+  }
+}
+
+async function readConsumer(consumer: Consumer): Promise<Reading> {
+  const group = `group "${consumer.groupId}"`;
+  const lags = await consumer.lag();
+  const { state, partitions } = consumer.health();
+  if (state !== 'ready') return { busy: `${group} is ${state}` };
+  for (const own of partitions) {
+    if (!lags.some(({ topic, partition }) => topic === own.topic && partition === own.partition))
+      return { busy: `the end offset of ${own.topic}-${own.partition} is unknown` };
+  }
+  for (const { topic, partition, end, lag } of lags) {
+    // The member's own position is ahead of its commit; other members' partitions show in commits only.
+    const own = partitions.find((each) => each.topic === topic && each.partition === partition)?.offset;
+    const left = typeof own === 'string' ? end - BigInt(own) : lag;
+    if (left > 0n) return { busy: `${group} has ${left} offsets left in ${topic}-${partition}` };
+  }
+  return { ends: lags.map(({ topic, partition, end }) => `${topic}-${partition}@${end}`).join() };
+}
+
+function notIdle(message: string): SendonceError {
+  return new SendonceError(message, { code: 'NOT_IDLE' });
+}

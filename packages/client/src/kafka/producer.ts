@@ -1,0 +1,40 @@
+import {
+  combineHooks,
+  createProducer,
+  createProducerPool,
+  type Producer,
+  SendonceError,
+} from '@sendonce/producer-core';
+import { type Log, reasonOf } from '../model/log.ts';
+import { Deadline } from '../model/time.ts';
+import type { Settings } from '../settings/options.ts';
+
+/** Long enough to report wrong credentials as an error of `createClient`. */
+const firstAttemptMs = 3_000;
+
+/** With an outbox, events can be accepted while Kafka is down, so only what waiting cannot fix is an error. */
+export async function startProducer(settings: Settings, log: Log): Promise<Producer> {
+  const { kafka, postgres, logger, telemetry, waitForBrokersMs, producer: options = {} } = settings;
+  const { hooks = {} } = options;
+  const pool = createProducerPool({
+    maxBlockMs: options.maxBlockMs,
+    create: () =>
+      createProducer({
+        ...options,
+        logger: options.logger ?? logger,
+        waitForBrokersMs: options.waitForBrokersMs ?? (postgres === undefined ? waitForBrokersMs : 0),
+        hooks: telemetry === undefined ? hooks : combineHooks(telemetry.producerHooks, hooks),
+        transport: kafka.transport(),
+      }),
+  });
+  if (postgres === undefined) await pool.start();
+  else {
+    const starting = pool.start().catch((error: unknown) => {
+      if (!(error instanceof SendonceError && error.retriable)) throw error;
+      const message = `Kafka is unavailable, so events wait in the outbox: ${reasonOf(error)}`;
+      log(message, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: error });
+    });
+    await new Deadline(firstAttemptMs).wait(starting);
+  }
+  return pool;
+}

@@ -1,0 +1,149 @@
+import { createTopics, metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { ConfigError, SendonceError } from '@sendonce/producer-core';
+import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/producer-core/option-reader';
+import { maxPartitions, type ProtocolTransport } from '@sendonce/producer-core/transport';
+import { type Log, reasonOf } from '../model/log.ts';
+import { Deadline, pause } from '../model/time.ts';
+
+export interface TopicOptions {
+  /** @defaultValue the broker's `num.partitions` */
+  readonly partitions?: number | undefined;
+  /** @defaultValue the broker's `default.replication.factor` */
+  readonly replicationFactor?: number | undefined;
+  /**
+   * Topic settings, such as `{ 'min.insync.replicas': 2 }`.
+   * @defaultValue the broker's
+   */
+  readonly config?: Readonly<Record<string, string | number | boolean>> | undefined;
+}
+
+/** By name. */
+export type Topics = Readonly<Record<string, TopicOptions>>;
+
+const codes = protocolErrorCodes;
+const requestOptions = { timeoutMs: 15_000, connection: 'admin' };
+const retryAfterMs = 100;
+/** Time for new topics to get leaders, also with a `waitForBrokersMs` of 0. */
+const leastWaitMs = 10_000;
+/** The next metadata response shows what became of the topic. */
+const undecided: readonly number[] = [
+  codes.NONE,
+  codes.TOPIC_ALREADY_EXISTS,
+  codes.NOT_CONTROLLER,
+  codes.REQUEST_TIMED_OUT,
+  codes.THROTTLING_QUOTA_EXCEEDED,
+];
+
+/** @throws {ConfigError} */
+export function readTopics(given: Topics): Topics {
+  if (!isPlainObject(given)) fail('topics', 'an object such as { orders: { partitions: 6 } }', given);
+  const entries = Object.entries(given).map(([name, options]) => {
+    if (!/^(?!\.\.?$)[\w.-]{1,249}$/.test(name)) {
+      const problem = `${JSON.stringify(name)} is not a topic name: use at most 249 letters, digits, ".", "_" and "-".`;
+      throw new ConfigError(problem, ['topics']);
+    }
+    const read = readOptions<TopicOptions>(`Topic ${name}`, options, {
+      partitions: optional(wholeNumber(undefined, { min: 1, max: maxPartitions })),
+      replicationFactor: optional(wholeNumber(undefined, { min: 1, max: 32_767 })),
+      config: optional((config, field) =>
+        isPlainObject(config) ? (config as TopicOptions['config']) : fail(field, 'an object of settings', config),
+      ),
+    });
+    return [name, read] as const;
+  });
+  return Object.fromEntries(entries);
+}
+
+/**
+ * Creates the topics that are missing, and waits until those have leaders. Existing topics are not changed, and need no CREATE permission.
+ * @throws {SendonceError} `TOPIC_NOT_CREATED`
+ */
+export async function ensureTopics(
+  transport: ProtocolTransport,
+  topics: Topics,
+  waitForBrokersMs: number,
+  log: Log,
+): Promise<void> {
+  const brokers = new Deadline(waitForBrokersMs);
+  const leaders = new Deadline(Math.max(waitForBrokersMs, leastWaitMs));
+  const created = new Set<string>();
+  for (let hasWarned = false; ; await pause(retryAfterMs)) {
+    let pending: readonly string[];
+    try {
+      pending = await createMissing(transport, topics, created, log);
+    } catch (error) {
+      if (!(error instanceof SendonceError && error.retriable) || brokers.leftMs === 0) throw error;
+      if (!hasWarned) {
+        const message = `The client is waiting up to ${waitForBrokersMs} ms for its brokers: ${reasonOf(error)}`;
+        log(message, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: error });
+      }
+      hasWarned = true;
+      continue;
+    }
+    if (pending.length === 0) return;
+    if (leaders.leftMs === 0) throw notCreated(pending[0]!, "it has no leader yet. Check the cluster's controller.");
+  }
+}
+
+/** Resolves to the topics that are not ready. */
+async function createMissing(
+  transport: ProtocolTransport,
+  topics: Topics,
+  created: Set<string>,
+  log: Log,
+): Promise<readonly string[]> {
+  await transport.connect();
+  const names = Object.keys(topics);
+  const request = { topics: names.map((name) => ({ name })), allowAutoTopicCreation: false };
+  const { body: cluster } = await transport.request(null, metadata, request, requestOptions);
+  const missing: string[] = [];
+  const pending: string[] = [];
+  for (const { name, errorCode, partitions } of cluster.topics) {
+    if (errorCode === codes.UNKNOWN_TOPIC_OR_PARTITION) missing.push(name!);
+    else if (errorCode !== codes.NONE && errorCode !== codes.LEADER_NOT_AVAILABLE)
+      throw refused(name!, errorCode, null);
+    else if (partitions.length === 0 || (created.has(name!) && partitions.some(({ leaderId }) => leaderId < 0)))
+      pending.push(name!);
+  }
+  if (missing.length + pending.length === 0) {
+    for (const { name, partitions } of cluster.topics) {
+      const wanted = topics[name!]?.partitions ?? 0;
+      if (partitions.length >= wanted) continue;
+      const message = `Topic "${name}" has ${partitions.length} partitions, not ${wanted}. It is left unchanged, since adding partitions moves keys and breaks their order.`;
+      log(message, { code: 'SENDONCE_TOPIC_DIFFERS', topic: name! });
+    }
+  }
+  const toCreate = missing.filter((name) => !created.has(name)).map((name) => newTopic(name, topics[name]!));
+  if (toCreate.length > 0) {
+    const controller = cluster.controllerId < 0 ? null : cluster.controllerId;
+    const { body } = await transport.request(
+      controller,
+      createTopics,
+      { topics: toCreate, timeoutMs: 10_000 },
+      requestOptions,
+    );
+    for (const { name, errorCode, errorMessage } of body.topics) {
+      if (!undecided.includes(errorCode)) throw refused(name, errorCode, errorMessage);
+      if (errorCode === codes.NONE || errorCode === codes.TOPIC_ALREADY_EXISTS) created.add(name);
+      if (errorCode === codes.NONE) log(`Created topic "${name}".`, { topic: name });
+    }
+  }
+  return [...missing, ...pending];
+}
+
+function newTopic(name: string, { partitions = -1, replicationFactor = -1, config = {} }: TopicOptions) {
+  const configs = Object.entries(config).map(([setting, value]) => ({ name: setting, value: String(value) }));
+  return { name, numPartitions: partitions, replicationFactor, assignments: [], configs };
+}
+
+function refused(topic: string, errorCode: number, message: string | null): SendonceError {
+  const advice =
+    errorCode === codes.TOPIC_AUTHORIZATION_FAILED
+      ? 'Grant this user DESCRIBE on it, and CREATE unless an administrator creates it.'
+      : 'Correct its options, or create it yourself.';
+  return notCreated(topic, `${protocolErrorName(errorCode)}${message ? ` (${message})` : ''}. ${advice}`);
+}
+
+function notCreated(topic: string, problem: string): SendonceError {
+  return new SendonceError(`Cannot create topic "${topic}": ${problem}`, { code: 'TOPIC_NOT_CREATED' });
+}

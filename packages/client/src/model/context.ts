@@ -1,0 +1,55 @@
+import type { MessageContext } from '@sendonce/consumer';
+import type { LeaseBatchContext, LeaseContext } from '@sendonce/consumer-dedup';
+import type { AddOptions, OutboxClient } from '@sendonce/outbox';
+import type { OutgoingEvents } from './event.ts';
+
+/** Where a client's consumers keep their deduplication keys. */
+export type KeyStore = 'postgres' | 'redis' | 'none';
+
+/** What the clients of `pg` and PGlite have in common, for code that runs on both. */
+export interface SqlClient {
+  query<Row extends object = Record<string, unknown>>(sql: string, parameters?: unknown[]): Promise<{ rows: Row[] }>;
+}
+
+export interface PublishOptions {
+  /**
+   * An open transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js. The events are published
+   * if it commits.
+   * @defaultValue that of the handler or of `transaction`, or else a new one
+   */
+  readonly transaction?: OutboxClient | undefined;
+  /**
+   * In `handleBatch`, the message that caused the events, or one for each event. Their keys are derived from it.
+   * @defaultValue the message being handled
+   */
+  readonly message?: AddOptions['message'];
+}
+
+/**
+ * Publishes events. With `postgres` they go through the outbox, and the promise resolves when they are written there; otherwise, when Kafka has
+ * acknowledged them.
+ */
+export type Publish = (events: OutgoingEvents, options?: PublishOptions) => Promise<void>;
+
+/** What a transaction's function gets. */
+export interface TransactionContext<Sql = SqlClient> {
+  /** Write through this: it commits together with the events. */
+  readonly client: Sql;
+  readonly publish: Publish;
+}
+
+/** A handler's second argument. */
+export type HandlerContext<Sql = SqlClient, Store extends KeyStore = 'postgres', Lease = LeaseContext> = Omit<
+  MessageContext,
+  'group'
+> &
+  { postgres: TransactionContext<Sql>; redis: Lease & Publishing; none: Publishing }[Store];
+
+/** The second argument of `handleBatch`, without `markDone`. */
+export type BatchContext<Sql = SqlClient, Store extends KeyStore = 'postgres'> = HandlerContext<
+  Sql,
+  Store,
+  LeaseBatchContext
+>;
+
+type Publishing = Pick<TransactionContext, 'publish'>;

@@ -1,0 +1,63 @@
+import { ConfigError, type ProducerRecord, type RecordBytes } from '@sendonce/producer-core';
+import { checkFields, fail } from '@sendonce/producer-core/option-reader';
+import { checkRecord, withIdempotencyKey } from '@sendonce/producer-core/transport';
+
+/** An event to publish: a Kafka record whose value may also be an object. */
+export interface OutgoingEvent extends Omit<ProducerRecord, 'value'> {
+  /** Text and bytes are sent unchanged, `null` is a tombstone, and anything else is sent as JSON. */
+  readonly value: RecordBytes | object | number | boolean;
+  /** The business key by which consumers deduplicate it. Default: derived from the message being handled, or else random. */
+  readonly idempotencyKey?: string | undefined;
+}
+
+export type OutgoingEvents = OutgoingEvent | readonly OutgoingEvent[];
+
+const fields: readonly (keyof OutgoingEvent)[] = [
+  'topic',
+  'key',
+  'value',
+  'headers',
+  'partition',
+  'timestamp',
+  'idempotencyKey',
+];
+
+/** @throws {ConfigError} for an invalid event, before any of them is sent. */
+export function recordsOf(events: OutgoingEvents): ProducerRecord[] {
+  return [events].flat().map((event) => {
+    checkFields('An event', event, fields);
+    const { idempotencyKey, value, ...rest } = event;
+    const record = { ...rest, value: bytesOf(value) };
+    checkRecord(record);
+    if (idempotencyKey === undefined) return record;
+    if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')
+      fail('idempotencyKey', 'text that is not blank', idempotencyKey);
+    return withIdempotencyKey(record, () => idempotencyKey);
+  });
+}
+
+function bytesOf(value: unknown): RecordBytes {
+  if (typeof value === 'string' || value === null || value instanceof Uint8Array) return value;
+  let json: string | undefined;
+  try {
+    json = JSON.stringify(value, refuseLossy);
+  } catch (cause) {
+    const problem = cause instanceof Error ? cause.message.split('\n')[0] : 'toJSON threw';
+    throw new ConfigError(
+      `The event's value cannot be sent as JSON: ${problem}. Convert it, or pass text or bytes. Nothing was published.`,
+      ['value'],
+      { cause },
+    );
+  }
+  return json ?? fail('value', 'text, bytes, null or a JSON value', value);
+}
+
+/** JSON.stringify would silently write these as `{}` or `null`. */
+function refuseLossy(name: string, value: unknown): unknown {
+  const kind =
+    typeof value === 'number' && !Number.isFinite(value)
+      ? String(value)
+      : /^\[object (Map|Set|Promise|ArrayBuffer|BigInt)\]$/.exec(Object.prototype.toString.call(value))?.[1];
+  if (kind === undefined) return value;
+  throw new TypeError(`${name === '' ? 'it' : JSON.stringify(name)} is ${kind}, which JSON cannot hold`);
+}

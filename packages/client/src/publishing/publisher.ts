@@ -1,0 +1,102 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
+import { randomUUID } from 'node:crypto';
+import { deriveIdempotencyKey, type OutboxClient } from '@sendonce/outbox';
+import { ConfigError, type IdempotencyKeyReader, type Producer, SendonceError } from '@sendonce/producer-core';
+import { checkFields } from '@sendonce/producer-core/option-reader';
+import { withIdempotencyKey } from '@sendonce/producer-core/transport';
+import type { OpenPostgres } from '../database/open.ts';
+import type { Publish, PublishOptions, TransactionContext } from '../model/context.ts';
+import { type OutgoingEvents, recordsOf } from '../model/event.ts';
+import { watched } from './watched.ts';
+
+interface Scope {
+  readonly hasTransaction: boolean;
+  isOpen: boolean;
+}
+
+/** Sends events through the outbox or, without Postgres, directly. */
+export class Publisher {
+  readonly #producer: Producer;
+  readonly #postgres: OpenPostgres | null;
+  readonly #readKey: IdempotencyKeyReader | undefined;
+  readonly #scopes = new AsyncLocalStorage<Scope>();
+
+  constructor(producer: Producer, postgres: OpenPostgres | null, readKey: IdempotencyKeyReader | undefined) {
+    this.#producer = producer;
+    this.#postgres = postgres;
+    this.#readKey = readKey;
+  }
+
+  /** Whether the caller is a running handler or transaction. */
+  get isInScope(): boolean {
+    return this.#scopes.getStore()?.isOpen === true;
+  }
+
+  async transaction<T>(work: (context: TransactionContext<never>) => T | Promise<T>): Promise<T> {
+    if (this.#postgres === null) throw needsPostgres('transaction');
+    const outer = this.#scopes.getStore();
+    if (outer?.isOpen && outer.hasTransaction) {
+      throw new SendonceError(
+        "A handler or transaction is running, and this call would commit even if that rolls back. Use the client and publish that it was given, not the sendonce client's own transaction or publish.",
+        { code: 'NESTED_TRANSACTION' },
+      );
+    }
+    return this.#postgres.transaction((client) => this.scoped({ client: client as never }, work));
+  }
+
+  async publish(events: OutgoingEvents, options: PublishOptions = {}, client?: OutboxClient): Promise<void> {
+    checkFields('publish', options, ['transaction', 'message']);
+    // An undefined variable must not silently turn into a transaction of its own.
+    const transaction = 'transaction' in options ? (options.transaction ?? ({} as OutboxClient)) : client;
+    const { message } = options;
+    const records = recordsOf(events);
+    if (this.#postgres === null) {
+      if (transaction !== undefined) throw needsPostgres('publish with a transaction');
+      const keyed = records.map((record, index) => {
+        const source = { message: Array.isArray(message) ? message[index] : message };
+        return withIdempotencyKey(
+          record,
+          (each) => this.#readKey?.(each) ?? deriveIdempotencyKey(each, source) ?? randomUUID(),
+        );
+      });
+      await (keyed.length === 1 ? this.#producer.send(keyed[0]!) : this.#producer.sendBatch(keyed));
+      return;
+    }
+    const { outbox } = this.#postgres;
+    if (transaction !== undefined) await outbox.add(transaction, records, { message });
+    else await this.transaction(({ client: own }) => outbox.add(own, records, { message }));
+  }
+
+  /**
+   * Runs a handler or a transaction's function, with `publish` added to its context. It ends only after its events are written, and fails
+   * for one whose error nobody awaited, so a forgotten `await` loses none.
+   */
+  async scoped<Context extends object, T>(
+    context: Context,
+    work: (context: Context & { readonly publish: Publish }) => T | Promise<T>,
+  ): Promise<T> {
+    const { client } = context as { readonly client?: OutboxClient };
+    const scope: Scope = { hasTransaction: client !== undefined, isOpen: true };
+    const checks: (() => Promise<void>)[] = [];
+    const publish: Publish = (events, options) => {
+      const publishing = this.publish(events, options, client);
+      if (!scope.isOpen) return publishing;
+      const { promise, check } = watched(publishing);
+      checks.push(check);
+      return promise;
+    };
+    try {
+      const result = await this.#scopes.run(scope, work, { ...context, publish });
+      for (const check of checks) await check();
+      return result;
+    } finally {
+      scope.isOpen = false;
+    }
+  }
+}
+
+function needsPostgres(what: string): ConfigError {
+  return new ConfigError(`${what} needs the option postgres: pass a pg pool or a PGlite database to createClient.`, [
+    'postgres',
+  ]);
+}

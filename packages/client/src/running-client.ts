@@ -1,0 +1,170 @@
+import type { Consumer } from '@sendonce/consumer';
+import type { OutboxRelay } from '@sendonce/outbox';
+import { type Producer, SendonceError } from '@sendonce/producer-core';
+import { callback, duration, readOptions } from '@sendonce/producer-core/option-reader';
+import { outsideCallers, type ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
+import { consumingGuarantees, type RunningConsumer, startConsumer } from './consuming/consume.ts';
+import { type ConsumeOptions, readConsumeOptions } from './consuming/options.ts';
+import type { Databases } from './database/open.ts';
+import { type ClientHealth, type ClientState, healthOf } from './health.ts';
+import { untilIdle } from './idle.ts';
+import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
+import type { KeyStore, Publish } from './model/context.ts';
+import type { Log } from './model/log.ts';
+import { Deadline } from './model/time.ts';
+import { Publisher } from './publishing/publisher.ts';
+import type { Settings } from './settings/options.ts';
+
+interface Parts extends Databases {
+  readonly settings: Settings;
+  readonly log: Log;
+  readonly producer: Producer;
+  readonly relay: OutboxRelay | null;
+}
+
+/** Shares of the close timeout. The producer gets the rest. */
+const drainShare = 0.6;
+const relayShare = 0.85;
+
+export class RunningClient implements Client {
+  readonly producer: Client['producer'];
+  readonly outbox: Client['outbox'];
+  readonly relay: Client['relay'];
+  readonly #parts: Parts;
+  readonly #keyStore: KeyStore;
+  readonly #publisher: Publisher;
+  readonly #consumers: RunningConsumer[] = [];
+  /** Of calls that may be waiting for brokers. */
+  readonly #connecting = new Set<ProtocolTransport>();
+  readonly #calls = new Set<Promise<unknown>>();
+  #state: ClientState = 'running';
+  /** Stays true while the consumers drain, for their handlers and for requests in flight. */
+  #acceptsEvents = true;
+  #closing: Promise<void> | null = null;
+
+  constructor(parts: Parts) {
+    const { settings, producer, postgres, redisProbe, relay, log } = parts;
+    this.#parts = parts;
+    this.producer = producer;
+    this.outbox = postgres?.outbox ?? null;
+    this.relay = relay;
+    this.#keyStore = redisProbe !== null ? 'redis' : postgres !== null ? 'postgres' : 'none';
+    this.#publisher = new Publisher(producer, postgres, settings.producer?.idempotencyKey);
+    const publishing =
+      postgres === null
+        ? 'Events go directly to Kafka, independently of any database transaction.'
+        : 'An event is published if and only if its transaction commits.';
+    log(`The client has started. ${publishing} ${consumingGuarantees[this.#keyStore]}`);
+  }
+
+  readonly transaction: Client['transaction'] = (work) =>
+    this.#whileOpen(async () =>
+      this.#publisher.transaction(callback<typeof work>('({ client, publish }) => …')(work, 'work')),
+    );
+
+  readonly publish: Publish = (events, options) => this.#whileOpen(() => this.#publisher.publish(events, options));
+
+  readonly consume = async (given: object): Promise<Consumer> => {
+    const options = readConsumeOptions(given as ConsumeOptions, this.#keyStore);
+    const parts = { ...this.#parts, publisher: this.#publisher, ensureTopics: this.ensureTopics };
+    const running = await this.#withTransport((transport) => startConsumer(options, { ...parts, transport }));
+    if (this.#state !== 'running') {
+      await running.consumer.close({ timeoutMs: 0 });
+      await running.dedup?.close();
+      throw closedError();
+    }
+    this.#consumers.push(running);
+    return running.consumer;
+  };
+
+  readonly ensureTopics = async (given: Topics): Promise<void> => {
+    const topics = readTopics(given);
+    const { settings, log } = this.#parts;
+    await this.#withTransport((transport) =>
+      ensureTopics(transport, topics, settings.waitForBrokersMs, log).finally(() => transport.close()),
+    );
+  };
+
+  readonly idle = async (options: IdleOptions = {}): Promise<void> => {
+    const { timeoutMs } = readOptions<{ timeoutMs: number }>('idle', options, { timeoutMs: duration(30_000) });
+    if (this.#state !== 'running') throw closedError();
+    const consumers = (): Consumer[] =>
+      this.#consumers.map(({ consumer }) => consumer).filter((each) => !each.health().state.startsWith('clos'));
+    const { producer, outbox } = this;
+    await untilIdle({ producer, outbox, consumers, reasons: () => this.health().reasons }, timeoutMs);
+  };
+
+  readonly health = (): ClientHealth =>
+    healthOf({
+      state: this.#state,
+      postgres: this.#parts.postgres?.probe.health() ?? null,
+      redis: this.#parts.redisProbe?.health() ?? null,
+      producer: this.producer.health(),
+      relay: this.relay?.health() ?? null,
+      consumers: this.#consumers.map(({ consumer }) => ({ groupId: consumer.groupId, ...consumer.health() })),
+    });
+
+  readonly transport = (): ProtocolTransport => this.#parts.settings.kafka.transport();
+
+  readonly close = async (options: ClientCloseOptions = {}): Promise<void> => {
+    const { timeoutMs } = readOptions<{ timeoutMs: number }>('close', options, { timeoutMs: duration(25_000) });
+    const isOwnCaller = this.#publisher.isInScope;
+    this.#closing ??= outsideCallers(() => this.#close(timeoutMs));
+    // Closing waits for a handler or transaction, so one that calls this must not wait in turn.
+    if (!isOwnCaller) await this.#closing;
+  };
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.close();
+  }
+
+  /** Each step still needs the parts that are closed after it. */
+  async #close(timeoutMs: number): Promise<void> {
+    const drain = new Deadline(timeoutMs * drainShare);
+    const relay = new Deadline(timeoutMs * relayShare);
+    const end = new Deadline(timeoutMs);
+    this.#state = 'closing';
+    this.#parts.postgres?.probe.close();
+    this.#parts.redisProbe?.close();
+    const closings = [
+      ...Array.from(this.#connecting, (transport) => transport.close()),
+      ...this.#consumers.map(({ consumer, dedup }) =>
+        consumer.close({ timeoutMs: drain.leftMs }).then(() => dedup?.close()),
+      ),
+    ];
+    await drain.wait(Promise.all(closings));
+    this.#acceptsEvents = false;
+    await drain.wait(Promise.allSettled(this.#calls));
+    await this.relay?.close({ timeoutMs: relay.leftMs });
+    await this.producer.close({ timeoutMs: end.leftMs });
+    this.#state = 'closed';
+  }
+
+  async #whileOpen<T>(call: () => Promise<T>): Promise<T> {
+    if (!this.#acceptsEvents) throw closedError();
+    const running = call();
+    this.#calls.add(running);
+    return running.finally(() => this.#calls.delete(running));
+  }
+
+  async #withTransport<T>(use: (transport: ProtocolTransport) => Promise<T>): Promise<T> {
+    if (this.#state !== 'running') throw closedError();
+    const transport = this.transport();
+    this.#connecting.add(transport);
+    try {
+      return await use(transport);
+    } catch (cause) {
+      throw this.#state === 'running' ? cause : closedError({ cause });
+    } finally {
+      this.#connecting.delete(transport);
+    }
+  }
+}
+
+function closedError(options: ErrorOptions = {}): SendonceError {
+  return new SendonceError('The client is closed. Stop accepting requests before you call close().', {
+    code: 'CLIENT_CLOSED',
+    ...options,
+  });
+}

@@ -1,0 +1,169 @@
+import type { ConsumerHooks } from '@sendonce/consumer';
+import type { DedupHooks } from '@sendonce/consumer-dedup';
+import type { PostgresPoolOptions, PostgresStoreOptions } from '@sendonce/consumer-dedup/postgres';
+import type { RedisClient, RedisStoreOptions } from '@sendonce/consumer-dedup/redis';
+import type { OutboxHooks, OutboxOptions, RelayOptions } from '@sendonce/outbox';
+import { type AnyLogger, ConfigError, type ProducerHooks, type ProducerOptions } from '@sendonce/producer-core';
+import {
+  duration,
+  type FieldReader,
+  fail,
+  flag,
+  isPlainObject,
+  logger,
+  optional,
+  readOptions,
+  withDefault,
+  withMethods,
+} from '@sendonce/producer-core/option-reader';
+import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
+import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
+import { type Postgres, readPostgres } from '../database/postgres.ts';
+
+/** Opens a connection for each part. The in-memory cluster is one. */
+export interface TransportSource {
+  transport(): ProtocolTransport;
+}
+
+/** The part of `createTelemetry()`'s result that is used. */
+export interface ClientTelemetry {
+  readonly producerHooks: ProducerHooks;
+  readonly consumerHooks: ConsumerHooks;
+  readonly dedupHooks: DedupHooks;
+  readonly outboxHooks: OutboxHooks;
+  readonly untraced?: (<T>(work: () => T) => T) | undefined;
+}
+
+export interface ClientOptions<
+  Database extends Postgres | undefined = Postgres | undefined,
+  Redis extends RedisClient | undefined = RedisClient | undefined,
+> {
+  /**
+   * Connection settings, with `propertiesFile` for a Java or librdkafka file, or an in-memory cluster. Settings override `KAFKA_*`
+   * variables, which override the file.
+   * @defaultValue the `KAFKA_*` variables
+   */
+  readonly kafka?:
+    | (Partial<KafkaTransportOptions> & { readonly propertiesFile?: string | undefined })
+    | TransportSource
+    | undefined;
+  /**
+   * A `pg` pool or a PGlite database, for the outbox and the deduplication keys. The client does not close it.
+   * @defaultValue none: events go directly to Kafka
+   */
+  readonly postgres?: Database;
+  /**
+   * An ioredis client. Consumers then keep their keys in Redis, also if `postgres` is set. The client does not close it.
+   * @defaultValue none
+   */
+  readonly redis?: Redis;
+  /**
+   * Whether to create and upgrade the client's tables at start-up.
+   * @defaultValue `true`
+   */
+  readonly migrate?: boolean | undefined;
+  /**
+   * How long `consume` and `ensureTopics` wait for unreachable brokers; without `postgres`, also `createClient`.
+   * @defaultValue `30_000`
+   */
+  readonly waitForBrokersMs?: number | undefined;
+  /**
+   * For all parts: pino, winston, `console`, Nest's `Logger`, or your own.
+   * @defaultValue none: warnings go to `process.emitWarning`
+   */
+  readonly logger?: AnyLogger | undefined;
+  /**
+   * For all parts: the result of `createTelemetry()`.
+   * @defaultValue none
+   */
+  readonly telemetry?: ClientTelemetry | undefined;
+  /**
+   * Options of the producer.
+   * @defaultValue `{}`
+   */
+  readonly producer?: Omit<ProducerOptions, 'transport' | 'transactionalId'> | undefined;
+  /**
+   * Options of the outbox.
+   * @defaultValue `{}`
+   */
+  readonly outbox?: Omit<OutboxOptions, 'pool' | 'db'> | undefined;
+  /**
+   * Options of the outbox relay, or `false` if other processes publish the outbox.
+   * @defaultValue `{}`
+   */
+  readonly relay?: Omit<RelayOptions, 'producer'> | false | undefined;
+  /**
+   * Options of the Postgres or Redis store that holds the keys.
+   * @defaultValue `{}`
+   */
+  readonly store?: (PostgresStoreOptions & PostgresPoolOptions) | Omit<RedisStoreOptions, 'client'> | undefined;
+}
+
+export interface Settings {
+  readonly kafka: TransportSource;
+  readonly postgres: Postgres | undefined;
+  readonly redis: RedisClient | undefined;
+  readonly migrate: boolean;
+  readonly waitForBrokersMs: number;
+  readonly logger: AnyLogger | undefined;
+  readonly telemetry: ClientTelemetry | undefined;
+  readonly producer: ClientOptions['producer'];
+  readonly outbox: ClientOptions['outbox'];
+  readonly relay: ClientOptions['relay'];
+  readonly store: object | undefined;
+}
+
+/** Each part validates its own options. This refuses those that the client must set itself. */
+export function partOptions<T>(...reserved: readonly string[]): FieldReader<T | undefined> {
+  return optional((given, field) => {
+    if (!isPlainObject(given)) return fail(field, 'an object of options', given);
+    const name = reserved.find((each) => given[each] !== undefined);
+    if (name === undefined) return given as T;
+    throw new ConfigError(`${field}.${name} cannot be set on a client. Remove it, or create that part yourself.`, [
+      `${field}.${name}`,
+    ]);
+  });
+}
+
+const readKafka: FieldReader<TransportSource> = (given = {}, field) => {
+  if (typeof (given as Partial<TransportSource> | null)?.transport === 'function') return given as TransportSource;
+  // Text is not echoed: it may be an address with a password.
+  if (!isPlainObject(given)) {
+    throw new ConfigError(`${field} must be an object such as { brokers: 'localhost:9092' }, or a memory cluster.`, [
+      field,
+    ]);
+  }
+  const { propertiesFile: file, ...overrides } = given as { readonly propertiesFile?: string };
+  const options = readKafkaSettings({ file, overrides });
+  return { transport: () => createKafkaTransport(options) };
+};
+
+/** @throws {ConfigError} naming the invalid option. */
+export function resolveOptions(options: ClientOptions): Settings {
+  const settings = readOptions<Settings>('createClient', options, {
+    postgres: optional(readPostgres),
+    redis: optional((given, field) =>
+      withMethods<RedisClient>('callBuffer')(typeof given === 'string' ? {} : given, field),
+    ),
+    kafka: readKafka,
+    migrate: withDefault(true, flag),
+    waitForBrokersMs: duration(30_000),
+    logger,
+    telemetry: optional((given, field) =>
+      (given as Partial<ClientTelemetry> | null)?.producerHooks
+        ? (given as ClientTelemetry)
+        : fail(field, "the result of createTelemetry(), from 'sendonce/otel'", given),
+    ),
+    producer: partOptions('transport', 'transactionalId'),
+    outbox: partOptions('pool', 'db'),
+    relay: (given, field) => (given === false ? false : partOptions<RelayOptions>('producer')(given, field)),
+    store: partOptions('pool', 'db', 'client'),
+  });
+  const { postgres, redis, outbox, relay, store } = settings;
+  const needPostgres = { outbox, relay, store: redis === undefined ? store : undefined };
+  const [unused] = Object.entries(needPostgres).find(([, given]) => given) ?? [];
+  if (postgres === undefined && unused !== undefined)
+    throw new ConfigError(`Option ${unused} has no effect without postgres. Add that, or remove it.`, [unused]);
+  return settings;
+}

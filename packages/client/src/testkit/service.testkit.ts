@@ -1,0 +1,39 @@
+import { PGlite } from '@electric-sql/pglite';
+import { createMemoryCluster } from '@sendonce/transport-memory';
+import { afterAll, beforeEach, onTestFinished } from 'vitest';
+import { createClient } from '../index.ts';
+
+export const tables =
+  'CREATE TABLE orders (id text PRIMARY KEY, total int); CREATE TABLE invoices (id text, total int)';
+
+/** One database for a test file, emptied before each test. */
+export function usePGlite() {
+  const db = new PGlite();
+  beforeEach(async () => {
+    await db.exec(`DROP SCHEMA IF EXISTS sendonce, public CASCADE; CREATE SCHEMA public; ${tables}`);
+  }, 60_000);
+  afterAll(() => db.close());
+  return db;
+}
+
+export async function start(options = {}) {
+  const kafka =
+    options.kafka ?? createMemoryCluster({ topics: { orders: { partitions: 3 }, invoices: {}, 'billing.dlq': {} } });
+  const logs = [];
+  const sendonce = await createClient({ logger: (entry) => logs.push(entry), ...options, kafka });
+  onTestFinished(() => sendonce.close({ timeoutMs: 1_000 }));
+  const warnings = () => logs.flatMap(({ code }) => code ?? []);
+  return { sendonce, kafka, logs, warnings };
+}
+
+export const order = (id, total = 20) => ({ topic: 'orders', key: id, value: { id, total } });
+
+export const idsIn = async (db, table) =>
+  (await db.query(`SELECT id FROM ${table} ORDER BY id`)).rows.map(({ id }) => id);
+
+export async function bill({ value }, { client, publish }) {
+  await client.query('INSERT INTO invoices VALUES ($1, $2)', [value.id, value.total]);
+  await publish({ topic: 'invoices', key: value.id, value: { order: value.id } });
+}
+
+export const billing = { groupId: 'billing', topics: ['orders'], decode: (bytes) => JSON.parse(bytes), handle: bill };
