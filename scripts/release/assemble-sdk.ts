@@ -2,8 +2,8 @@ import { cpSync, globSync, mkdirSync, readFileSync, rmSync, writeFileSync } from
 import { basename, dirname, join, posix } from 'node:path';
 import { entryPointsOf, publishedWorkspaces, readManifest, repositoryRoot, type Workspace } from '../workspaces.ts';
 
-// An install from git yields one package, the repository's root. This puts the built packages into its `dist`, so that `@sendonce/x` is
-// imported as `sendonce/x`.
+// The package `sendonce` is the repository's root, so that it also installs from git. This puts the built packages into its `dist`:
+// `@sendonce/x` is imported as `sendonce/x`, and the client also as `sendonce`.
 const sdk = join(repositoryRoot, 'dist');
 const ownSpecifier = /(?<=\b(?:from |import\(|require\()['"])@sendonce\//g;
 
@@ -26,9 +26,9 @@ function copyFiles({ folder, manifest: { files = [] } }: Workspace): void {
 }
 
 /** The files that the root's `exports` pattern leads to. */
-function writeEntryPoints({ folder, manifest }: Workspace): void {
+function writeEntryPoints({ folder, manifest }: Workspace, prefix: string): void {
   for (const { subpath, esm, commonjs } of entryPointsOf(manifest)) {
-    const name = posix.join(basename(folder), subpath);
+    const name = posix.join(prefix, subpath);
     const path = (file: string): string => `./${posix.relative(posix.dirname(name), posix.join(folder, file))}`;
     for (const extension of ['js', 'd.ts']) write(`${name}.${extension}`, `export * from '${path(esm)}';\n`);
     write(`${name}.d.cts`, `export * from '${path(commonjs)}';\n`);
@@ -44,7 +44,8 @@ rmSync(sdk, { recursive: true, force: true });
 const workspaces = publishedWorkspaces().filter(({ manifest }) => manifest.name !== '@sendonce/kafkajs');
 for (const workspace of workspaces) {
   copyFiles(workspace);
-  writeEntryPoints(workspace);
+  writeEntryPoints(workspace, basename(workspace.folder));
+  if (workspace.manifest.name === '@sendonce/client') writeEntryPoints(workspace, 'index');
 }
 // The packages find each other by self-reference, whatever name the root was installed under.
 const exports = moved({ './*': readManifest(repositoryRoot).exports?.['./*'] }, './dist/', './');
