@@ -1,5 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { PGlite } from '@electric-sql/pglite';
+import { MikroORM } from '@mikro-orm/postgresql';
 import { PrismaPg } from '@prisma/adapter-pg';
 import { createConsumer } from '@sendonce/consumer';
 import { createDeduplicator } from '@sendonce/consumer-dedup';
@@ -15,8 +16,11 @@ import type { ProducerRecord } from '@sendonce/producer-core';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { type GeneratedPrisma, generatePrismaClient } from '@sendonce/test-services/prisma';
 import { drizzle } from 'drizzle-orm/node-postgres';
+import knex from 'knex';
 import { CamelCasePlugin, Kysely, PostgresDialect } from 'kysely';
 import type pg from 'pg';
+import postgres from 'postgres';
+import { Sequelize } from 'sequelize';
 import { DataSource } from 'typeorm';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
 import { createOutbox, type OutboxClient, outboxSchemaSql } from '../src/index.ts';
@@ -46,7 +50,7 @@ const message = (key: string) => ({ offset: '0', key: null, value: 'v', headers:
 const source = { topic: 'a', partition: 0 };
 
 type Work = (client: OutboxClient) => Promise<void>;
-type Library = () => { readonly root: OutboxClient; transaction(work: Work): Promise<unknown> };
+type Library = () => { readonly root: object; transaction(work: Work): Promise<unknown> };
 
 const libraries: Readonly<Record<string, Library>> = {
   pg: () => ({ root: pool, transaction: (work) => inTransaction(pool, work) }),
@@ -62,6 +66,26 @@ const libraries: Readonly<Record<string, Library>> = {
   Prisma: () => {
     const prisma = new generated.PrismaClient({ adapter: new PrismaPg(pool) });
     return { root: prisma, transaction: (work) => prisma.$transaction(work, { timeout: 60_000, maxWait: 60_000 }) };
+  },
+  Knex: () => {
+    const db = knex({ client: 'pg', connection: service.url, pool: { min: 0, max: 1 } });
+    onTestFinished(() => db.destroy());
+    return { root: db, transaction: (work) => db.transaction((trx) => work(trx)) };
+  },
+  Sequelize: () => {
+    const db = new Sequelize(service.url, { logging: false, pool: { max: 1 } });
+    onTestFinished(() => db.close());
+    return { root: db, transaction: (work) => db.transaction((transaction) => work(transaction)) };
+  },
+  MikroORM: () => {
+    const orm = new MikroORM({ clientUrl: service.url, discovery: { warnWhenNoEntities: false }, pool: { max: 1 } });
+    onTestFinished(() => orm.close());
+    return { root: orm.em, transaction: (work) => orm.em.fork().transactional((em) => work(em)) };
+  },
+  'postgres.js': () => {
+    const sql = postgres(service.url, { transform: postgres.camel });
+    onTestFinished(() => sql.end());
+    return { root: sql, transaction: (work) => sql.begin((tx) => work(tx)) };
   },
 };
 
@@ -93,7 +117,7 @@ describe('add', () => {
       throw new Error('declined');
     });
     await expect(failing).rejects.toThrow('declined');
-    await expect(outbox.add(root, record('outside'))).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
+    await expect(outbox.add(root as OutboxClient, record('outside'))).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
     await transaction(async (tx) => {
       await Promise.all([outbox.add(tx, record('1')), outbox.add(tx, [record('2'), record('3')])]);
       await outbox.add(tx, record('4'));
@@ -110,6 +134,21 @@ describe('add', () => {
       message: expect.stringContaining('ensureSchema()'),
     });
   });
+
+  it.each(['Knex', 'Sequelize', 'MikroORM'])(
+    'refuses an ended transaction of %s whose connection is in use again',
+    async (name) => {
+      const { outbox } = await setUp(pool);
+      const { transaction } = libraries[name]!();
+      const ended: OutboxClient[] = [];
+      await transaction(async (tx) => void ended.push(tx));
+      await transaction(async (tx) => {
+        await outbox.add(tx, record('1'));
+        await expect(outbox.add(ended[0]!, record('late'))).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
+      });
+      expect((await outbox.stats()).backlog).toBe(1);
+    },
+  );
 
   it('writes nothing with a client before BEGIN, or after an unawaited call was overtaken by ROLLBACK', async () => {
     const { outbox } = await setUp(pool);

@@ -4,17 +4,34 @@ import type { Row } from './database.ts';
 
 /**
  * An open transaction: a `pg` client after BEGIN, a PGlite transaction, a deduplication handler's `client`, or what Drizzle, Kysely,
- * TypeORM or Prisma passes to its transaction callback.
+ * TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js passes to its transaction callback.
  */
 export type OutboxClient =
   | { query(sql: string, parameters: string[]): Promise<unknown> }
   | { execute(query: never): unknown }
   | { executeQuery(query: never): Promise<unknown> }
-  | { $queryRawUnsafe(sql: string, ...parameters: string[]): PromiseLike<unknown> };
+  | { $queryRawUnsafe(sql: string, ...parameters: string[]): PromiseLike<unknown> }
+  | { raw(sql: string): unknown }
+  | { afterCommit(callback: never): unknown }
+  | { getTransactionContext(): unknown }
+  | { unsafe(sql: string): unknown };
 
 export type Query = (sql: string, parameters: string[]) => Promise<readonly Row[]>;
 
 type Methods = Readonly<Record<string, (...parts: unknown[]) => PromiseLike<unknown>>>;
+
+interface KnexTransaction {
+  readonly isTransaction?: boolean;
+  readonly client: { acquireConnection(): Promise<Methods> };
+  readonly parentTransaction?: KnexTransaction;
+  isCompleted(): boolean;
+}
+
+interface SequelizeTransaction {
+  readonly id: string;
+  readonly finished?: string;
+  readonly connection?: { readonly uuid?: string; query: Query };
+}
 
 /** Recognises the library by its methods, so that none has to be installed. */
 export function queryOf(client: OutboxClient): Query {
@@ -27,10 +44,17 @@ export function queryOf(client: OutboxClient): Query {
 
 function senderOf(client: Methods): (sql: string, parameters: string[]) => PromiseLike<unknown> {
   const has = (method: string): boolean => typeof client[method] === 'function';
+  // MikroORM, whose transaction is one of Kysely or, before version 7, of Knex
+  if (has('getTransactionContext')) {
+    const transaction: unknown = client.getTransactionContext!();
+    if (transaction === undefined || transaction === null) throw noTransactionError();
+    return senderOf(transaction as Methods);
+  }
   // Prisma
   if (has('$queryRawUnsafe')) return (sql, parameters) => client.$queryRawUnsafe!(sql, ...parameters);
   // Kysely
   if (has('executeQuery') && has('selectFrom')) {
+    if (client.isCommitted || client.isRolledBack) throw noTransactionError();
     return (sql, parameters) => {
       const query = { kind: 'RawNode', sqlFragments: [sql], parameters: [] };
       return client.executeQuery!({ sql, parameters, query, queryId: { queryId: 'sendonce-outbox' } });
@@ -40,6 +64,30 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
   if (has('execute') && has('select')) {
     return (sql, params) => client.execute!({ getSQL: () => ({ toQuery: () => ({ sql, params }) }) });
   }
+  // Knex
+  if (has('raw') && has('transaction')) {
+    const knex = client as unknown as KnexTransaction;
+    if (knex.isTransaction !== true) throw noTransactionError();
+    return async (sql, parameters) => {
+      const connection = await knex.client.acquireConnection();
+      // The connection may be in another caller's transaction by now.
+      if (hasEnded(knex)) throw noTransactionError();
+      return connection.query!(sql, parameters);
+    };
+  }
+  // Sequelize
+  if (has('getQueryInterface')) throw noTransactionError();
+  if (has('afterCommit') && 'sequelize' in client) {
+    const transaction = client as unknown as SequelizeTransaction;
+    return (sql, parameters) => {
+      const { connection, finished, id } = transaction;
+      // As above. A nested transaction has its parent's ID, and is not marked as finished with it.
+      if (finished !== undefined || connection?.uuid !== id) throw noTransactionError();
+      return connection.query(sql, parameters);
+    };
+  }
+  // postgres.js
+  if (has('unsafe')) return (sql, parameters) => client.unsafe!(sql, parameters);
   // pg's Pool, which could also wait for the connection that the caller holds.
   if (typeof client.totalCount === 'number') throw noTransactionError();
   // PGlite itself. After a plain BEGIN, a relay's statements would run in that transaction and see its rows.
@@ -47,7 +95,11 @@ function senderOf(client: Methods): (sql: string, parameters: string[]) => Promi
   // pg, PGlite and TypeORM
   if (has('query')) return (sql, parameters) => client.query!(sql, parameters);
   throw new ConfigError(
-    'The first argument of outbox.add must be a transaction of pg, PGlite, Drizzle, Kysely, TypeORM or Prisma.',
+    'The first argument of outbox.add must be a transaction of pg, PGlite, Drizzle, Kysely, TypeORM, Prisma, Knex, Sequelize, MikroORM or postgres.js.',
     ['client'],
   );
+}
+
+function hasEnded(transaction: KnexTransaction | undefined): boolean {
+  return transaction !== undefined && (transaction.isCompleted() || hasEnded(transaction.parentTransaction));
 }
