@@ -10,7 +10,7 @@ const usage = `npm run sim -- [options]
   --from N             the first one (default 0)
   --seed N             only this one; its story too when it fails
   --trace              with --seed: its story in any case
-  --profile NAME       tutorial or kafka-4 (default: drawn from the seed)
+  --profile NAME       tutorial, kafka-4 or redpanda (default: drawn from the seed)
   --mode NAME          clean (default); unclean: replicas that are behind may lead; by-name: topics made
                        again, and requests that say their names only; wire: clean, with the transport
                        that ships, speaking Kafka's protocol; transactions
@@ -86,7 +86,8 @@ async function main(): Promise<boolean> {
     return true;
   }
   const mode = oneOf('mode', values.mode, ['clean', 'unclean', 'by-name', 'wire', 'transactions']);
-  const profile = values.profile === undefined ? undefined : oneOf('profile', values.profile, ['tutorial', 'kafka-4']);
+  const profile =
+    values.profile === undefined ? undefined : oneOf('profile', values.profile, ['tutorial', 'kafka-4', 'redpanda']);
   if (values.seed !== undefined) return await replay(wholeNumber('seed', values.seed), mode, profile, values.trace);
   return await runMany(
     wholeNumber('from', values.from),

@@ -11,7 +11,7 @@ import { Dice } from './dice.ts';
 export type Mode = 'clean' | 'unclean' | 'by-name' | 'wire';
 /** `transactions` has plans, processes and a checker of its own. */
 export type RunMode = Mode | 'transactions';
-export type ProfileName = 'tutorial' | 'kafka-4';
+export type ProfileName = 'tutorial' | 'kafka-4' | 'redpanda';
 
 export interface TopicPlan {
   readonly name: string;

@@ -1,3 +1,4 @@
+import { ProtocolError } from '../errors.ts';
 import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
 
@@ -30,6 +31,9 @@ export interface Failing {
 /** A leader that moves takes less: only what lasts longer is an outage. */
 export const outageAfterMs = 5_000;
 
+/** How long after a failed request its broker may still be loading its topics. */
+const restartMs = 10_000;
+
 /**
  * Tracks failures and the successes that end them, and reports when an outage begins and ends. Nearly free while the producer is
  * healthy.
@@ -39,6 +43,8 @@ export class Outages {
   respondedAtMs = Number.NEGATIVE_INFINITY;
   /** When anything was last stored. */
   storedAtMs = Number.NEGATIVE_INFINITY;
+  /** When a broker last dropped a request, or was unable to give metadata. */
+  disruptedAtMs = Number.NEGATIVE_INFINITY;
   /** Whether the last metadata request failed. */
   isClusterFailing = false;
   readonly #observer: Observer;
@@ -52,6 +58,11 @@ export class Outages {
     this.#deferred = deferred;
   }
 
+  /** Whether an unknown topic may be due to a restarting broker, rather than a deletion. */
+  mayBeRestarting(nowMs: number): boolean {
+    return nowMs - this.disruptedAtMs < restartMs;
+  }
+
   clusterResponded(nowMs: number): void {
     this.respondedAtMs = nowMs;
     this.isClusterFailing = false;
@@ -60,6 +71,7 @@ export class Outages {
 
   clusterFailed(error: Error, nowMs: number, triedAtMs = nowMs): void {
     this.isClusterFailing = true;
+    if (error instanceof ProtocolError) this.disruptedAtMs = nowMs;
     this.failed(cluster, error, nowMs, triedAtMs);
   }
 

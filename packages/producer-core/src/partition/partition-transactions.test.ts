@@ -4,7 +4,7 @@ import { Exchange, sequences } from './exchange.testkit.ts';
 const afterOneBatch = (): Exchange => new Exchange({ transactionalId: 'billing' }).open();
 
 test.each([
-  ['go on under the same epoch', { producerId: 7n, epoch: 0 }, [2, 4]],
+  ['go on, one batch at a time, under the same epoch', { producerId: 7n, epoch: 0 }, [2]],
   ['begin anew, one batch at a time, under another epoch', { producerId: 7n, epoch: 1 }, [0]],
   ['begin anew, one batch at a time, under another producer id', { producerId: 8n, epoch: 0 }, [0]],
 ])('X3, C7: in the next transaction sequences %s', (_, identity, expected) => {

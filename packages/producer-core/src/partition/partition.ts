@@ -457,16 +457,16 @@ export class Partition implements BatchPartition {
 
   /**
    * Called before the partition's first batch in a transaction. Under the same epoch, sequences continue from the last commit
-   * (X3).
+   * (X3). That batch is sent alone, because Redpanda accepts it with any sequence number (C7).
    */
   joinTransaction({ producerId, epoch }: ProducerIdentity): void {
+    this.#gate.close();
     if (this.producerId === producerId && this.epoch === epoch && !this.#isStopped) return;
     if (this.outstanding > 0) throw new Error(`${this.name} still has requests of an earlier transaction in flight`);
     this.#isStopped = false;
     this.producerId = producerId;
     this.epoch = epoch;
     this.nextSequence = 0;
-    this.#gate.close();
     this.#log.epochBegins(false);
   }
 

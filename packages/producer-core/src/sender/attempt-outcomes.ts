@@ -45,6 +45,9 @@ export class AttemptOutcomes {
     const nowMs = this.#now();
     const left = error.sent !== 'no';
     stats.attemptsLost++;
+    if (left) this.#ports.outages.disruptedAtMs = nowMs;
+    // Under the same epoch, Redpanda would take a late copy for the first batch of the next transaction.
+    if (left) this.#ports.transaction?.requireNewEpoch();
     if (observer.watchesAttempts) {
       const outcome: AttemptOutcome = {
         endedAtMs: nowMs,
@@ -156,7 +159,8 @@ export class AttemptOutcomes {
 
   #unknownTopic(partition: Partition, attempt: Attempt, result: PartitionResult, nowMs: number): readonly NextStep[] {
     const { batch } = attempt;
-    const isGivenUp = partition.topic.wasWritten && ++partition.unknownTopicResponses >= unknownTopicLimit;
+    const mayBeDeleted = partition.topic.wasWritten && !this.#ports.outages.mayBeRestarting(nowMs);
+    const isGivenUp = mayBeDeleted && ++partition.unknownTopicResponses >= unknownTopicLimit;
     if (!isGivenUp || batch.state === 'settled' || batch.knownStored) {
       return this.#retryElsewhere(partition, attempt, result, nowMs);
     }

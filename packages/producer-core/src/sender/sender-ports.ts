@@ -26,6 +26,8 @@ export interface TransactionRules {
   admits(partition: Partition): boolean;
   /** What its produce requests say. */
   readonly requestFields: ProduceTransaction;
+  /** A request may still arrive, and must not affect the next transaction (X3). */
+  requireNewEpoch(): void;
   /** Marks the transaction abort-only because a record is, or may be, missing (X1). */
   markAbortOnly(error: Error): void;
 }

@@ -82,12 +82,17 @@ export class TransactionManager implements TransactionRules {
     return this.#is('open', 'settling') && this.#open!.admits(partition);
   }
 
+  requireNewEpoch(): void {
+    // Version 2 bumps the epoch anyway.
+    if (this.requestFields.version === 1) this.#session.identity.epochBumpRequired = true;
+  }
+
   /** Marks `target` abort-only. An error from a transaction that has ended does not affect the next one. */
   markAbortOnly(error: Error, target = this.#open): void {
     if (target !== this.#open || !this.#is('open', 'settling')) return;
     this.#moveTo('abortOnly');
-    // Dropped batches leave sequence gaps, and requests in flight may arrive after EndTxn. Version 2 bumps the epoch anyway.
-    if (this.requestFields.version === 1) this.#session.identity.epochBumpRequired = true;
+    // Dropped batches leave sequence gaps, and requests in flight may arrive after EndTxn.
+    this.requireNewEpoch();
     this.#open!.markAbortOnly(error);
     this.#records.drop(error);
   }

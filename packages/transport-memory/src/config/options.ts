@@ -317,7 +317,7 @@ export function readClusterOptions(given: unknown): ClusterSettings {
       topics: record,
       runtime: readRuntime,
       seed: optional(wholeNumber(0)),
-      profile: oneOf(['tutorial', 'kafka-4'], 'kafka-4'),
+      profile: oneOf(['tutorial', 'kafka-4', 'redpanda'], 'kafka-4'),
       topicIds: optional(flag),
       producerIdExpirationMs: wholeNumber(dayMs, { min: 1 }),
       producerIdExpirationCheckMs: wholeNumber(600_000, { min: 1 }),

@@ -1,5 +1,5 @@
 /** The broker behaviour that the cluster emulates. */
-export type Profile = 'tutorial' | 'kafka-4';
+export type Profile = 'tutorial' | 'kafka-4' | 'redpanda';
 
 /** The only differences between the profiles. */
 export interface ProfileRules {
@@ -15,7 +15,20 @@ export interface ProfileRules {
   readonly expiry: 'exact' | 'at-checks';
   /** Whether an entry is removed when retention deletes its last batch (M5). */
   readonly retentionForgets: boolean;
+  /** Whether a partition checks the sequence number of a transaction's first batch. */
+  readonly checksFirstOfTransaction: boolean;
 }
+
+/** Behaviour recorded from Kafka 3.9 and 4.1: see `vectors/`. */
+const kafka4: ProfileRules = {
+  unknownProducer: 'accept',
+  snapshotWindow: 1,
+  restartNarrows: true,
+  idleSince: 'record-timestamp',
+  expiry: 'at-checks',
+  retentionForgets: false,
+  checksFirstOfTransaction: true,
+};
 
 export const profiles: Readonly<Record<Profile, ProfileRules>> = {
   /** The textbook protocol, as brokers before Kafka 2.5 implemented it. */
@@ -26,16 +39,11 @@ export const profiles: Readonly<Record<Profile, ProfileRules>> = {
     idleSince: 'write',
     expiry: 'exact',
     retentionForgets: true,
+    checksFirstOfTransaction: true,
   },
-  /** Behaviour recorded from Kafka 3.9 and 4.1: see `vectors/`. */
-  'kafka-4': {
-    unknownProducer: 'accept',
-    snapshotWindow: 1,
-    restartNarrows: true,
-    idleSince: 'record-timestamp',
-    expiry: 'at-checks',
-    retentionForgets: false,
-  },
+  'kafka-4': kafka4,
+  /** One rule from Redpanda's source, not a recording. In all else it is Kafka. */
+  redpanda: { ...kafka4, checksFirstOfTransaction: false },
 };
 
 /** At this epoch a producer gets a new producer ID: the last epoch is reserved for fencing it. */

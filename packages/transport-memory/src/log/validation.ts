@@ -8,6 +8,7 @@ export interface BatchNumbers {
   readonly producerEpoch: number;
   readonly baseSequence: number;
   readonly lastSequence: number;
+  readonly isTransactional?: boolean;
 }
 
 /** What the leader does with a batch of an idempotent producer. */
@@ -36,6 +37,7 @@ const noEpoch = -1;
  * | nothing | sequence 0 | accept |
  * | nothing | another sequence | `tutorial`: UNKNOWN_PRODUCER_ID (59), `kafka-4`: accept |
  * | a higher epoch | anything | INVALID_PRODUCER_EPOCH (47) |
+ * | no open transaction | a transaction | `redpanda`: accept |
  * | a lower epoch | sequence 0 | accept, and forget the lower epoch |
  * | a lower epoch | another sequence | OUT_OF_ORDER_SEQUENCE_NUMBER (45) |
  * | the same epoch | the range of one of the last five batches | duplicate |
@@ -46,7 +48,7 @@ const noEpoch = -1;
  */
 export function validateBatch(
   entry: ProducerEntry | undefined,
-  { producerEpoch, baseSequence, lastSequence }: BatchNumbers,
+  { producerEpoch, baseSequence, lastSequence, isTransactional }: BatchNumbers,
   rules: ProfileRules,
 ): ValidationResult {
   if (entry === undefined) {
@@ -64,6 +66,7 @@ export function validateBatch(
       null,
     );
   }
+  if (isTransactional && entry.transactionOffset === null && !rules.checksFirstOfTransaction) return accept;
   if (producerEpoch > entry.epoch) {
     if (baseSequence === 0 || entry.epoch === noEpoch) return accept;
     return refuse(

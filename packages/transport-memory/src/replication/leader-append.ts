@@ -65,6 +65,7 @@ export function appendAsLeader(
         producerEpoch: header.producerEpoch,
         baseSequence: header.baseSequence,
         lastSequence: lastSequenceOf(header),
+        isTransactional: header.isTransactional,
       },
       options.rules,
     );

@@ -9,7 +9,9 @@ const requests = 'producer-core/src/transaction/requests.ts';
 const consumed = 'producer-core/src/transaction/consumed-offsets.ts';
 const producer = 'producer-core/src/transaction/transactional-producer.ts';
 const settlement = 'producer-core/src/sender/settlement.ts';
+const outcomes = 'producer-core/src/sender/attempt-outcomes.ts';
 const partition = 'producer-core/src/partition/partition.ts';
+const faults = 'simulation/src/transactions/transaction-faults.ts';
 const plan = 'simulation/src/transactions/transaction-plan.ts';
 
 /** Requests for an end are lost, or arrive when their connection is long gone, and epochs last for more than one transaction. */
@@ -18,6 +20,14 @@ const lateEnds: readonly Patch[] = [
   { file: plan, find: 'hasMembers: dice.chance(0.4)', replace: 'hasMembers: false' },
   { file: plan, find: "  'produce',\n  'initProducerId',\n", replace: '' },
   { file: plan, find: 'faultGapsMs: gaps,', replace: 'faultGapsMs: { holdBack: 200, loseRequest: 200 },' },
+];
+
+/** Redpanda, with epochs that last for more than one transaction, and only the given faults, all on produce requests. */
+const onRedpanda = (faultGapsMs: string): readonly Patch[] => [
+  { file: plan, find: 'transactionVersion: dice.pick([1, 2])', replace: 'transactionVersion: 1' },
+  { file: plan, find: 'profile: profile ?? drawnProfile', replace: "profile: 'redpanda'" },
+  { file: plan, find: 'faultGapsMs: gaps,', replace: `faultGapsMs: ${faultGapsMs},` },
+  { file: faults, find: 'api: dice.pick(struckApis)', replace: "api: 'produce'" },
 ];
 
 /** Coordinators lose their log to another broker again and again, while they write to it, too. */
@@ -49,6 +59,27 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [
       { file: settlement, find: 'transaction?.markAbortOnly(error);', replace: '' },
       { file: producer, find: 'sent.catch(this.#markAbortOnly);', replace: 'sent.catch(nothing);' },
+    ],
+  },
+  {
+    name: 'the first batch of a transaction is not sent alone, on Redpanda',
+    rule: 'C7',
+    seedsMax: 100,
+    patches: [
+      ...onRedpanda('{ refuse: 300 }'),
+      { file: plan, find: 'recordsMax: dice.pick([1, 4, 12])', replace: 'recordsMax: 40' },
+      { file: plan, find: 'latencyMaxMs: dice.pick([1, 5, 40])', replace: 'latencyMaxMs: 40' },
+      { file: faults, find: 'dice.pick(refusals[match.api])', replace: 'code.NOT_LEADER_OR_FOLLOWER' },
+      { file: partition, find: 'this.#gate.close();\n    if (this.producerId ===', replace: 'if (this.producerId ===' },
+    ],
+  },
+  {
+    name: 'after a produce request without a response the old epoch goes on, on Redpanda',
+    rule: 'X3',
+    seedsMax: 100,
+    patches: [
+      ...onRedpanda('{ holdBack: 500 }'),
+      { file: outcomes, find: 'if (left) this.#ports.transaction?.requireNewEpoch();', replace: '' },
     ],
   },
   {

@@ -67,7 +67,7 @@ export const heldBackMaxMs = 8_000;
 export function transactionPlanOf(seed: number, profile?: ProfileName): TransactionPlan {
   const dice = new Dice(new SimulatedRuntime({ seed }).fork('transaction plan').random);
   const brokers = dice.pick([1, 3, 3]);
-  const drawnProfile = dice.pick(['kafka-4', 'kafka-4', 'tutorial'] as const);
+  const drawnProfile = dice.pick(['kafka-4', 'redpanda', 'tutorial'] as const);
   const requestTimeoutMs = dice.scale(200, 1_500);
   const gaps: Partial<Record<TransactionFault, number>> = {};
   for (const fault of transactionFaults) {
