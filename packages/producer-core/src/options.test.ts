@@ -2,6 +2,7 @@ import { describe, expect, test } from 'vitest';
 import { ConfigError } from './errors.ts';
 import { guaranteesOf, startupReport } from './guarantees.ts';
 import { type ProducerOptions, resolveOptions } from './options.ts';
+import { bench } from './testkit/producer.testkit.ts';
 import type { Transport } from './transport/transport.ts';
 
 const transport: Transport = {
@@ -23,11 +24,22 @@ function refusal(options: object): ConfigError {
 }
 
 describe('options', () => {
+  test.each([{ requestTimeoutMs: 30_000 }, { idempotence: false }])(
+    'T4: with %o a delayed response gets the whole request timeout',
+    async (options) => {
+      const { producer, runtime, transport: scripted } = await bench(options);
+      producer.enqueue({ topic: 'payments', value: 'a' }, () => {});
+      await runtime.settle();
+      expect(scripted.only().request.mayBeThrottled).toBe(true);
+    },
+  );
+
   test('defaults are those of the documentation', () => {
     const { transport: _transport, runtime: _runtime, ...defaults } = resolveOptions({ transport });
     expect(defaults).toEqual({
       clientId: 'sendonce',
       idempotence: true,
+      mayBeThrottled: false,
       acks: 'all',
       maxInFlight: 5,
       lingerMs: 5,

@@ -89,7 +89,8 @@ export interface ProducerOptions {
    */
   readonly waitForBrokersMs?: number | undefined;
   /**
-   * How long to wait for the response to a request.
+   * How long to wait for the response to a request. If it is not set, an idempotent producer retries earlier on a silent
+   * connection. Set it for a service that throttles by delaying responses.
    * @defaultValue `30000`
    */
   readonly requestTimeoutMs?: number | undefined;
@@ -184,7 +185,11 @@ export interface ResolvedOptions extends Defaulted {
   readonly logger: AnyLogger | undefined;
   readonly transactionalId: string | undefined;
   readonly transactionTimeoutMs: number;
+  /** No early retry on a silent connection: the user chose the timeout, or a retry could be a duplicate. */
+  readonly mayBeThrottled: boolean;
 }
+
+type ReadOptions = Omit<ResolvedOptions, 'mayBeThrottled'>;
 
 const bytes = (byDefault: number, min: number) => wholeNumber(byDefault, { min, max: 1_073_741_824 });
 const timer = (byDefault: number, minMs: number) => duration(byDefault, { minMs, maxMs: longestTimerMs });
@@ -213,7 +218,7 @@ const readHooks: FieldReader<ProducerHooks> = (given = {}, field) => {
   return hooks;
 };
 
-const readers: FieldReaders<ResolvedOptions> = {
+const readers: FieldReaders<ReadOptions> = {
   transport: (given, field) => {
     if (given !== undefined)
       return withMethods<Transport>('connect', 'close', 'metadata', 'initProducerId', 'produce')(given, field);
@@ -329,9 +334,9 @@ function checkTogether(options: ResolvedOptions): void {
  * @throws {ConfigError} naming each option that is wrong, and what to write instead.
  */
 export function resolveOptions(options: ProducerOptions | TransactionalProducerOptions): ResolvedOptions {
-  const read = readOptions<ResolvedOptions>('createProducer', options, readers);
+  const read = readOptions<ReadOptions>('createProducer', options, readers);
   const batchSize = options.batchSize === undefined ? Math.min(read.batchSize, read.maxRequestSize) : read.batchSize;
-  const resolved = { ...read, batchSize };
+  const resolved = { ...read, batchSize, mayBeThrottled: options.requestTimeoutMs !== undefined || !read.idempotence };
   checkTogether(resolved);
   if (
     read.transactionalId === undefined &&

@@ -3,7 +3,7 @@ import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
 import { createSimulatedRuntime } from './testing/index.ts';
-import { bench } from './testkit/producer.testkit.ts';
+import { bench, benchWithOpenGate } from './testkit/producer.testkit.ts';
 import { ScriptedTransport, type SentBatch, type SentRequest } from './testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
@@ -80,6 +80,20 @@ describe('C11: a topic that is given up', () => {
     await runtime.advance(1_000);
     expect(keyed.filter(({ value }) => value === undefined)).toEqual([]);
   });
+});
+
+test('C11: a topic that a restarting broker does not know for some seconds is not given up', async () => {
+  const { producer, runtime, transport } = await benchWithOpenGate();
+  const sent = watch(producer.send(record('a')));
+  await runtime.settle();
+  transport.topics = {};
+  transport.onProduce = (request) => request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
+  transport.only().lose();
+  await runtime.advance(6_000);
+  transport.topics = { payments: [1] };
+  transport.onProduce = (request) => request.answer();
+  await runtime.advance(2_000);
+  expect(sent.value).toBeDefined();
 });
 
 describe('C13: a callback that sends again whenever it hears of a failure', () => {

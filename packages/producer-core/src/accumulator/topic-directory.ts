@@ -100,6 +100,7 @@ export class TopicDirectory implements MetadataListener {
           code: 'UNKNOWN_TOPIC',
           retriable: true,
         });
+        if (topic.wasWritten && this.#outages.mayBeRestarting(this.#runtime.monotonicMs())) return false;
         topic.unknownResponses++;
         // The topic may still be being created, so records wait the full time. A mistyped name is reported early.
         if (!topic.wasWritten && topic.unknownResponses === unknownTopicLimit) this.#reportMissing(topic.name);

@@ -346,7 +346,7 @@ export class Sender implements PartitionTimes {
 
   #dispatch(lane: BrokerLane, request: readonly Sent[]): void {
     const { options, stats, deferred, transaction } = this.#ports;
-    const { transport, acks, requestTimeoutMs } = options;
+    const { transport, acks, requestTimeoutMs, mayBeThrottled } = options;
     this.#lanes.dispatched(lane, request[0]!.attempt.startedAtMs);
     stats.requests++;
     deferred.runAll();
@@ -355,6 +355,7 @@ export class Sender implements PartitionTimes {
       reply = transport.produce(lane.brokerId, {
         acks,
         timeoutMs: requestTimeoutMs,
+        mayBeThrottled,
         partitions: request.map(({ partition: { topic, index }, attempt }) => ({
           topic: topic.name,
           topicId: topic.id,
@@ -571,10 +572,19 @@ export class Sender implements PartitionTimes {
     }
   }
 
-  /** Makes every open batch ready to send (flush). */
+  /**
+   * Makes every open batch ready to send (flush). Without responses, a batch above the topic's limit cannot be split, so a flush
+   * then ends the batch, which lets callers bound it.
+   */
   flushOpen(partitions: Iterable<Partition>): void {
+    const endsBatches = this.#ports.options.acks === 'none';
     this.pass(() => {
-      for (const partition of partitions) this.#openIsDue(partition);
+      for (const partition of partitions) {
+        if (endsBatches && partition.open !== null) {
+          this.close(partition);
+          this.wake(partition);
+        } else this.#openIsDue(partition);
+      }
     });
   }
 

@@ -47,6 +47,20 @@ test('brokers, ids, epochs, partitions in order, errors of topics', () => {
   });
 });
 
+test('unknown topics count only from a broker that knows its cluster', () => {
+  const brokers = [{ nodeId: 2, host: 'h', port: 9092 }];
+  const topics = [{ errorCode: 3, name: 'x' }];
+  for (const starting of [
+    { brokers, topics },
+    { controllerId: 2, topics },
+  ])
+    expect(() => read(starting)).toThrow(expect.objectContaining({ errorCode: 8, retriable: true }));
+  expect(read({ clusterId: 'c', controllerId: 2, brokers, topics })).toMatchObject({
+    clusterId: 'c',
+    topics: [{ errorCode: 3 }],
+  });
+});
+
 test('the response size limit fits the largest clusters for the requested topics, with little to spare', () => {
   const replicas = [1_000_001, 1_000_002, 1_000_003, 1_000_004, 1_000_005, 1_000_006];
   const partitions = Array.from({ length: 20_000 }, (_, partitionIndex) => ({

@@ -3,6 +3,8 @@ import {
   type ClusterMetadata,
   maxPartitions,
   type PartitionMetadata,
+  ProtocolError,
+  protocolErrorCodes,
   type TopicMetadata,
 } from '@sendonce/producer-core/transport';
 import { clusterBrokers } from './broker-addresses.ts';
@@ -39,7 +41,7 @@ export function metadataRequest(
 }
 
 function readCluster(
-  { errorCode, clusterId, brokers, topics }: ResponseBody,
+  { errorCode, clusterId, controllerId, brokers, topics }: ResponseBody,
   requestedTopics: number,
 ): ClusterMetadata {
   // For example REBOOTSTRAP_REQUIRED (KIP-1102).
@@ -48,8 +50,18 @@ function readCluster(
     throw new MalformedMessageError(
       `the response lists ${topics.length} topics, but ${requestedTopics} were requested`,
     );
+  // A ZooKeeper-mode broker accepts clients before the controller has sent it any metadata, and then calls every topic unknown.
+  if ((brokers.length === 0 || controllerId < 0) && topics.length > 0 && topics.every(isUnknown))
+    throw new ProtocolError(
+      'The broker knows none of the topics, and no controller or no brokers. It may still be starting.',
+      protocolErrorCodes.BROKER_NOT_AVAILABLE,
+      { retriable: true },
+    );
   return { ...(clusterId ? { clusterId } : {}), brokers: clusterBrokers(brokers), topics: topics.flatMap(readTopic) };
 }
+
+const isUnknown = ({ errorCode }: TopicResponse): boolean =>
+  errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
 
 /** The name is null only for topics requested by ID, which this transport never does. */
 function readTopic({ errorCode, name, topicId, partitions }: TopicResponse): TopicMetadata | [] {
