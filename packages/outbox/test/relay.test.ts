@@ -2,9 +2,9 @@ import { createProducerPool, type ProducerRecord } from '@sendonce/producer-core
 import { platformRuntime, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import pg from 'pg';
-import { afterAll, beforeAll, describe, expect, it, onTestFinished } from 'vitest';
+import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createOutbox } from '../src/index.ts';
-import { begin, eventually, inTransaction, numbers, openPool, quiet, setUp } from './setup.testkit.ts';
+import { begin, eventually, inTransaction, numbers, openPool, quiet, setUp, startForwarder } from './setup.testkit.ts';
 
 let service: PostgresService;
 let pool: pg.Pool;
@@ -195,10 +195,13 @@ describe('a refused row', () => {
     const { outbox, commit, relay } = await setUp(pool);
     const keys = ["zäh'\0", Uint8Array.of(0xff, 1), null, `x${'é'.repeat(200)}`];
     await commit(...keys.map((key) => ({ topic: 'a', key, value: '', partition: 9 })));
+    await commit(record(keys[0] as string, '1'), record(keys[0] as string, '2'), record(null, '3', 'missing'));
     const running = await relay();
     await eventually(() => expect(running.health().failed).toHaveLength(4));
+    await outbox.discard({ topic: 'missing' });
     const { failed } = await outbox.stats();
     expect(failed.map(({ key }) => key)).toEqual(["zäh'\0", '0xff01', null, `x${'é'.repeat(127)}…`]);
+    expect(failed.map(({ heldBackRows }) => heldBackRows)).toEqual([2, 0, 0, 0]);
     expect(running.health().failed[0]).not.toHaveProperty('key');
   });
 
@@ -258,6 +261,159 @@ describe('a refused row', () => {
     await fill('a', 40, 'n % 20');
     await backlog(0);
     for (let n = 1; n <= 20; n++) expect(sent.indexOf(String(n))).toBeLessThan(sent.indexOf(String(n + 20)));
+  });
+});
+
+describe('an error that may pass', () => {
+  it.each([
+    'POLICY_VIOLATION',
+    'UNKNOWN_SERVER_ERROR',
+    'UNSUPPORTED_COMPRESSION_TYPE',
+    'INVALID_REQUEST',
+    'INVALID_TIMESTAMP',
+    'TOPIC_AUTHORIZATION_FAILED',
+  ] as const)('fails no row and is shown in health(): %s', async (name) => {
+    const { fill, relay, sent, cluster } = await setUp(pool);
+    const fault = cluster.faults.answerWith(protocolErrorCodes[name], { topic: 'a', times: Number.POSITIVE_INFINITY });
+    await fill('a', 40, 'n % 20');
+    const running = await relay();
+    await eventually(() => expect(running.health().blockedTopics[0]?.reason).toContain(name));
+    fault.cancel();
+    await running.flush();
+    expect(sent.toSorted((x, y) => (+x % 20) - (+y % 20))).toEqual(numbers(40).sort((x, y) => (+x % 20) - (+y % 20)));
+  });
+
+  it('holds back only one key if one record causes it', async () => {
+    const { outbox, commit, fill, relay, sent, backlog, cluster, producer } = await setUp(pool);
+    const transport = cluster.transport();
+    const produce = transport.produce.bind(transport);
+    let refusals = 0;
+    transport.produce = (broker, request) => {
+      if (request.partitions.some(({ batch }) => Buffer.from(batch).includes('poison'))) {
+        refusals++;
+        cluster.faults.answerWith(protocolErrorCodes.UNKNOWN_SERVER_ERROR, { topic: 'a' });
+      }
+      return produce(broker, request);
+    };
+    await commit(record('k', 'poison'), record('k', 'held back'));
+    await relay({ maxBufferedRows: 8, producer: await producer({ transport }) });
+    // By now the topic counts as stalled as soon as the buffer fills.
+    await eventually(() => expect(refusals).toBeGreaterThan(5));
+    await fill('a', 20, 'n');
+    await backlog(2);
+    expect([sent.toSorted((x, y) => +x - +y), (await outbox.stats()).failedRows]).toEqual([numbers(20), 0]);
+  });
+
+  it.each([
+    ['INVALID_RECORD', undefined],
+    ['INVALID_TIMESTAMP', 1],
+    ['INVALID_TOPIC_EXCEPTION', undefined],
+  ] as const)('is not %s', async (name, timestamp) => {
+    const { commit, relay, cluster } = await setUp(pool);
+    cluster.faults.answerWith(protocolErrorCodes[name], { topic: 'a', times: Number.POSITIVE_INFINITY });
+    await commit({ ...record('k', '1'), timestamp });
+    await expect((await relay()).flush()).rejects.toMatchObject({ code: 'OUTBOX_ROW_FAILED' });
+  });
+});
+
+describe('after a failover that no statement notices', () => {
+  /** `failOver` takes the tables back to the last `replicate` between two statements of the relay, and lets the writers go first. */
+  async function setUpStandby() {
+    let gate: Promise<unknown> = Promise.resolve();
+    let reads = 0;
+    const query = (config: { text: string }): Promise<unknown> => {
+      if (config.text.includes('AS packed')) reads++;
+      const result = gate.then(() => pool.query(config));
+      gate = result.catch(() => {});
+      return result;
+    };
+    const setup = await setUp(pool, smallTopics, { pool: Object.assign(Object.create(pool), { query }) });
+    const { table } = setup;
+    const alone = (work: () => Promise<unknown>): Promise<unknown> => {
+      gate = gate.then(work);
+      return gate;
+    };
+    const replicate = () =>
+      alone(() =>
+        pool.query(`CREATE TABLE ${table}_0 AS TABLE ${table}; CREATE TABLE ${table}_1 AS TABLE ${table}_lease;
+          CREATE TABLE ${table}_2 AS TABLE ${table}_commit_seq`),
+      );
+    const failOver = (write: () => Promise<void>) =>
+      alone(async () => {
+        await pool.query(`TRUNCATE ${table}, ${table}_lease; INSERT INTO ${table} TABLE ${table}_0;
+          INSERT INTO ${table}_lease TABLE ${table}_1; SELECT setval('${table}_commit_seq', last_value, is_called) FROM ${table}_2`);
+        await write();
+      });
+    /** Resolves when the relay's cursor has passed every row: 250 ms take at most 25 polls. */
+    const settled = (before = reads) => eventually(() => expect(reads).toBeGreaterThan(before + 30));
+    return { ...setup, replicate, failOver, settled };
+  }
+
+  it.each([
+    ['that it has published', 'a'],
+    ['that wait in its producer', 'missing'],
+  ])('a relay keeps the order of rows with the ids of lost ones %s', async (_, topic) => {
+    const { fill, relay, sent, replicate, failOver, settled } = await setUpStandby();
+    const running = await relay({ leaseMs: 60_000 });
+    await eventually(() => expect(running.health().state).toBe('active'));
+    await replicate();
+    await fill(topic, 5, 'n');
+    await settled();
+    await failOver(async () => {
+      sent.length = 0;
+      await fill('b', 10, "'k'");
+    });
+    await running.flush();
+    await running.close({ timeoutMs: 0 });
+    expect(sent).toEqual(numbers(10));
+  });
+
+  it('a key does not pass a row that is no longer marked as failed', async () => {
+    const { commit, relay, sent, replicate, failOver, settled, cluster } = await setUpStandby();
+    await commit({ ...record('k', '1', 'late'), partition: 1 });
+    const running = await relay({ leaseMs: 60_000 });
+    await settled();
+    await replicate();
+    cluster.createTopic('late');
+    await eventually(() => expect(running.health().failedRows).toBe(1));
+    await settled();
+    await failOver(() => commit(record('k', '2', 'late')));
+    await expect(running.flush()).rejects.toMatchObject({ code: 'OUTBOX_ROW_FAILED' });
+    expect(sent).toEqual([]);
+  });
+
+  it('a relay leaves connections that never respond within seconds', async () => {
+    const proxy = await startForwarder(service.url);
+    const forwarded = openPool(proxy.url, { idleTimeoutMillis: 0 });
+    const { table, commit, producer, sent } = await setUp(pool);
+    const running = createOutbox({ pool: forwarded, table }).startRelay({ producer: await producer(), logger: quiet });
+    onTestFinished(() => running.close({ timeoutMs: 0 }).then(() => void forwarded.end()));
+    await eventually(() => expect(running.health().state).toBe('active'));
+    proxy.silenceConnections();
+    await commit(record('k', '1'));
+    await vi.waitFor(() => expect(sent).toEqual(['1']), { timeout: 30_000 });
+  });
+});
+
+describe('TRUNCATE', () => {
+  it.each([
+    ['_lease', ''],
+    ['', '_lease'],
+  ])('of outbox%s and then outbox%s does not deadlock with a relay or an operator', async (first, second) => {
+    const { outbox, table, commit, relay, sent } = await setUp(pool);
+    const warnings: unknown[] = [];
+    const running = await relay({ leaseMs: 60_000, logger: { ...quiet, warn: (text) => warnings.push(text) } });
+    await commit(record('k', '1'));
+    await running.flush();
+    const cleanup = await begin(pool, `BEGIN; TRUNCATE ${table}${first}`);
+    const retried = outbox.retry();
+    await eventually(async () =>
+      expect((await pool.query('SELECT FROM pg_locks WHERE NOT granted')).rowCount).toBeGreaterThan(1),
+    );
+    await cleanup.query(`TRUNCATE ${table}${second} RESTART IDENTITY; COMMIT`);
+    await commit(record('k', '2'));
+    await running.flush();
+    expect([await retried, sent, warnings]).toEqual([0, ['1', '2'], []]);
   });
 });
 
@@ -556,6 +712,14 @@ describe('a relay', () => {
     const relay = createOutbox({ pool: silent }).startRelay({ producer: await producer(), logger: quiet });
     await relay.close({ timeoutMs: 10 });
     expect(relay.health().state).toBe('closed');
+  });
+
+  it("keeps a row's idempotency key from the hooks of its producer", async () => {
+    const { commit, relay, producer, cluster } = await setUp(pool);
+    await commit({ ...record('k', '1'), headers: { 'idempotency-key': 'stored' } });
+    const hooks = { onRecord: () => ({ headers: { 'idempotency-key': 'changed' } }) };
+    await (await relay({ producer: await producer({ hooks }) })).flush();
+    expect(cluster.records('a')[0]!.headers).toEqual({ 'idempotency-key': 'stored' });
   });
 
   it('is not affected by hooks and loggers that fail', async () => {

@@ -1,4 +1,6 @@
 import { randomUUID } from 'node:crypto';
+import { once } from 'node:events';
+import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 import { createProducer, type Producer, type ProducerOptions, type ProducerRecord } from '@sendonce/producer-core';
 import { createMemoryCluster, type MemoryCluster, type MemoryClusterOptions } from '@sendonce/transport-memory';
 import pg from 'pg';
@@ -35,6 +37,25 @@ export async function begin(pool: pg.Pool, statement = 'BEGIN'): Promise<pg.Pool
   onTestFinished(() => client.release(true));
   await client.query(statement);
   return client;
+}
+
+/** Forwards to a Postgres until the test ends. Silenced connections stay open and carry nothing, like those to a vanished host. */
+export async function startForwarder(target: string): Promise<{ readonly url: string; silenceConnections(): void }> {
+  const url = new URL(target);
+  const { hostname, port } = url;
+  const sockets: Socket[] = [];
+  const server = createServer((near) => {
+    const far = connect(Number(port), hostname);
+    for (const socket of [near, far]) sockets.push(socket.on('error', () => {}));
+    near.pipe(far).pipe(near);
+  }).listen(0, '127.0.0.1');
+  await once(server, 'listening');
+  onTestFinished(() => {
+    for (const socket of sockets) socket.destroy();
+    server.close();
+  });
+  url.host = `127.0.0.1:${(server.address() as AddressInfo).port}`;
+  return { url: url.href, silenceConnections: () => void sockets.map((socket) => socket.unpipe()) };
 }
 
 export function newTable(): string {

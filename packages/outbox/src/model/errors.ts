@@ -62,6 +62,10 @@ export function relayClosedError(): SendonceError {
   );
 }
 
+export function sqlStateOf(error: unknown): unknown {
+  return (error as QueryError | null | undefined)?.code;
+}
+
 export function codeOf(error: Error): string {
   return error instanceof SendonceError ? error.code : 'INTERNAL';
 }

@@ -27,6 +27,8 @@ export interface FailedRow {
    * gives it, since `health()` is often public.
    */
   readonly key?: string | null;
+  /** How many rows of that key wait for it. Only `stats()` gives it. */
+  readonly heldBackRows?: number;
   /** The code of the producer's error, such as `RECORD_TOO_LARGE`. */
   readonly code: string;
   readonly reason: string;
@@ -63,7 +65,7 @@ export interface ReadRequest {
   readonly maxRows: number;
   /** The last row may exceed it. */
   readonly maxBytes: number;
-  readonly exceptIds: readonly number[];
+  readonly exceptRows: readonly StoredRow[];
   readonly exceptTopics: readonly string[];
   readonly exceptKeys: readonly TopicKey[];
   readonly onlyKey: TopicKey | null;

@@ -1,5 +1,6 @@
 import type { EventEmitter } from 'node:events';
 import { databaseError } from '../model/errors.ts';
+import { maxTimeoutMs, responseMarginMs, type StatementKind, Timeouts } from './timeouts.ts';
 
 /** The part of `pg`'s `Pool` that is used. */
 export interface OutboxPool {
@@ -16,29 +17,29 @@ export type Row = Readonly<Record<string, string | null>>;
 
 /**
  * Runs statements in one transaction, and resolves to the rows of each. They travel in one message of the simple protocol: the server
- * never waits for a frozen client while it holds row locks, and PgBouncer needs no session.
+ * never waits for a frozen client while it holds row locks, and PgBouncer needs no session. Without a `kind` they get
+ * the longest timeout.
  */
-export type Database = (...statements: readonly string[]) => Promise<readonly (readonly Row[])[]>;
+export type Database = (kind: StatementKind | null, ...statements: readonly string[]) => Promise<Results>;
 
-const statementTimeoutMs = 60_000;
-/** For a connection that died silently. */
-const responseTimeoutMs = statementTimeoutMs + 5_000;
+export type Results = readonly (readonly Row[])[];
 
 /** The statistics of a queue table are always out of date, so the planner is left no choice but the indexes. */
 const settings = [
   'SET TRANSACTION ISOLATION LEVEL READ COMMITTED',
   'SET LOCAL search_path = pg_catalog, pg_temp',
-  `SET LOCAL statement_timeout = ${statementTimeoutMs}`,
   'SET LOCAL enable_seqscan = off',
   'SET LOCAL enable_bitmapscan = off',
   'SET LOCAL jit = off',
 ];
 
-function database(run: (sql: string) => Promise<unknown>): Database {
-  return async (...statements) => {
+function database(run: (sql: string, timeoutMs: number) => Promise<unknown>, timeouts: Timeouts | null): Database {
+  return async (kind, ...statements) => {
+    const query = async (timeoutMs: number): Promise<unknown> =>
+      run([...settings, `SET LOCAL statement_timeout = ${timeoutMs}`, ...statements].join(';\n'), timeoutMs);
     try {
-      const results = (await run([...settings, ...statements].join(';\n'))) as readonly { readonly rows: Row[] }[];
-      return results.slice(-statements.length).map(({ rows }) => rows);
+      const results = await (kind === null || timeouts === null ? query(maxTimeoutMs) : timeouts.run(kind, query));
+      return (results as readonly { readonly rows: Row[] }[]).slice(-statements.length).map(({ rows }) => rows);
     } catch (error) {
       throw databaseError(error);
     }
@@ -58,14 +59,14 @@ function ignoreErrorEvents(emitter: Partial<EventEmitter>): void {
 
 export function poolDatabase(pool: OutboxPool): Database {
   ignoreErrorEvents(pool as Partial<EventEmitter>);
-  return database((text) => {
-    const config = { text, query_timeout: responseTimeoutMs };
+  return database((text, timeoutMs) => {
+    const config = { text, query_timeout: timeoutMs + responseMarginMs };
     return pool.query(config);
-  });
+  }, new Timeouts());
 }
 
 export function pgliteDatabase(db: OutboxPGlite): Database {
-  return database((sql) => db.exec(sql));
+  return database((sql) => db.exec(sql), null);
 }
 
 /** The simple protocol has no parameters. In hexadecimal, no text can end its literal, whatever the server's settings. */

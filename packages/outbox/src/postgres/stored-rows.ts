@@ -41,6 +41,12 @@ export function storedRow(row: Row): StoredRow {
   return { id, stamp, topic, key, bytes, record };
 }
 
+/** A condition that excludes exactly these rows, and not later ones with their ids. */
+export function isNoneOf(rows: readonly StoredRow[]): string {
+  const [ids, stamps] = [rows.map(({ id }) => id), rows.map(({ stamp }) => stamp)];
+  return `(id, ${stampOfRow}) NOT IN (SELECT unnest('{${ids.join()}}'::bigint[]), unnest('{${stamps.join()}}'::int[]))`;
+}
+
 /** Passing over this many rows costs about as much as another statement. */
 const maxGap = 100;
 

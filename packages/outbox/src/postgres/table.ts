@@ -1,4 +1,5 @@
-import { codeOf, reasonOf } from '../model/errors.ts';
+import { randomInt } from 'node:crypto';
+import { codeOf, reasonOf, sqlStateOf } from '../model/errors.ts';
 import {
   beforeAllIds,
   type Committers,
@@ -11,17 +12,26 @@ import {
   type StoredRow,
   type TopicKey,
 } from '../model/rows.ts';
-import { type Database, type Row, textLiteral } from './database.ts';
+import { type Database, type Results, type Row, textLiteral } from './database.ts';
 import { schemaSql } from './migrations.ts';
 import type { TableNames } from './names.ts';
-import { conditionsFor, packedRow, stampOfRow, storedRow } from './stored-rows.ts';
+import { conditionsFor, isNoneOf, packedRow, stampOfRow, storedRow } from './stored-rows.ts';
+import type { StatementKind } from './timeouts.ts';
 
 export interface ReadResult {
-  /** Changes when rows that were skipped may be due: the lease changed hands, or rows were retried or discarded. */
+  /** Changes when rows that were skipped may be due: the lease changed hands, rows were retried or discarded, or commits were lost. */
   readonly revision: string;
   readonly rows: readonly StoredRow[];
 }
 
+/** A relay's lease, and the revision at which it read its rows. */
+export interface Position {
+  readonly holder: string;
+  readonly revision: string;
+}
+
+const lockNotAvailable = '55P03';
+const maxLockAttempts = 5;
 const failedShown = 100;
 const keyBytesShown = 256;
 
@@ -41,13 +51,14 @@ export class OutboxTable {
   }
 
   async migrate(): Promise<void> {
-    await this.#run(schemaSql(this.names));
+    await this.#run(null, schemaSql(this.names));
   }
 
   /** Takes or renews the lease, by the database's clock. Resolves to whether `holder` has it. */
   async lease(holder: string, leaseMs: number): Promise<boolean> {
     const { lease } = this.names;
     const [, rows] = await this.#run(
+      'lease',
       `INSERT INTO ${lease} DEFAULT VALUES ON CONFLICT DO NOTHING`,
       `UPDATE ${lease}
       SET holder = '${holder}', expires_at = clock_timestamp() + interval '1 millisecond' * ${leaseMs},
@@ -59,41 +70,52 @@ export class OutboxTable {
 
   async release(holder: string): Promise<void> {
     await this.#run(
+      'lease',
       `UPDATE ${this.names.lease} SET holder = NULL, expires_at = '-infinity' WHERE holder = '${holder}'`,
     );
   }
 
-  /** `nextval` locks its sequence until the transaction ends, so the locks show who may still commit an id above `settledId`. */
-  async committers(settledId: number): Promise<Committers> {
+  /**
+   * `nextval` locks its sequence until the transaction ends, so the locks show who may still commit an id above `settledId`. Since the
+   * relay's cursor may then advance, it gets a new revision.
+   */
+  async committers(position: Position, settledId: number): Promise<Committers & { readonly revision: string }> {
     const { ids } = this.names;
-    const [last, holders] = await this.#run(
-      `SELECT (CASE WHEN is_called THEN last_value ELSE last_value - 1 END)::text AS id FROM ${ids}`,
-      `WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE (SELECT last_value > ${settledId} FROM ${ids}))
+    const lastId = `(SELECT CASE WHEN is_called THEN last_value ELSE last_value - 1 END FROM ${ids})`;
+    const [last, holders, revised] = await this.#runWithLease(
+      'committers',
+      `SELECT ${lastId}::text AS id`,
+      `WITH locks AS MATERIALIZED (SELECT * FROM pg_locks WHERE ${lastId} > ${settledId})
       SELECT transactionid::text AS xid FROM locks WHERE locktype = 'transactionid' AND granted AND virtualtransaction IN (
         SELECT virtualtransaction FROM locks WHERE relation = '${ids}'::regclass AND mode = 'RowExclusiveLock'
           AND database = (SELECT oid FROM pg_database WHERE datname = current_database()))`,
+      this.#newRevision(position, `${lastId} > ${settledId}`),
     );
-    return { lastId: Number(last![0]!.id), transactions: holders!.map(({ xid }) => xid!) };
+    const revision = revised![0]?.revision ?? position.revision;
+    return { lastId: Number(last![0]!.id), transactions: holders!.map(({ xid }) => xid!), revision };
   }
 
   /** Reads the rows and the revision in one snapshot. `null` if `holder` has lost the lease. */
   async read(holder: string, request: ReadRequest): Promise<ReadResult | null> {
-    const { afterId, maxRows, maxBytes, exceptIds, exceptTopics, exceptKeys, onlyKey } = request;
+    const { afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey } = request;
     const conditions = [
       `r.id > ${afterId}`,
-      ...(exceptIds.length > 0 ? [`r.id NOT IN (SELECT unnest('{${exceptIds.join()}}'::bigint[]))`] : []),
+      ...(exceptRows.length > 0 ? [isNoneOf(exceptRows)] : []),
       ...exceptTopics.map((topic) => `r.topic <> (SELECT ${textLiteral(topic)})`),
       ...exceptKeys.map((key) => `${hasKey(key)} IS NOT TRUE`),
       ...(onlyKey === null ? [] : [hasKey(onlyKey)]),
       this.#isDue,
     ];
-    const [rows] = await this.#run(`SELECT topic, ${packedRow} AS packed FROM (
+    const [rows] = await this.#runOnBothTables(
+      'read',
+      `SELECT topic, ${packedRow} AS packed FROM (
         SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - bytes AS before FROM (
           SELECT r.*, coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
           FROM ${this.names.rows} r WHERE ${conditions.join(' AND ')} ORDER BY r.id LIMIT ${maxRows}
         ) due
       ) next WHERE before < ${maxBytes}
-      UNION ALL SELECT NULL, revision::text FROM ${this.names.lease} WHERE holder = '${holder}'`);
+      UNION ALL SELECT NULL, revision::text FROM ${this.names.lease} WHERE holder = '${holder}'`,
+    );
     // Only the lease's row has no topic.
     const lease = rows!.find(({ topic }) => topic === null);
     if (lease === undefined) return null;
@@ -101,28 +123,42 @@ export class OutboxTable {
     return { revision: lease.packed!, rows: stored.sort((a, b) => a.id - b.id) };
   }
 
-  /** Any relay may remove a row that Kafka has acknowledged. Only the active one may mark a row as failed. */
-  async write(holder: string, { acknowledged, refused }: Outcomes): Promise<void> {
+  /** Any relay may remove a row that Kafka has acknowledged. */
+  async remove(acknowledged: readonly StoredRow[]): Promise<void> {
+    const deletes = conditionsFor(acknowledged).map((condition) => `DELETE FROM ${this.names.rows} WHERE ${condition}`);
+    await this.#runOnBothTables('write', ...deletes);
+  }
+
+  /** Only the active relay may mark a row as failed. Its cursor then passes the row, so this resolves to its new revision. */
+  async markFailed(position: Position, refused: Outcomes['refused']): Promise<string> {
     const { rows, lease } = this.names;
-    await this.#run(
-      ...conditionsFor(acknowledged).map((condition) => `DELETE FROM ${rows} WHERE ${condition}`),
+    const results = await this.#runOnBothTables(
+      'write',
       ...refused.map(
         ({ row, error }) => `UPDATE ${rows}
         SET failed_at = clock_timestamp(), error_code = ${textLiteral(codeOf(error))}, error_message = ${textLiteral(inAscii(reasonOf(error)))}
-        WHERE id = ${row.id} AND ${stampOfRow} = ${row.stamp} AND failed_at IS NULL AND EXISTS (SELECT FROM ${lease} WHERE holder = '${holder}')`,
+        WHERE id = ${row.id} AND ${stampOfRow} = ${row.stamp} AND failed_at IS NULL AND EXISTS (SELECT FROM ${lease} WHERE holder = '${position.holder}')`,
       ),
+      this.#newRevision(position),
     );
+    return results.at(-1)![0]?.revision ?? position.revision;
   }
 
-  async stats(): Promise<OutboxStats> {
+  /** For `health`, it leaves out the keys of failed rows, which are private, and the rows behind them, which are slow to count. */
+  async stats(use: 'operator' | 'health' = 'operator'): Promise<OutboxStats> {
     const { rows } = this.names;
+    const details = `, encode(substr(key, 1, ${keyBytesShown + 1}), 'hex') AS key, coalesce(held_back, 0)::text AS held_back`;
+    const heldBack = `LEFT JOIN (SELECT topic, key, count(*) AS held_back FROM ${rows}
+      WHERE failed_at IS NULL AND (topic, key) IN (SELECT topic, key FROM failed) GROUP BY 1, 2) behind USING (topic, key)`;
+    const isDetailed = use === 'operator';
     const [, totals, failed] = await this.#run(
+      isDetailed ? null : 'stats',
       'SET LOCAL enable_seqscan = on',
       `SELECT count(*)::text AS backlog, count(failed_at)::text AS failed,
         greatest(0, round(extract(epoch FROM clock_timestamp() - min(created_at)) * 1000))::text AS age FROM ${rows}`,
-      `SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since,
-        encode(substr(key, 1, ${keyBytesShown + 1}), 'hex') AS key
-      FROM (SELECT * FROM ${rows} WHERE failed_at IS NOT NULL OFFSET 0) f ORDER BY f.id LIMIT ${failedShown}`,
+      `WITH failed AS (SELECT * FROM (SELECT * FROM ${rows} WHERE failed_at IS NOT NULL OFFSET 0) f ORDER BY id LIMIT ${failedShown})
+      SELECT id::text, topic, error_code, error_message, round(extract(epoch FROM failed_at) * 1000)::text AS since
+        ${isDetailed ? `${details} FROM failed ${heldBack}` : 'FROM failed'} ORDER BY failed.id`,
     );
     const { backlog, failed: failedRows, age } = totals![0]!;
     return {
@@ -135,22 +171,25 @@ export class OutboxTable {
 
   async idRange(): Promise<IdRange> {
     const { rows } = this.names;
-    const [ids] =
-      await this.#run(`SELECT (SELECT min(id) FROM ${rows})::text AS first, (SELECT max(id) FROM ${rows})::text AS last,
-      (SELECT id FROM ${rows} r WHERE ${this.#isDue} ORDER BY id LIMIT 1)::text AS due`);
+    const [ids] = await this.#run(
+      'ids',
+      `SELECT (SELECT min(id) FROM ${rows})::text AS first, (SELECT max(id) FROM ${rows})::text AS last,
+      (SELECT id FROM ${rows} r WHERE ${this.#isDue} ORDER BY id LIMIT 1)::text AS due`,
+    );
     const { first, due, last } = ids![0]!;
     const none = Number.POSITIVE_INFINITY;
     return { firstId: Number(first ?? none), firstDueId: Number(due ?? none), lastId: Number(last ?? beforeAllIds) };
   }
 
   async countUpTo(id: number): Promise<number> {
-    const [counts] = await this.#run(`SELECT count(*)::text AS count FROM ${this.names.rows} WHERE id <= ${id}`);
+    const [counts] = await this.#run(null, `SELECT count(*)::text AS count FROM ${this.names.rows} WHERE id <= ${id}`);
     return Number(counts![0]!.count);
   }
 
   /** Whether a row that is due has an id up to `id`. */
   async hasDueRowUpTo(id: number): Promise<boolean> {
     const [rows] = await this.#run(
+      'ids',
       `SELECT id::text FROM ${this.names.rows} r WHERE r.id <= ${id} AND ${this.#isDue} LIMIT 1`,
     );
     return rows!.length > 0;
@@ -167,11 +206,44 @@ export class OutboxTable {
 
   /** The new revision also makes the active relay drop its copies of the rows. */
   async #change(statement: string): Promise<number> {
-    const [counts] = await this.#run(
+    const [counts] = await this.#runOnBothTables(
+      null,
       `WITH changed AS (${statement} RETURNING 1) SELECT count(*)::text AS count FROM changed`,
       `UPDATE ${this.names.lease} SET revision = revision + 1`,
     );
     return Number(counts![0]!.count);
+  }
+
+  /**
+   * Ties what a relay has learnt in this transaction to the database's history. A failover, crash or restore that loses any earlier commit
+   * loses this one too, so the relay's next read finds another revision. Returns no row if the revision has changed already.
+   */
+  #newRevision({ holder, revision }: Position, condition = 'true'): string {
+    return `UPDATE ${this.names.lease} SET revision = ${randomInt(2 ** 47)}
+      WHERE holder = '${holder}' AND revision = ${revision} AND ${condition} RETURNING revision::text`;
+  }
+
+  /** For statements that use both tables, if only through a trigger. */
+  #runOnBothTables(kind: StatementKind | null, ...statements: readonly string[]): Promise<Results> {
+    return this.#runWithLease(kind, `LOCK ${this.names.rows} IN ACCESS SHARE MODE`, ...statements).then((all) =>
+      all.slice(1),
+    );
+  }
+
+  /**
+   * Locks the lease's table after the `first` statement. TRUNCATE and DROP lock tables in any order, so waiting for it with another lock
+   * held could deadlock. It waits in a transaction of its own instead.
+   */
+  async #runWithLease(kind: StatementKind | null, first: string, ...rest: readonly string[]): Promise<Results> {
+    const lock = `LOCK ${this.names.lease} IN ACCESS SHARE MODE`;
+    for (let attempt = 1; ; attempt++) {
+      try {
+        return (await this.#run(kind, first, `${lock} NOWAIT`, ...rest)).toSpliced(1, 1);
+      } catch (error) {
+        if (attempt === maxLockAttempts || sqlStateOf((error as Error).cause) !== lockNotAvailable) throw error;
+        await this.#run(kind, lock);
+      }
+    }
   }
 }
 
@@ -200,11 +272,11 @@ function keyAsText(hex: string): string {
   }
 }
 
-function failedRow({ id, topic, key, error_code, error_message, since }: Row): FailedRow {
+function failedRow({ id, topic, key, held_back, error_code, error_message, since }: Row): FailedRow {
   return {
     id: id!,
     topic: topic!,
-    key: key === null ? null : keyAsText(key!),
+    ...(key !== undefined && { key: key === null ? null : keyAsText(key), heldBackRows: Number(held_back) }),
     code: error_code ?? '',
     reason: error_message ?? '',
     since: new Date(Number(since)).toISOString(),

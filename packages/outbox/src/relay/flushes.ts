@@ -74,7 +74,7 @@ export class Flushes {
       else if (firstDueId > waiter.lastId) blocked.push(waiter);
     }
     // The row may have been retried meanwhile.
-    const [failed] = blocked.length === 0 ? [] : (await this.#table.stats()).failed;
+    const [failed] = blocked.length === 0 ? [] : (await this.#table.stats('health')).failed;
     if (failed !== undefined) for (const waiter of blocked) waiter.end(rowFailedError(failed));
     if (this.#waiters.size === 0) return Number.POSITIVE_INFINITY;
     this.#hurry();

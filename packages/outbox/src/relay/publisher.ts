@@ -1,8 +1,9 @@
 import { setMaxListeners } from 'node:events';
 import type { Producer, RecordMetadata, Runtime } from '@sendonce/producer-core';
+import { withFixedKey } from '@sendonce/producer-core/transport';
 import { around, type OutboxHooks } from '../model/hooks.ts';
 import type { StoredRow } from '../model/rows.ts';
-import type { OutboxTable } from '../postgres/table.ts';
+import type { OutboxTable, Position } from '../postgres/table.ts';
 import type { Lease } from './lease.ts';
 import { type BufferLimits, RowBuffer } from './row-buffer.ts';
 import { SettledIds } from './settled-ids.ts';
@@ -18,6 +19,7 @@ export interface PublisherOptions extends BufferLimits {
 export interface PublisherListener {
   /** The next step is worth taking now. */
   wake(): void;
+  lostLease(): void;
   /** The row has been marked as failed. */
   refused(row: StoredRow, error: Error): void;
 }
@@ -76,9 +78,11 @@ export class Publisher {
   async writeOutcomes(): Promise<void> {
     const outcomes = this.buffer.outcomes();
     if (outcomes === null) return;
-    await this.#table.write(this.#lease.holder, outcomes);
+    const { acknowledged, refused } = outcomes;
+    if (acknowledged.length > 0) await this.#table.remove(acknowledged);
+    if (refused.length > 0) this.#revision = await this.#table.markFailed(this.#position(), refused);
     outcomes.written();
-    for (const { row, error } of outcomes.refused) this.#listener.refused(row, error);
+    for (const { row, error } of refused) this.#listener.refused(row, error);
   }
 
   /** Sends no more, and resolves when no record is in flight. */
@@ -89,6 +93,11 @@ export class Publisher {
       this.#waiting.abort();
       if (this.buffer.sendingRows === 0) resolve();
     });
+  }
+
+  /** Known once a row has been read. */
+  #position(): Position {
+    return { holder: this.#lease.holder, revision: this.#revision! };
   }
 
   #rewind(): void {
@@ -103,8 +112,9 @@ export class Publisher {
 
   async #settle(): Promise<void> {
     const nowMs = this.#options.runtime.monotonicMs();
-    if (nowMs - this.#settledAtMs < settleEveryMs) return;
-    const committers = await this.#table.committers(this.#settled.upTo);
+    if (this.#revision === null || nowMs - this.#settledAtMs < settleEveryMs) return;
+    const committers = await this.#table.committers(this.#position(), this.#settled.upTo);
+    this.#revision = committers.revision;
     if (committers.lastId < this.#settled.upTo) return this.#rewind();
     this.#settled.observe(committers);
     this.#settledAtMs = nowMs;
@@ -116,6 +126,7 @@ export class Publisher {
     const result = await this.#table.read(this.#lease.holder, request ?? noRows);
     if (result === null) {
       this.#lease.lost();
+      this.#listener.lostLease();
       return 'outdated';
     }
     if (result.revision !== this.#revision) {
@@ -147,7 +158,7 @@ export class Publisher {
     const { signal } = this.#waiting;
     try {
       const record = row.record();
-      const send = (): Promise<RecordMetadata> => producer.send(record, { signal });
+      const send = (): Promise<RecordMetadata> => producer.send(withFixedKey(record), { signal });
       return hooks.aroundSend === undefined ? send() : around((once) => hooks.aroundSend!(record, once), send);
     } catch (error) {
       return Promise.reject(error);
@@ -168,7 +179,7 @@ export class Publisher {
   }
 }
 
-const noRows = { afterId: 0, maxRows: 0, maxBytes: 0, exceptIds: [], exceptTopics: [], exceptKeys: [], onlyKey: null };
+const noRows = { afterId: 0, maxRows: 0, maxBytes: 0, exceptRows: [], exceptTopics: [], exceptKeys: [], onlyKey: null };
 
 function newController(): AbortController {
   const controller = new AbortController();

@@ -90,6 +90,7 @@ export class Relay implements OutboxRelay {
     this.#lease = new Lease(table, settings.leaseMs, runtime);
     this.#publisher = new Publisher(table, this.#lease, settings, {
       wake: () => this.#publishing.wake(),
+      lostLease: () => this.#electing.wake(),
       refused: (row, error) => this.#refused(row, error),
     });
     const loop = (step: () => Promise<number>): Loop => new Loop(runtime, step, (error) => this.#databaseFailed(error));
@@ -111,7 +112,7 @@ export class Relay implements OutboxRelay {
     const isRunning = state === 'active' || state === 'standby';
     const problem = this.#closing === null ? (databaseProblem ?? this.#producerProblem()) : null;
     const measured = databaseProblem === null && this.#closing === null ? this.#measured : null;
-    const failed = measured?.stats.failed.map(({ key: _, ...row }) => row) ?? [];
+    const failed = measured?.stats.failed ?? [];
     const blockedTopics = state === 'active' ? this.#blockedTopics() : [];
     const [holdUp = null] = [
       ...blockedTopics.map(({ topic, reason }) => `Topic ${topic} is blocked: ${reason}`),
@@ -227,8 +228,8 @@ export class Relay implements OutboxRelay {
   async #measure(): Promise<number> {
     const { runtime } = this.#settings;
     const startedAtMs = runtime.monotonicMs();
-    this.#measured = { stats: await this.#table.stats(), at: new Date(runtime.wallClockMs()).toISOString() };
-    // Finds rows that came back behind the cursor, as after a failover that no statement noticed.
+    this.#measured = { stats: await this.#table.stats('health'), at: new Date(runtime.wallClockMs()).toISOString() };
+    // Finds rows that came back behind the cursor, as when a failover undoes their removal.
     const { doneUpTo } = this.#publisher.buffer;
     if (doneUpTo > beforeAllIds && this.#closing === null && (await this.#table.hasDueRowUpTo(doneUpTo)))
       this.#publisher.requestRewind();

@@ -1,5 +1,6 @@
-import { SendonceError } from '@sendonce/producer-core';
+import { ProtocolError, SendonceError } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, it } from 'vitest';
 import type { ReadRequest, StoredRow, TopicKey } from '../model/rows.ts';
 import { RowBuffer } from './row-buffer.ts';
@@ -9,7 +10,9 @@ const limits = { maxBufferedRows: 24, maxBufferedBytes: 400 };
 const maxRowBytes = 40;
 const sameKey = (row: StoredRow, { topic, key }: StoredRow | TopicKey): boolean =>
   key !== null && row.key === key && row.topic === topic;
-const failure = (code: string): Error => new SendonceError(code, { code });
+const timedOut = new SendonceError('timed out', { code: 'DELIVERY_TIMEOUT' });
+const refusal = (name: keyof typeof protocolErrorCodes): Error =>
+  new SendonceError(name, { code: 'REFUSED', cause: new ProtocolError(name, protocolErrorCodes[name]) });
 
 /** A table, a broker and an operator around one buffer, all driven by a seed. */
 class Model {
@@ -89,10 +92,10 @@ class Model {
     return [...this.table].filter((row) => !failed.some((each) => each === row || sameKey(row, each)));
   }
 
-  #read({ afterId, maxRows, maxBytes, exceptIds, exceptTopics, exceptKeys, onlyKey }: ReadRequest): StoredRow[] {
+  #read({ afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey }: ReadRequest): StoredRow[] {
     let bytes = 0;
     return this.#due()
-      .filter((row) => row.id > afterId && !exceptIds.includes(row.id) && !exceptTopics.includes(row.topic))
+      .filter((row) => row.id > afterId && !exceptRows.includes(row) && !exceptTopics.includes(row.topic))
       .filter((row) => !exceptKeys.some((key) => sameKey(row, key)) && (onlyKey === null || sameKey(row, onlyKey)))
       .slice(0, maxRows)
       .filter((row) => {
@@ -118,8 +121,9 @@ class Model {
     for (const [lane, { isRefused }] of [...this.#inFlight]) {
       if (isFaulty && this.below(lane.topic.name === 't0' ? 20 : 2) > 0) continue;
       this.#inFlight.delete(lane);
-      if (isRefused) this.buffer.failed(lane, failure('REFUSED'), this.#nowMs, 0.5);
-      else if (isFaulty && this.below(8) === 0) this.buffer.failed(lane, failure('DELIVERY_TIMEOUT'), this.#nowMs, 0.5);
+      if (isRefused) this.buffer.failed(lane, refusal('INVALID_RECORD'), this.#nowMs, 0.5);
+      else if (isFaulty && this.below(8) === 0)
+        this.buffer.failed(lane, this.below(2) === 0 ? timedOut : refusal('POLICY_VIOLATION'), this.#nowMs, 0.5);
       else {
         this.#delivered.add(lane.rows[0]!);
         this.buffer.acknowledged(lane, this.#nowMs);

@@ -28,7 +28,8 @@ export class RowBuffer {
   sendingRows = 0;
   #sendingBytes = 0;
   readonly #limits: BufferLimits;
-  readonly #ids = new Set<number>();
+  /** After a failover, two may have the same id. */
+  readonly #rows = new Set<StoredRow>();
   #cursor = beforeAllIds;
   readonly #stalled = new Map<TopicQueue, number>();
   readonly #busy = new Map<Lane, number>();
@@ -42,7 +43,7 @@ export class RowBuffer {
   }
 
   get rows(): number {
-    return this.#ids.size;
+    return this.#rows.size;
   }
 
   /** Whether a write and a read would now move enough rows to be worth their round trips. */
@@ -57,7 +58,7 @@ export class RowBuffer {
   /** No due row should have an id up to this one. */
   get doneUpTo(): number {
     let id = Math.min(this.#cursor, ...this.#stalled.values(), ...this.#busy.values());
-    for (const each of this.#ids) id = Math.min(id, each - 1);
+    for (const each of this.#rows) id = Math.min(id, each.id - 1);
     return id;
   }
 
@@ -79,7 +80,7 @@ export class RowBuffer {
       afterId,
       maxRows,
       maxBytes,
-      exceptIds: [...this.#ids].filter((id) => id > afterId),
+      exceptRows: [...this.#rows].filter(({ id }) => id > afterId),
       exceptTopics: [...this.#stalled.keys()].map(({ name }) => name),
       exceptKeys: lane === null ? [...this.#busy.keys()].map(topicKeyOf) : [],
       onlyKey: lane === null ? null : topicKeyOf(lane),
@@ -126,6 +127,7 @@ export class RowBuffer {
     const row = lane.rows.shift()!;
     lane.bytes -= row.bytes;
     lane.isStale = false;
+    lane.wasRefused = false;
     topic.rows--;
     this.#acknowledged.push(row);
     this.#acknowledgedBytes += row.bytes;
@@ -137,15 +139,16 @@ export class RowBuffer {
   failed(lane: Lane, error: Error, nowMs: number, random: number): void {
     this.#setSending(lane, -1);
     const { topic } = lane;
-    const blame = blameOf(error);
+    const blame = blameOf(error, lane.rows[0]!);
     if (lane.isStale) {
       this.#stop(lane, null);
     } else if (blame === 'row' || (blame === 'batch' && topic.isSendingAlone)) {
       this.#stop(lane, error);
       progressed(topic, nowMs);
-    } else if (blame === 'batch') {
+    } else if (blame !== 'none' && !topic.isSendingAlone) {
       topic.suspect(lane);
     } else {
+      lane.wasRefused = blame === 'unknown';
       topic.enqueue(lane);
       topic.error = error;
       if (nowMs >= topic.retryAtMs) topic.retryAtMs = nowMs + backoffMs(retryPolicy, ++topic.failures, random);
@@ -216,13 +219,13 @@ export class RowBuffer {
       topic.enqueue(lane);
     }
     lane.bytes += row.bytes;
-    this.#ids.add(row.id);
+    this.#rows.add(row);
     this.bytes += row.bytes;
     return lane;
   }
 
   #forget(row: StoredRow): void {
-    this.#ids.delete(row.id);
+    this.#rows.delete(row);
     this.bytes -= row.bytes;
   }
 
@@ -254,7 +257,8 @@ export class RowBuffer {
 
   #shed(topic: TopicQueue, keepsProbe: boolean): void {
     const lanes = [...topic.lanes.values()];
-    const probe = keepsProbe ? lanes.find(({ state, rows }) => state === 'ready' && rows.length > 0) : undefined;
+    const ready = keepsProbe ? lanes.filter(({ state, rows }) => state === 'ready' && rows.length > 0) : [];
+    const probe = ready.find(({ wasRefused }) => !wasRefused) ?? ready[0];
     for (const lane of lanes) {
       this.#truncate(lane, lane.state !== 'ready' || lane === probe ? 1 : 0);
       this.#rejoin(lane);

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core';
+import { ProtocolError, SendonceError } from '@sendonce/producer-core';
 import type { StoredRow } from '../model/rows.ts';
 
 /** The buffered rows of one key, or one row without a key. Only its first row is ever sent, so none can overtake another. */
@@ -11,6 +11,8 @@ export class Lane {
   state: 'ready' | 'sending' | 'stopped' = 'ready';
   /** The row that is being sent may have been discarded, so it is not retried from memory. */
   isStale = false;
+  /** The broker refused its first row alone, so that row is a poor probe for the topic. */
+  wasRefused = false;
 
   constructor(topic: TopicQueue, name: string | number) {
     this.topic = topic;
@@ -18,16 +20,31 @@ export class Lane {
   }
 }
 
-/** What an error says about the row. `batch`: the broker refused a batch, which may be due to any of its records. */
-export type Blame = 'row' | 'batch' | 'none';
+/**
+ * What an error says about the row. `batch`: some record of its batch is invalid. `unknown`: the batch was refused for a reason that may
+ * pass, such as a quota or a fault of the broker. The row never fails for that, but it is isolated in case it is the cause.
+ */
+export type Blame = 'row' | 'batch' | 'unknown' | 'none';
 
-const rowErrors = new Set(['RECORD_TOO_LARGE', 'UNKNOWN_PARTITION', 'INVALID_TOPIC', 'CONFIG']);
-const batchErrors = new Set(['REFUSED', 'COMPRESSION_FAILED']);
-
-export function blameOf(error: Error): Blame {
+export function blameOf(error: Error, row: StoredRow): Blame {
   if (!(error instanceof SendonceError) || error.retriable) return 'none';
-  if (rowErrors.has(error.code)) return 'row';
-  return batchErrors.has(error.code) ? 'batch' : 'none';
+  const { code, cause } = error;
+  switch (code === 'REFUSED' && cause instanceof ProtocolError ? cause.errorName : code) {
+    case 'CONFIG':
+    case 'RECORD_TOO_LARGE':
+    case 'INVALID_TOPIC':
+    case 'INVALID_TOPIC_EXCEPTION':
+      return 'row';
+    case 'INVALID_RECORD':
+      return 'batch';
+    // Unless the row gives them, the partition and the timestamp are chosen again at each send.
+    case 'UNKNOWN_PARTITION':
+      return row.record().partition === undefined ? 'none' : 'row';
+    case 'INVALID_TIMESTAMP':
+      return row.record().timestamp === undefined ? 'unknown' : 'batch';
+    default:
+      return code === 'REFUSED' || code === 'COMPRESSION_FAILED' ? 'unknown' : 'none';
+  }
 }
 
 const maxProbes = 8;
