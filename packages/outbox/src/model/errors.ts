@@ -9,6 +9,9 @@ export function noTransactionError(): SendonceError {
   );
 }
 
+/** The SQLSTATE with which `ensureSchema()` names what it cannot repair. */
+export const incompleteSchemaState = 'OB001';
+
 /** SQLSTATE undefined_table and invalid_schema_name. */
 const missing: readonly unknown[] = ['42P01', '3F000'];
 
@@ -29,7 +32,7 @@ export function notMigratedError(cause: unknown): SendonceError | undefined {
   const error = given.code === undefined ? (given.cause ?? given) : given;
   const codes = [error.code, error.meta?.code, error.meta?.driverAdapterError?.cause?.originalCode];
   if (!codes.some((code) => missing.includes(code))) return undefined;
-  return new SendonceError(`The outbox tables are missing: ${reasonOf(error)}. Run outbox.ensureSchema().`, {
+  return new SendonceError(`A part of the outbox is missing: ${reasonOf(error)}. Run outbox.ensureSchema().`, {
     code: 'OUTBOX_NOT_MIGRATED',
     cause,
   });
@@ -37,6 +40,9 @@ export function notMigratedError(cause: unknown): SendonceError | undefined {
 
 /** For the outbox's own statements. */
 export function databaseError(cause: unknown): SendonceError {
+  if (sqlStateOf(cause) === incompleteSchemaState) {
+    return new SendonceError((cause as Error).message, { code: 'OUTBOX_NOT_MIGRATED', cause });
+  }
   const message = `An outbox statement failed: ${reasonOf(cause)}. Check the database and its grants.`;
   return notMigratedError(cause) ?? new SendonceError(message, { code: 'OUTBOX_DATABASE', retriable: true, cause });
 }

@@ -48,6 +48,17 @@ export interface OutboxStats {
   readonly failed: readonly FailedRow[];
 }
 
+/** What the database has of an outbox. */
+export interface OutboxSchema {
+  /** The last migration that was applied; 0 if none was. */
+  readonly version: number;
+  /** The version that this release needs, and the one that `ensureSchema()` installs. */
+  readonly requiredVersion: number;
+  readonly latestVersion: number;
+  /** The required objects that do not exist, such as `sequence public.sendonce_outbox_commit_seq`. */
+  readonly missing: readonly string[];
+}
+
 /** The ids that bound the table's rows. Without such a row, a first id is `Infinity` and the last is `beforeAllIds`. */
 export interface IdRange {
   readonly firstId: number;

@@ -5,6 +5,7 @@ import {
   type Committers,
   type FailedRow,
   type IdRange,
+  type OutboxSchema,
   type OutboxStats,
   type Outcomes,
   type ReadRequest,
@@ -13,8 +14,9 @@ import {
   type TopicKey,
 } from '../model/rows.ts';
 import { type Database, type Results, type Row, textLiteral } from './database.ts';
-import { schemaSql } from './migrations.ts';
+import { migrations } from './migrations.ts';
 import type { TableNames } from './names.ts';
+import { missingPartsSql, schemaSql } from './schema.ts';
 import { conditionsFor, isNoneOf, packedRow, stampOfRow, storedRow } from './stored-rows.ts';
 import type { StatementKind } from './timeouts.ts';
 
@@ -52,6 +54,19 @@ export class OutboxTable {
 
   async migrate(): Promise<void> {
     await this.#run(null, schemaSql(this.names));
+  }
+
+  async inspect(): Promise<OutboxSchema> {
+    const { versions } = this.names;
+    const [found] = await this.#run(
+      null,
+      `SELECT to_regclass('${versions}')::text AS versions, to_json(${missingPartsSql(this.names)})::text AS missing`,
+    );
+    const { versions: table, missing } = found![0]!;
+    const [applied] =
+      table === null ? [] : await this.#run(null, `SELECT max(version)::text AS version FROM ${versions}`);
+    const version = Number(applied?.[0]?.version ?? 0);
+    return { version, requiredVersion: 1, latestVersion: migrations.length, missing: JSON.parse(missing!) };
   }
 
   /** Takes or renews the lease, by the database's clock. Resolves to whether `holder` has it. */

@@ -1,0 +1,171 @@
+/** Installs the outbox's objects, and restores those that a schema tool or an operator has dropped since. */
+import { incompleteSchemaState } from '../model/errors.ts';
+import { migrations, objectsOfMigration1 } from './migrations.ts';
+import type { TableNames } from './names.ts';
+
+interface Part {
+  readonly name: string;
+  /** A condition that needs no privilege. */
+  readonly isMissing: string;
+  /** `null` if that could hide a loss of rows. */
+  readonly repair: string | null;
+  /** The outbox works without it, so a role that may not repair it goes on. */
+  readonly isOptional?: boolean;
+}
+
+const columnsOfRows = 'id created_at topic key value headers partition timestamp_ms failed_at error_code error_message';
+const columnsOfLease = 'singleton holder expires_at revision';
+
+const unquoted = (name: string): string => name.replaceAll('"', '');
+const bare = (name: string): string => unquoted(name).split('.')[1]!;
+
+const versionsTable = ({ versions }: TableNames): string =>
+  `CREATE TABLE ${versions} (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now());`;
+
+/** Unlike `to_regclass`, catalog queries see what was created while waiting for the migration's lock. */
+function lookUp(names: TableNames) {
+  const schema = `(SELECT oid FROM pg_namespace WHERE nspname = '${unquoted(names.schema)}')`;
+  const relation = (name: string, column = 'oid'): string =>
+    `(SELECT ${column} FROM pg_class WHERE relnamespace = ${schema} AND relname = '${bare(name)}')`;
+  const columns = (table: string): string =>
+    `ARRAY(SELECT attname::text FROM pg_attribute WHERE attrelid = ${relation(table)})`;
+  return { schema, relation, columns };
+}
+
+/** In the order of their repair. */
+function partsOf(names: TableNames): Part[] {
+  const { rows, ids, lease, versions, failedIndex } = names;
+  const { schema, relation, columns } = lookUp(names);
+  const sql = objectsOfMigration1(names);
+  // The triggers run as the owner of their functions, who must be able to use the other objects.
+  const likeTable = (object: string): string => `EXECUTE 'ALTER ${object} OWNER TO ' || table_owner::regrole;`;
+  const table = (name: string, repair: string | null, columnNames: string): Part[] => [
+    { name: `table ${unquoted(name)}`, isMissing: `${relation(name)} IS NULL`, repair },
+    {
+      name: `columns of ${unquoted(name)}, which needs ${columnNames.replaceAll(' ', ', ')}`,
+      isMissing: `${relation(name)} IS NOT NULL AND NOT ${columns(name)} @> string_to_array('${columnNames}', ' ')`,
+      repair: null,
+    },
+  ];
+  const trigger = (name: string, createFunction: string, createTrigger: string): Part[] => {
+    const found = `SELECT FROM pg_trigger WHERE tgrelid = ${relation(rows)} AND tgname = '${bare(name)}'`;
+    const enable = `ALTER TABLE ${rows} ENABLE ALWAYS TRIGGER "${bare(name)}";`;
+    return [
+      {
+        name: `function ${unquoted(name)}`,
+        isMissing: `NOT EXISTS (SELECT FROM pg_proc WHERE pronamespace = ${schema} AND proname = '${bare(name)}')`,
+        repair: `${createFunction}\nREVOKE ALL ON FUNCTION ${name}() FROM PUBLIC; ${likeTable(`FUNCTION ${name}()`)}`,
+      },
+      { name: `trigger ${bare(name)}`, isMissing: `NOT EXISTS (${found})`, repair: `${createTrigger}\n${enable}` },
+      {
+        name: `trigger ${bare(name)}, which is disabled`,
+        isMissing: `EXISTS (${found} AND tgenabled IN ('D', 'R'))`,
+        repair: enable,
+      },
+    ];
+  };
+  return [
+    ...table(rows, null, columnsOfRows),
+    {
+      name: `the identity of column ${unquoted(rows)}.id`,
+      isMissing: `EXISTS (SELECT FROM pg_attribute WHERE attrelid = ${relation(rows)} AND attname = 'id' AND attidentity = '')`,
+      repair: null,
+    },
+    ...table(lease, `${sql.leaseTable}\n${likeTable(`TABLE ${lease}`)}`, columnsOfLease),
+    {
+      name: `sequence ${unquoted(ids)}`,
+      isMissing: `${relation(ids)} IS NULL`,
+      repair: `${sql.sequence} ${likeTable(`SEQUENCE ${ids}`)}`,
+    },
+    ...trigger(names.assignId, sql.assignIdFunction, sql.assignIdTrigger),
+    ...trigger(names.release, sql.releaseFunction, sql.releaseTrigger),
+    {
+      name: `index ${unquoted(failedIndex)}`,
+      isMissing: `${relation(failedIndex)} IS NULL`,
+      repair: sql.index,
+      isOptional: true,
+    },
+    {
+      name: `table ${unquoted(versions)}`,
+      isMissing: `${relation(versions)} IS NULL`,
+      repair: `${versionsTable(names)} ${likeTable(`TABLE ${versions}`)}`,
+      isOptional: true,
+    },
+  ];
+}
+
+/** An array of the names of the required objects that are missing. */
+export function missingPartsSql(names: TableNames): string {
+  const required = partsOf(names).filter(({ isOptional }) => !isOptional);
+  const cases = required.map(({ name, isMissing }) => `CASE WHEN ${isMissing} THEN '${name}' END`);
+  return `array_remove(ARRAY[\n${cases.join(',\n')}], NULL)`;
+}
+
+/** Only the table's owner repairs, and only a table that has the outbox's columns. */
+function repairSql(names: TableNames): string {
+  const { rows, ids, lease } = names;
+  const { relation, columns } = lookUp(names);
+  const repairs = partsOf(names).flatMap(({ isMissing, repair }) =>
+    repair === null
+      ? []
+      : `IF ${isMissing} THEN\nLOCK ${rows} IN SHARE ROW EXCLUSIVE MODE;\n${repair}\nis_repaired := true;\nEND IF;`,
+  );
+  const isSequenceBehind = `(SELECT max(id) FROM ${rows}) > (SELECT last_value - (NOT is_called)::int FROM ${ids})`;
+  return `table_owner := ${relation(rows, 'relowner')};
+IF pg_has_role(table_owner, 'USAGE') AND ${columns(rows)} @> string_to_array('${columnsOfRows}', ' ') THEN BEGIN
+${repairs.join('\n')}
+-- A new sequence, or that of a logical replica, would put new rows before the waiting ones.
+IF is_repaired OR ${isSequenceBehind} THEN
+  LOCK ${rows} IN SHARE ROW EXCLUSIVE MODE;
+  IF ${isSequenceBehind} THEN PERFORM setval('${ids}', max(id)) FROM ${rows}; END IF;
+  -- Rows that were committed without the trigger.
+  FOR unnumbered IN SELECT id FROM ${rows} WHERE id < 0 ORDER BY id LOOP
+    UPDATE ${rows} SET id = nextval('${ids}') WHERE id = unnumbered;
+  END LOOP;
+  UPDATE ${lease} SET revision = revision + 1;
+END IF;
+-- What is still missing is named below.
+EXCEPTION WHEN insufficient_privilege OR undefined_column THEN NULL;
+END; END IF;`;
+}
+
+/**
+ * Repairs, applies the missing migrations, and fails if a required object is still missing, all in one statement. With nothing missing,
+ * it needs only SELECT on the versions table.
+ */
+export function schemaSql(names: TableNames): string {
+  const { schema, versions, lease } = names;
+  const steps = migrations.map(
+    (sql, index) => `IF NOT EXISTS (SELECT FROM ${versions} WHERE version = ${index + 1}) THEN
+${sql(names)}
+INSERT INTO ${versions} (version) VALUES (${index + 1});
+END IF;`,
+  );
+  const advice = `Restore a missing column, or ${names.label} itself, from a backup; for the rest, run ensureSchema() as the owner of that table. To start with an empty outbox instead, drop it, ${unquoted(lease)} and ${unquoted(versions)}`;
+  return `DO $migration$
+DECLARE
+  search_path_before pg_catalog.text := pg_catalog.current_setting('search_path');
+  table_owner pg_catalog.oid;
+  is_repaired boolean := false;
+  unnumbered bigint;
+  missing pg_catalog.text;
+BEGIN
+PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
+PERFORM pg_advisory_xact_lock(hashtextextended('${versions}', 0));
+-- CREATE SCHEMA IF NOT EXISTS needs a privilege even if it exists, and fails if another session creates it meanwhile.
+IF ${lookUp(names).schema} IS NULL THEN
+  BEGIN CREATE SCHEMA ${schema}; EXCEPTION WHEN duplicate_schema OR unique_violation THEN NULL; END;
+END IF;
+${repairSql(names)}
+IF ${lookUp(names).relation(versions)} IS NULL THEN
+  ${versionsTable(names)}
+END IF;
+${steps.join('\n')}
+missing := array_to_string(${missingPartsSql(names)}, '; ');
+IF missing <> '' THEN
+  RAISE 'The outbox is incomplete. Missing: %. ${advice}.', missing USING ERRCODE = '${incompleteSchemaState}';
+END IF;
+PERFORM set_config('search_path', search_path_before, true);
+END $migration$;
+`;
+}
