@@ -1,5 +1,7 @@
 import { checkHandler, checkIsolation, maxBatchMessages } from './call-checks.ts';
+import { type GroupWatch, StoreGroupWatch } from './groups/group-watch.ts';
 import {
+  type AdapterReports,
   createEachBatch,
   createEachMessage,
   type EachBatch,
@@ -123,6 +125,11 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
    */
   offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]>;
   /**
+   * For consumer libraries: starts to watch for other groups that use this namespace. `@sendonce/consumer` and the KafkaJS adapters call it.
+   * `null` with `allowSharedNamespace`.
+   */
+  watchGroup?(groupId: string, topics: readonly string[]): GroupWatch | null;
+  /**
    * Runs one retention step, if one is due. Transaction stores do this automatically while they
    * process messages.
    */
@@ -224,7 +231,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
 
   eachMessage<T extends M, R>(handler: Handler<T, ContextOf<S>, R>, options?: EachMessageOptions<T>): EachMessage<T> {
     checkHandler(handler);
-    return createEachMessage((message, at) => this.process(message, handler, at), this.#onBlocked, options);
+    return createEachMessage((message, at) => this.process(message, handler, at), this.#reports, options);
   }
 
   eachBatch<T extends M, R>(
@@ -232,7 +239,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     options?: EachBatchOptions<T>,
   ): EachBatch<T> {
     checkHandler(handler);
-    return createEachBatch((messages, batch) => this.processBatch(messages, handler, batch), this.#onBlocked, options);
+    return createEachBatch((messages, batch) => this.processBatch(messages, handler, batch), this.#reports, options);
   }
 
   ready(): Promise<void> {
@@ -262,6 +269,13 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     return stored
       .map(({ topicId = null, reader = null, ...offset }) => ({ ...offset, topicId, reader }))
       .filter(({ topic, topicId }) => topicId === null || topicId === (ids.get(topic) ?? topicId));
+  }
+
+  watchGroup(groupId: string, topics: readonly string[], closesLate = false): GroupWatch | null {
+    if (this.#settings.allowSharedNamespace) return null;
+    const whenOpen = async <T>(request: () => Promise<T>): Promise<T | undefined> =>
+      this.#closed ? undefined : this.#track(this.ready().then(request, () => undefined));
+    return new StoreGroupWatch({ store: this.#store, settings: this.#settings, whenOpen }, groupId, topics, closesLate);
   }
 
   async maintain(): Promise<MaintenanceStep> {
@@ -463,6 +477,12 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       `${namespace}: ${at.topic}-${at.partition} is blocked at offset ${source.offset} (${status}, delivery ${deliveries}): ${reasonOf(error)}. Retrying in ${retryInMs / 1_000} s; use onUncommittable to dead-letter or skip the message`,
       { ...source, err: error },
     );
+  };
+
+  readonly #reports: AdapterReports = {
+    onBlocked: this.#onBlocked,
+    watch: (groupId) => this.watchGroup(groupId, [], true),
+    warn: ({ message }) => warn(this.#settings, 'SENDONCE_SHARED_NAMESPACE', message),
   };
 
   /** Runs in the background: no message waits for it, and a failure only emits an event. */

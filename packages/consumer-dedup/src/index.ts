@@ -7,6 +7,7 @@ export {
   type Deduplicator,
   type TopicWithId,
 } from './deduplicator.ts';
+export type { GroupWatch } from './groups/group-watch.ts';
 export type {
   EachBatch,
   EachBatchOptions,

@@ -97,6 +97,12 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
    * @defaultValue `false`
    */
   readonly commitOffsets?: boolean | undefined;
+  /**
+   * Lets several consumer groups use this namespace at the same time, so that only one of them handles each event. Otherwise that is
+   * reported as a mistake, and the check costs each consumer one store request every five seconds.
+   * @defaultValue `false`
+   */
+  readonly allowSharedNamespace?: boolean | undefined;
   /** Callbacks for outcomes, store operations and lease events. */
   readonly hooks?: DedupHooks | undefined;
   /**
@@ -119,6 +125,7 @@ export interface Settings {
   readonly storeTimeoutMs: number;
   readonly leaseMs: number;
   readonly commitOffsets: boolean;
+  readonly allowSharedNamespace: boolean;
   readonly hooks: DedupHooks;
   readonly logger: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
 }
@@ -147,6 +154,7 @@ const known: readonly (keyof DeduplicatorOptions<DedupStore>)[] = [
   'storeTimeoutMs',
   'leaseMs',
   'commitOffsets',
+  'allowSharedNamespace',
   'hooks',
   'logger',
 ];
@@ -204,6 +212,7 @@ export function resolveOptions<S extends DedupStore, M extends ConsumedMessage>(
     storeTimeoutMs: wholeNumber('storeTimeoutMs', options.storeTimeoutMs, 30_000, 1, maxTimerMs),
     leaseMs,
     commitOffsets,
+    allowSharedNamespace: flag('allowSharedNamespace', options.allowSharedNamespace),
     hooks,
     logger,
   };

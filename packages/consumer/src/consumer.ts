@@ -160,7 +160,7 @@ export class Consumer implements AsyncDisposable {
       options,
       partitions,
     );
-    this.#storeWatch = new StoreWatch(options, this.#starts, partitions);
+    this.#storeWatch = new StoreWatch(options, this.#starts, partitions, this.#errors);
     const deduplicated = withDedup(withCallCount(options, partitions, 'handlerCalls'), cluster, this.#storeWatch);
     // Another group's message is refused before it can claim a key.
     const layered = withAttemptHooks(

@@ -7,6 +7,7 @@ import { snapshotOf } from '../model/message-snapshot.ts';
 import { choice, wholeNumber } from '../model/option-values.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
 import { type Block, BlockedPartitions } from './blocked-partitions.ts';
+import { type GroupChecker, GroupChecks } from './group-checks.ts';
 import { StoredOffsets } from './stored-offsets.ts';
 
 /** The part of kafkajs's `EachMessagePayload` that is used. */
@@ -48,6 +49,11 @@ export interface EachMessageOptions<M> {
    * application seeks back
    */
   seek?: ((position: { topic: string; partition: number; offset: string }) => unknown) | undefined;
+  /**
+   * The consumer's group, for the warning about groups that share a namespace.
+   * @defaultValue that of the KafkaJS consumer, if it calls the adapter directly; otherwise no check
+   */
+  groupId?: string | undefined;
 }
 
 /** The failure action: `'throw'` blocks the partition and has the message redelivered; `'commit'` skips it. */
@@ -79,15 +85,21 @@ export type OnBlocked = (
   },
 ) => void;
 
+export interface AdapterReports extends GroupChecker {
+  readonly onBlocked: OnBlocked;
+}
+
 export function createEachMessage<M extends ConsumedMessage>(
   process: (message: M, at: TopicPartition) => Promise<Outcome>,
-  onBlocked: OnBlocked,
+  reports: AdapterReports,
   options: EachMessageOptions<M> = {},
 ): EachMessage<M> {
-  checkOptions(options, ['onUncommittable', 'seek']);
-  const gate = new CommitGate(onBlocked, options);
-  return async (payload) => {
+  checkOptions(options, ['onUncommittable', 'seek', 'groupId']);
+  const gate = new CommitGate(reports.onBlocked, options);
+  const groups = new GroupChecks(reports, options.groupId);
+  return async function (this: unknown, payload) {
     const { topic, topicId, partition, message } = payload;
+    groups.received(this, topic);
     const at = { topic, topicId, partition };
     const expectedOffset = gate.stored.expectedBefore(message, at);
     const restore = snapshotOf(message);
@@ -104,16 +116,18 @@ export function createEachMessage<M extends ConsumedMessage>(
  */
 export function createEachBatch<M extends ConsumedMessage>(
   processBatch: (messages: readonly M[], batch: { isolate: Isolation; at: TopicPartition }) => Promise<Outcome[]>,
-  onBlocked: OnBlocked,
+  reports: AdapterReports,
   given: EachBatchOptions<M> = {},
 ): EachBatch<M> {
-  checkOptions(given, ['onUncommittable', 'seek', 'isolate', 'maxMessages']);
+  checkOptions(given, ['onUncommittable', 'seek', 'groupId', 'isolate', 'maxMessages']);
   const { isolate: wanted, maxMessages: most, ...options } = given;
   const isolate = choice('isolate', wanted, ['batch', 'message']);
   const maxMessages = wholeNumber('maxMessages', most, defaultMaxMessages, 1, maxBatchMessages);
-  const gate = new CommitGate(onBlocked, options);
-  return async (payload) => {
+  const gate = new CommitGate(reports.onBlocked, options);
+  const groups = new GroupChecks(reports, options.groupId);
+  return async function (this: unknown, payload) {
     const { topic, topicId, partition, messages } = payload.batch;
+    groups.received(this, topic);
     const at = { topic, topicId, partition };
     for (let from = 0; from < messages.length; from += maxMessages) {
       const part = messages.slice(from, from + maxMessages);

@@ -79,10 +79,38 @@ it.each([1, 2])(
   },
 );
 
-it('the owner of format 2 tables upgrades them when the store opens', async () => {
-  await run(2, 'implicit');
-  await ledgerOn('implicit').ready();
-  expect((await versionsOf('implicit')).at(-1)).toBe(schemaVersion);
+it.each([2, 3])('the owner of tables of migration %i upgrades them when the store opens', async (last) => {
+  const table = `implicit_${last}`;
+  for (let version = 2; version <= last; version++) await run(version, table);
+  await ledgerOn(table).ready();
+  expect((await versionsOf(table)).at(-1)).toBe(schemaVersion);
+});
+
+it('without migration 4, another role handles messages and warns once, and checks groups as soon as it is run', async () => {
+  for (const version of [2, 3]) await run(version, 'three');
+  await db.exec(
+    'CREATE ROLE reader; GRANT SELECT, INSERT, UPDATE ON ALL TABLES IN SCHEMA public TO reader; SET ROLE reader',
+  );
+  try {
+    const warnings: string[] = [];
+    const store = pgliteStore({ db, table: 'three' });
+    const dedup = createDeduplicator({ store, namespace: 'ledger', logger: { warn: (line) => warnings.push(line) } });
+    const watch = dedup.watchGroup!('billing', [])!;
+    expect([await watch.check(['payments']), await watch.check(['payments'])]).toEqual([null, null]);
+    expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
+    await db.exec('RESET ROLE');
+    await run(4, 'three');
+    await db.exec("INSERT INTO three_v4_groups VALUES ('ledger', '', 'expired', '2000-01-01'); SET ROLE reader");
+    await watch.check(['payments']);
+    expect(warnings).toEqual([expect.stringMatching(/schema version 3; run ensureSchema\(\) or .*004\.sql/)]);
+    const entries = async () => (await db.query('TABLE three_v4_groups')).rows.length;
+    expect(await entries()).toBe(2);
+    await db.exec('RESET ROLE');
+    await watch.check(['payments']);
+    expect(await entries(), 'a role that may delete removes the expired entry').toBe(1);
+  } finally {
+    await db.exec('RESET ROLE');
+  }
 });
 
 it('a role that is not the owner must run the migration, and needs no new grants after it', async () => {

@@ -4,6 +4,7 @@
  */
 import { batchCases } from './batch-cases.ts';
 import type { ConformanceCase } from './environment.ts';
+import { groupCases } from './group-cases.ts';
 import { leaseCases } from './lease-cases.ts';
 import { noteCases } from './note-cases.ts';
 import { singleCases } from './single-cases.ts';
@@ -17,6 +18,7 @@ export const conformanceCases: readonly ConformanceCase[] = [
   ...leaseCases,
   ...transactionCases,
   ...noteCases,
+  ...groupCases,
 ];
 
 export {

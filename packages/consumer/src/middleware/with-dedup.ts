@@ -43,6 +43,7 @@ class Deduplication {
   readonly #delayedFrom: NonNullable<ReadPlace['originalPosition']>;
   readonly #groupId: string;
   readonly #observer: Observer;
+  readonly #storeWatch: StoreWatch;
   readonly #delays: readonly DelayTopic[];
   /**
    * Finished messages of failed batches, which need no second lookup when the batch is bisected.
@@ -59,6 +60,7 @@ class Deduplication {
   ) {
     this.#delayedFrom = (message) => delayedFrom(message, (topic) => cluster.topicIdOf(topic));
     this.#dedup = dedup;
+    this.#storeWatch = storeWatch;
     this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, storeWatch, options.runtime) : null;
     this.#groupId = options.groupId;
     this.#delays = options.delays;
@@ -161,6 +163,7 @@ class Deduplication {
     if (outcome.status === 'duplicate' && !this.#passed.has(message)) {
       const { topic, partition, offset } = message;
       this.#observer.event({ type: 'message-duplicate', topic, partition, offset, first: outcome.first.source });
+      this.#storeWatch.namespace.skipped();
     }
     return outcome.status === 'processed' || outcome.status === 'duplicate';
   }

@@ -60,6 +60,15 @@ export interface EffectOffset extends TopicPartition {
   readonly reader: string | null;
 }
 
+/** The checks return an error while another group uses the deduplicator's namespace, and otherwise `null`. */
+export interface DedupGroupWatch {
+  /** Called every five seconds, with the topics that the consumer reads, except retry topics. */
+  check(topics: readonly string[]): Promise<Error | null>;
+  /** Called after each duplicate, so it must not use the store. */
+  checkProcess(): Error | null;
+  close(): void;
+}
+
 /**
  * Processes each business event once. Create one with `createDeduplicator` from
  * `@sendonce/consumer-dedup`. `Claim` is passed to a single-message handler and `BatchClaim` to a
@@ -94,4 +103,6 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
    */
   readonly namespace?: string | undefined;
   offsets?(topics: readonly string[]): Promise<readonly EffectOffset[]>;
+  /** Starts to watch for other groups that use its namespace; `null` if that is allowed. */
+  watchGroup?(groupId: string, topics: readonly string[]): DedupGroupWatch | null;
 }

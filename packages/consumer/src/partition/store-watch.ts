@@ -1,7 +1,7 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
-import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
+import type { EffectOffset } from '../model/deduplicator.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
+import { NamespaceWatch, type NamespaceWatchOptions } from './namespace-watch.ts';
 import type { Partition } from './partition.ts';
 import type { StartFinder } from './start-finder.ts';
 import { rewindOffset } from './stored-start.ts';
@@ -11,29 +11,26 @@ const timeoutMs = 30_000;
 /** A change that is this old has reached the replicas. If a row is missing later, the tables were replaced on purpose. */
 const replicatedAfterMs = 3_600_000;
 
-export interface StoreWatchOptions {
-  readonly groupId: string;
-  readonly dedup: MessageDeduplicator<object, object> | undefined;
-  readonly runtime: Runtime;
-}
-
 /**
  * Rewinds partitions whose effects the database of a deduplicator has lost, as in a failover to a replica that lagged. Each transaction checks
  * its own partition; the periodic check is for partitions that are idle, paused or blocked.
  */
 export class StoreWatch {
-  readonly #options: StoreWatchOptions;
+  /** Runs and closes with this watch. */
+  readonly namespace: NamespaceWatch;
+  readonly #options: NamespaceWatchOptions;
   readonly #starts: StartFinder;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
   #isClosed = false;
 
   constructor(
-    options: StoreWatchOptions,
+    options: NamespaceWatchOptions,
     starts: StartFinder,
     partitions: ReadonlyMap<string, Partition>,
-    _errors?: OngoingErrors,
+    errors: OngoingErrors,
   ) {
+    this.namespace = new NamespaceWatch(options, partitions, errors);
     this.#options = options;
     this.#starts = starts;
     this.#partitions = partitions;
@@ -41,6 +38,10 @@ export class StoreWatch {
   }
 
   async run(): Promise<void> {
+    await Promise.all([this.#checkPeriodically(), this.namespace.run()]);
+  }
+
+  async #checkPeriodically(): Promise<void> {
     while (this.#options.dedup?.commitsOffsets && !this.#isClosed) {
       await this.#alarm.wait(checkEveryMs);
       if (this.#isClosed) return;
@@ -55,6 +56,7 @@ export class StoreWatch {
 
   close(): void {
     this.#isClosed = true;
+    this.namespace.close();
     this.#alarm.ring();
   }
 

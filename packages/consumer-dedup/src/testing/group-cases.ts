@@ -1,0 +1,44 @@
+import { createDeduplicator } from '../deduplicator.ts';
+import type { GroupWatch } from '../groups/group-watch.ts';
+import type { ConformanceCase } from './environment.ts';
+import { expectEqual } from './expect.ts';
+import { uniqueName } from './messages.ts';
+
+/** Cases about consumer groups in separate processes. A store without `announce` passes them. */
+export const groupCases: readonly ConformanceCase[] = [
+  {
+    name: 'groups that read a topic with one namespace learn of each other for as long as both run, and a successor is not reported',
+    rule: 'D1',
+    applies: () => true,
+    async run(environment) {
+      if (environment.store().announce === undefined) return;
+      const shop = uniqueName('shop');
+      const watches: GroupWatch[] = [];
+      const start = (groupId: string, topic: string, namespace = shop) => {
+        const watch = createDeduplicator({ store: environment.store(), namespace }).watchGroup!(groupId, [topic])!;
+        watches.push(watch);
+        return async () => (await watch.check([topic]))?.message.match(/groups (.*) both/)?.[1] ?? null;
+      };
+      const after = async (rounds: number, ...checks: (() => Promise<string | null>)[]) => {
+        let found: (string | null)[] = [];
+        for (let round = 0; round < rounds; round++) found = await Promise.all(checks.map((check) => check()));
+        return found;
+      };
+      await after(4, start('before the rename', 'orders'));
+      const billing = [start('billing', 'orders'), start('billing', 'orders')];
+      const unrelated = [start('refunds', 'refunds'), start('audit', 'orders', uniqueName('audit'))];
+      for (let round = 0; round < 4; round++) {
+        expectEqual(await after(1, ...billing, ...unrelated), [null, null, null, null]);
+      }
+      const [first, second] = ['"billing"', `"it's \\"é\\"/"`];
+      expectEqual(await after(5, billing[0]!, start(`it's "é"/`, 'orders'), ...unrelated), [
+        `${first} and ${second}`,
+        `${second} and ${first}`,
+        null,
+        null,
+      ]);
+      expectEqual(await after(5, billing[0]!), [null]);
+      for (const watch of watches) watch.close();
+    },
+  },
+];

@@ -1,0 +1,101 @@
+import { createDeduplicator, type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
+import { expect, test } from 'vitest';
+import type { Consumer } from '../index.ts';
+import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const handle = (): void => {};
+const keyed = { headers: { 'idempotency-key': 'order-1' } };
+const newGroup = () => new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });
+const reported = (consumer: Consumer): string[] => consumer.health().blocked.map(({ name }) => name);
+const shared = ['the deduplication namespace'];
+
+/** Returns stores with the same keys and announcements, as separate processes have them. */
+function server({ runtime }: SimulatedGroup): () => LeaseStore {
+  const keys = memoryStore();
+  const entries = new Map<string, number>();
+  return () => ({
+    kind: 'lease',
+    name: 'remote',
+    open: () => keys.open(),
+    claim: (...request) => keys.claim(...request),
+    renew: (...request) => keys.renew(...request),
+    complete: (...request) => keys.complete(...request),
+    release: (...request) => keys.release(...request),
+    announce: async (_, own) =>
+      Array.from(entries.set(own, runtime.wallClockMs()), ([entry, atMs]) => ({ entry, atMs })),
+  });
+}
+
+const dedupOn = (store: LeaseStore, options: object = {}) =>
+  createDeduplicator({ store, namespace: 'shop', ...options });
+
+test.each([
+  ['handle', { handle }],
+  ['handleBatch', { handleBatch: handle }],
+])('D1: two groups on one store object are reported at the first skipped event, with %s', async (_, handler) => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = memoryStore();
+    for (const groupId of ['billing', 'shipping']) await group.consume({ groupId, dedup: dedupOn(store), ...handler });
+    await group.send(['paid'], 0, keyed);
+    await group.until(() => group.eventsOf('message-duplicate').length > 0);
+    expect(group.consumers.flatMap(reported)).toEqual(shared);
+    expect(group.warnings).toEqual([expect.stringMatching(/"\w+ing" and "\w+ing" both use .* namespace "shop"/)]);
+    await group.pause(30_000);
+    expect(group.consumers.map(reported)).toEqual([shared, shared]);
+  });
+});
+
+test.each([
+  ['one topic', ['payments'], {}, shared],
+  ['a pattern that matches it', [/^pay/], {}, shared],
+  ["another topic, with scope: 'namespace'", ['refunds'], { scope: 'namespace' }, shared],
+  ['another topic', ['refunds'], {}, []],
+  ['its dead-letter topic', ['refunds'], { originalTopics: { refunds: 'payments' } }, []],
+  ['one topic, with allowSharedNamespace', ['payments'], { allowSharedNamespace: true }, []],
+])('D1: two groups in separate processes that read %s', async (_, topics, options, expected) => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = server(group);
+    const first = await group.consume({ groupId: 'billing', dedup: dedupOn(store(), options), handle });
+    await group.pause(61_234);
+    const second = await group.consume({ groupId: 'shipping', topics, dedup: dedupOn(store(), options), handle });
+    await group.pause(30_000);
+    expect([reported(first), reported(second), first.health().canHandle]).toEqual([expected, expected, true]);
+    expect(group.warnings).toHaveLength(2 * expected.length);
+    await second.close();
+    await group.pause(30_000);
+    expect(reported(first)).toEqual([]);
+  });
+});
+
+test.each([
+  ['in one process', 0],
+  ['in a deploy with a short overlap', 9_000],
+])('D1: a group that is renamed %s skips what it had handled, without a warning', async (_, overlapMs) => {
+  const group = newGroup();
+  await group.play(async () => {
+    const one = memoryStore();
+    const store = overlapMs === 0 ? () => one : server(group);
+    const old = await group.consume({ groupId: 'billing', dedup: dedupOn(store()), handle });
+    await group.send(['paid'], 0, keyed);
+    await group.pause(32_000);
+    await group.consume({ groupId: 'billing-v2', dedup: dedupOn(store()), handle });
+    if (overlapMs > 0) await group.pause(overlapMs);
+    await old.close();
+    await group.pause(120_000);
+    expect([group.eventsOf('message-duplicate').length, group.warnings]).toEqual([1, []]);
+  });
+});
+
+test('a store that does not respond to the check delays close() by a second at most', async () => {
+  const group = newGroup();
+  await group.play(async () => {
+    const store = { ...server(group)(), announce: () => new Promise<never>(() => {}) };
+    const consumer = await group.consume({ dedup: dedupOn(store, { storeTimeoutMs: 1_000 }), handle });
+    await group.pause(6_000);
+    const startMs = group.runtime.monotonicMs();
+    await consumer.close();
+    expect(group.runtime.monotonicMs() - startMs).toBeLessThan(1_500);
+  });
+});
