@@ -5,6 +5,7 @@ import { rolldown } from 'rolldown';
 
 // Builds `@sendonce/kafkajs`, in its folder: CommonJS like kafkajs, with the other sendonce packages inside, so that one tarball is enough.
 const original = 'kafkajs-original';
+const codecs = '#codecs';
 const [, , dist = 'dist'] = process.argv;
 const require = createRequire(`${process.cwd()}/`);
 
@@ -20,6 +21,14 @@ const built = await rolldown({
   resolve: { conditionNames: ['@sendonce/source', 'node', 'default'] },
   transform: { target: 'node22.12' },
   external: (id) => !/^([./#]|@sendonce\/)/.test(id),
+  // kafkajs's codecs are used instead. Ours import packages that are not installed, which fails an application's bundler.
+  plugins: [
+    {
+      name: 'without-codecs',
+      resolveId: (id) => (id === codecs ? id : null),
+      load: (id) => (id === codecs ? 'export const codecLoaders = {};' : null),
+    },
+  ],
 });
 await built.write({ file: `${dist}/kafka.cjs`, format: 'cjs' });
 

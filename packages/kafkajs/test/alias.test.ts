@@ -5,6 +5,7 @@ import { dirname, join } from 'node:path';
 import { promisify } from 'node:util';
 import original from 'kafkajs-original';
 import { afterAll, beforeAll, expect, test } from 'vitest';
+import webpack from 'webpack';
 import { startCluster } from './cluster.testkit.ts';
 
 // The built package under the name `kafkajs`, in projects that have no other sendonce package. Third-party packages are links.
@@ -121,6 +122,32 @@ test('Jest needs no flag and no configuration, and can mock the package', async 
     });`,
   );
   await node(project, 'node_modules/jest/bin/jest.js', '--cacheDirectory', join(folder, 'jest'), 'send.test.cjs');
+  expect(values('created')).toEqual(['a']);
+});
+
+test('webpack bundles it without configuration, and the bundle needs no node_modules', async () => {
+  const { brokers, values } = await clusterThatLosesAResponse();
+  const context = inNpmProject(
+    'entry.mjs',
+    `import { Kafka } from 'kafkajs';
+    const producer = new Kafka({ brokers: ${JSON.stringify(brokers)}, logLevel: 0 }).producer();
+    await producer.connect();
+    await producer.send({ topic: 'created', compression: 1, messages: [{ value: 'a' }] });
+    await producer.disconnect();`,
+  );
+  const output = { path: join(folder, 'bundle') };
+  const stats = await promisify<webpack.Configuration, webpack.Stats | undefined>(webpack)({
+    context,
+    entry: './entry.mjs',
+    mode: 'none',
+    target: 'node',
+    output,
+  });
+  const { errors, warnings, modules = [] } = stats!.toJson({ all: false, errors: true, warnings: true, modules: true });
+  expect([errors, warnings]).toEqual([[], []]);
+  // This project has the optional codec packages, which an application's need not.
+  expect(modules.map(({ name }) => name).join()).not.toMatch(/snappy|lz4/);
+  await node(output.path, 'main.js');
   expect(values('created')).toEqual(['a']);
 });
 
