@@ -13,6 +13,10 @@ export interface ErrorContext {
 export const nonRetriable = (message: string): Error => new errors.KafkaJSNonRetriableError(message);
 export const disconnected = (): Error => new errors.KafkaJSError('The producer is disconnected');
 
+/** Whether `createProducer` reached the cluster but got no producer ID, for example because the principal may write to no topic. */
+export const isProducerIdFailure = (error: unknown): error is SendonceError =>
+  error instanceof ProtocolError || (error instanceof SendonceError && error.code === 'NO_PRODUCER_ID');
+
 /** Kafka's error for failures that carry no `ProtocolError`. */
 const kafkaCodes: Partial<Record<string, number>> = {
   UNKNOWN_TOPIC: protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,

@@ -1,7 +1,7 @@
 import type { Logger, Producer } from 'kafkajs-original';
 import { readCall } from './call.ts';
 import type { Config } from './config.ts';
-import { disconnected, nonRetriable, toKafkajsError } from './errors.ts';
+import { disconnected, isProducerIdFailure, nonRetriable, toKafkajsError } from './errors.ts';
 import { ProducerEvents } from './events.ts';
 import { type CommittedOffsets, events } from './original.ts';
 import { adaptPartitioner } from './partitioner.ts';
@@ -59,7 +59,11 @@ export function createKafkajsProducer(config: Config, logger: Logger, committed:
       if (isCancelled()) return;
       const current = open();
       try {
-        await current.idempotent.get();
+        await current.idempotent.get().catch((error: unknown) => {
+          // kafkajs requests a producer ID only if `idempotent` is set. NestJS connects a producer even if it only consumes.
+          if (config.idempotent || !isProducerIdFailure(error)) throw error;
+          logger.info(`Connected without a producer ID, which each send requests again: ${error.message}`);
+        });
       } catch (error) {
         if (isCancelled()) return;
         if (current === session && !isConnected) await close();
