@@ -1,6 +1,7 @@
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
 import { describe, longestTimerMs } from '@sendonce/producer-core/option-reader';
 import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
+import { isForwarded } from '@sendonce/producer-core/transport';
 import type { ICustomPartitioner, Message, ProducerBatch } from 'kafkajs-original';
 import { nonRetriable } from './errors.ts';
 import { Codecs, DefaultPartitioner, LegacyPartitioner } from './original.ts';
@@ -98,14 +99,15 @@ function toRecord(topic: string, message: Message, keepsPartition: boolean): Mes
   }
   if (keepsPartition) checkMessage(message);
   const { key, value, headers, partition, timestamp } = message;
+  // The producer does not call a partitioner for a forwarded record, such as a dead letter that is replayed.
+  const hasPartition = partition != null && (keepsPartition || isForwarded({ topic, key, value }));
   return {
     topic,
     key: readBytes('key', key ?? null),
     value: readBytes('value', value),
     headers: headers ? readHeaders(headers) : undefined,
     timestamp: timestamp ? readInteger('message timestamp', timestamp, 0, Number.MAX_SAFE_INTEGER) : undefined,
-    partition:
-      keepsPartition && partition != null ? readInteger('message partition', partition, 0, 2 ** 31 - 1) : undefined,
+    partition: hasPartition ? readInteger('message partition', partition, 0, 2 ** 31 - 1) : undefined,
     message,
   };
 }

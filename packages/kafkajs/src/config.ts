@@ -92,12 +92,14 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
   const requestTimeoutMs = timer(requestTimeout + lingerMs) - lingerMs;
   // sendonce retries by time: it gets as long as kafkajs's attempts and pauses can take.
   const deliveryTimeoutMs = timer((retries + 1) * requestTimeoutMs + retryTimeMs + lingerMs);
+  // Left unset, a silent connection may be dropped before the timeout. The producer's default is kafkajs's.
+  const givenTimeoutMs = client.requestTimeout == null ? undefined : requestTimeoutMs;
   const clientId = read(withDefault('kafkajs', text), client.clientId || undefined, 'clientId');
   return {
     transport: {
       brokers: client.brokers,
       clientId,
-      ssl: client.ssl || undefined,
+      ssl: readSsl(client.ssl),
       sasl: (client.sasl || undefined) as KafkaTransportOptions['sasl'],
       // kafkajs sends credentials to every broker, as its consumer and admin client in this process do.
       unencryptedCredentialsTo: ['*'],
@@ -105,12 +107,12 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
       connectionTimeout: client.connectionTimeout,
       authenticationTimeout: client.authenticationTimeout,
       reauthenticationThreshold: client.reauthenticationThreshold,
-      requestTimeout: client.requestTimeout == null ? undefined : requestTimeoutMs,
+      requestTimeout: givenTimeoutMs,
       allowAutoTopicCreation: read(withDefault(true, flag), producer.allowAutoTopicCreation, 'allowAutoTopicCreation'),
     },
     producer: {
       clientId,
-      requestTimeoutMs,
+      requestTimeoutMs: givenTimeoutMs,
       deliveryTimeoutMs,
       maxBlockMs: Math.min(deliveryTimeoutMs, retryTimeMs + firstAttemptMs),
       waitForBrokersMs: clientRetry.retryTimeMs,
@@ -137,6 +139,14 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
     retryTimeMs,
     clientRetry,
   };
+}
+
+/** Unlike the transport, kafkajs does not read text as a flag: `'false'` turns off neither TLS nor the verification. */
+function readSsl(ssl: KafkaConfig['ssl']): KafkaTransportOptions['ssl'] {
+  if (!ssl) return undefined;
+  if (typeof ssl === 'string') return true;
+  if (typeof ssl !== 'object') return ssl;
+  return typeof ssl.rejectUnauthorized === 'string' ? { ...ssl, rejectUnauthorized: true } : ssl;
 }
 
 function readRetry(retry: RetryOptions) {
