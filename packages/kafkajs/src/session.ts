@@ -15,6 +15,7 @@ import { disconnected, toKafkajsError } from './errors.ts';
 import { OnDemand, type Sink } from './on-demand.ts';
 import { sharedTransport } from './shared-transport.ts';
 import { TopicLane } from './topic-lane.ts';
+import { UnmergedCalls } from './unmerged-calls.ts';
 
 /**
  * Kafka looks for expired transactions every 10 s, and kafkajs applications rely on that slack. sendonce alone would abort on the
@@ -22,13 +23,13 @@ import { TopicLane } from './topic-lane.ts';
  */
 const transactionSlackMs = 10_000;
 
-const close = async (producer: OnDemand<Producer | TransactionalProducer>) => (await producer.take())?.close();
+const close = async (producer: OnDemand<Pick<Producer, 'close'>>) => (await producer.take())?.close();
 
 /** The connections and producers between one `connect()` and `disconnect()`. */
 export class Session {
   readonly idempotent: OnDemand<Producer>;
   /** For `acks: 0`. Without responses a gap in the sequence numbers would go unnoticed, and every later batch would be rejected. */
-  readonly unacknowledged: OnDemand<Producer>;
+  readonly unacknowledged: OnDemand<UnmergedCalls>;
   readonly transactional: OnDemand<TransactionalProducer>;
   readonly #config: Config;
   readonly #transport: ProtocolTransport;
@@ -56,7 +57,9 @@ export class Session {
     // kafkajs applications never replace a producer, so one that has stopped is replaced for them.
     const onEvent = ({ type }: { type: string }) => void (type === 'fatal' && close(this.idempotent));
     this.idempotent = new OnDemand(() => createProducer({ ...options, hooks: { onEvent } }, creating));
-    this.unacknowledged = new OnDemand(() => createProducer({ ...options, acks: 0, idempotence: false }, creating));
+    this.unacknowledged = new OnDemand(
+      async () => new UnmergedCalls(await createProducer({ ...options, acks: 0, idempotence: false }, creating)),
+    );
     const transactionalId = config.transactionalId!;
     const transactionTimeoutMs = Math.min(config.transactionTimeoutMs + transactionSlackMs, longestTimerMs);
     this.transactional = new OnDemand(() =>

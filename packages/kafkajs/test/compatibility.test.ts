@@ -1,9 +1,12 @@
 import { execFileSync } from 'node:child_process';
 import { connect as connectTcp } from 'node:net';
+import { type ConnectionOptions, connect as connectTls } from 'node:tls';
 import { inspect } from 'node:util';
 import { deflateRawSync, inflateRawSync } from 'node:zlib';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import kafkajs, {
+  type ISocketFactory,
+  type KafkaConfig,
   type Message,
   type PartitionerArgs,
   type ProducerRecord,
@@ -260,6 +263,30 @@ describe.each<[string, Library]>([
       expect(values()).toEqual(['a', 'b']);
     });
 
+    test('connects as a principal that may write to no topic, unless idempotent is set', async () => {
+      const { connect, cluster, values } = await start();
+      const denied = cluster.faults.answerWith(protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, {
+        api: 'initProducerId',
+        times: Number.POSITIVE_INFINITY,
+      });
+      const producer = await connect();
+      await expect(connect({ idempotent: true })).rejects.toThrow();
+      denied.cancel();
+      await producer.send(message('a'));
+      expect(values()).toEqual(['a']);
+    });
+
+    test('overlapping calls with acks 0 stay within the topic’s size limit, as each call does', async () => {
+      const { connect, cluster, values } = await start({ topics: { one: { maxMessageBytes: 200 } } });
+      const producer = await connect();
+      const texts = Array.from({ length: 100 }, (_, index) => String(index).padEnd(40));
+      const call = (value: string) => producer.send({ topic: 'one', acks: 0, messages: [{ value }, { value }] });
+      // Once before the topic's metadata is known, and once after.
+      for (let round = 0; round < 2; round++) await Promise.all(texts.map(call));
+      await eventually(() => values().length).toBe(400);
+      expect(cluster.dump('one', 0)).toHaveLength(200);
+    });
+
     test('reports requests and their timeouts', async () => {
       const { connect, client, cluster, brokers } = await start();
       const producer = await connect({}, client({ clientId: 'shop', requestTimeout: 1_000 }));
@@ -320,9 +347,22 @@ describe.each<[string, Library]>([
       const pem = execFileSync('openssl', `req -x509 ${options} -keyout -`.split(' '), { stdio: 'pipe' });
       const { connect, client } = await start({}, { tls: { key: pem, cert: pem } });
       expect(await (await connect({}, client({ ssl: { ca: [pem] } }))).send(message('a'))).toHaveLength(1);
-      await expect(connect({}, client({ ssl: true, retry: { retries: 0 } }))).rejects.toThrow(
-        'self-signed certificate',
-      );
+      const attempt = (config: object) =>
+        connect({}, client({ retry: { retries: 0 }, ...(config as Partial<KafkaConfig>) }));
+      for (const ssl of [true, 'false', { rejectUnauthorized: 'false' }])
+        await expect(attempt({ ssl })).rejects.toThrow('self-signed certificate');
+
+      const given = new Set<unknown>();
+      const factoryWith =
+        (own: ConnectionOptions): ISocketFactory =>
+        ({ host, port, ssl, onConnect }) => {
+          given.add(ssl);
+          return ssl ? connectTls({ host, port, ...ssl, ...own }, onConnect) : connectTcp({ host, port }, onConnect);
+        };
+      await (await attempt({ ssl: true, socketFactory: factoryWith({ ca: pem }) })).send(message('b'));
+      const pinned = factoryWith({ checkServerIdentity: () => new Error('The pin does not match') });
+      await expect(attempt({ ssl: { ca: pem }, socketFactory: pinned })).rejects.toThrow('The pin does not match');
+      expect([...given]).toEqual([true, { ca: pem }]);
     });
 
     test.each([

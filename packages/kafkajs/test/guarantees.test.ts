@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { forwarded, protocolErrorCodes } from '@sendonce/producer-core/transport';
 import original, { type KafkaConfig, type Message, type ProducerConfig, type ProducerRecord } from 'kafkajs-original';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { Kafka } from '../src/index.ts';
@@ -57,6 +57,32 @@ describe('one write per message', () => {
     expect(values()).toEqual(numbers(9));
     cluster.broker(1).pause();
     expect(await producer.send({ ...message('last'), acks: 0 })).toEqual([]);
+  });
+
+  test('overlapping calls with acks 0 keep their order, and a missing topic fails only its own', async () => {
+    const { connect, values } = await start();
+    const producer = await connect({ allowAutoTopicCreation: false, retry: { retries: 0 } });
+    const missing = numbers(20).map((value) =>
+      producer.send({ topic: 'missing', acks: 0, messages: [{ value }] }).catch(({ cause }) => cause.type),
+    );
+    await Promise.all(numbers(300).map((value) => producer.send({ ...message(value), acks: 0, compression: 1 })));
+    await eventually(() => values()).toEqual(numbers(300));
+    expect(new Set(await Promise.all(missing))).toEqual(new Set(['UNKNOWN_TOPIC_OR_PARTITION']));
+  });
+
+  test('nothing is sent without a producer ID', async () => {
+    const { connect, cluster, values } = await start();
+    cluster.faults.answerWith(protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, { api: 'initProducerId', times: 2 });
+    await expect((await connect()).send(message('a'))).rejects.toMatchObject({ type: 'CLUSTER_AUTHORIZATION_FAILED' });
+    expect(values()).toEqual([]);
+  });
+
+  test('a forwarded record keeps its partition with a custom partitioner', async () => {
+    const producer = await (await start()).connect({ createPartitioner: () => () => 1 });
+    const { value } = forwarded({ topic: 'many', value: Buffer.from('a') });
+    expect(await producer.send({ topic: 'many', messages: [{ value, partition: 7 }] })).toMatchObject([
+      { partition: 7 },
+    ]);
   });
 
   test('overlapping calls share a batch, which is split if it is too large', async () => {
