@@ -175,6 +175,7 @@ export class Consumer implements AsyncDisposable {
       runtime,
       this.#errors,
       partitions,
+      cluster,
     );
     const work = createWork(
       withoutOwnDeadLetters(layered, subscription),
@@ -297,7 +298,8 @@ export class Consumer implements AsyncDisposable {
     const all = this.#subscription.topics.flatMap((topic) =>
       Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
     );
-    const request = () => committedOffsets(this.#coordinator, this.groupId, all, { isStable: false });
+    const request = () =>
+      committedOffsets(this.#coordinator, this.groupId, all, { isStable: false, cluster: this.#cluster });
     // It shares its connection with commits, and fails with one that times out.
     const offsets = await request().catch(request);
     return all.map((partition) => {

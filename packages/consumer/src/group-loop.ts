@@ -7,6 +7,7 @@ import { clusterPlace, eventLoopPlace, groupPlace, topicPlaceOf } from './observ
 import type { Observer } from './observe/observer.ts';
 import type { OngoingErrors } from './observe/ongoing-errors.ts';
 import type { AssignedPartitions } from './partition/assigned-partitions.ts';
+import { TopicIdentities } from './partition/topic-identities.ts';
 import type { Subscription } from './subscription.ts';
 import { Alarm } from './time/alarm.ts';
 import { backoffMs } from './time/backoff.ts';
@@ -39,6 +40,7 @@ export class GroupLoop {
   readonly #subscription: Subscription;
   readonly #assigned: AssignedPartitions;
   readonly #cluster: ClusterView;
+  readonly #identities: TopicIdentities;
   readonly #runtime: Runtime;
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
@@ -79,6 +81,7 @@ export class GroupLoop {
     this.#subscription = subscription;
     this.#assigned = assigned;
     this.#cluster = cluster;
+    this.#identities = new TopicIdentities(cluster, assigned, member, observer, errors, () => this.#rejoin());
     this.#runtime = runtime;
     this.#observer = observer;
     this.#errors = errors;
@@ -149,6 +152,7 @@ export class GroupLoop {
     const group: GroupMetadata = { groupId, memberId, generationId: generation, groupInstanceId };
     for (const partition of this.#assigned.list) if (names.has(partition.name)) partition.group = group;
     this.#assigned.take(added, group);
+    this.#identities.assigned(assignment);
     // With KIP-848 the assignment may be the first sign that a topic now exists.
     for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#errors.ended(topicPlaceOf(topic));
     // Likewise, a revocation may be the first sign that it was deleted.

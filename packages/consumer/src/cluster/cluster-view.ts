@@ -6,6 +6,7 @@ import {
   SendonceError,
 } from '@sendonce/producer-core/transport';
 import type { TopicPartition } from '../model/topic-partition.ts';
+import { type Incarnation, Incarnations } from './incarnations.ts';
 
 export interface Leader {
   /** -1 while the partition has no leader. */
@@ -27,14 +28,14 @@ interface KnownTopic {
 export class ClusterView {
   readonly #transport: ProtocolTransport;
   #topics: ReadonlySet<string>;
-  readonly #onUpdate: () => void;
-  /** The first topic ID seen for each subscribed topic. */
-  readonly #firstIds = new Map<string, string>();
+  readonly #listeners: (() => void)[];
+  readonly #incarnations = new Incarnations();
   /** The first partition count seen for each subscribed topic; 0 if it did not exist. */
   readonly #firstCounts = new Map<string, number>();
   #known: ReadonlyMap<string, KnownTopic> = new Map();
   #refreshing: Promise<void> | null = null;
   #groupTopics: readonly string[] = [];
+  #clusterId: string | undefined;
 
   /**
    * `onUpdate` is called after each refresh: leaders may have moved, and topics may have been
@@ -43,20 +44,31 @@ export class ClusterView {
   constructor(transport: ProtocolTransport, topics: readonly string[], onUpdate: () => void = () => {}) {
     this.#transport = transport;
     this.#topics = new Set(topics);
-    this.#onUpdate = onUpdate;
+    this.#listeners = [onUpdate];
+  }
+
+  /** Adds a listener, which runs before any caller sees the new metadata. */
+  onUpdate(listener: () => void): void {
+    this.#listeners.push(listener);
+  }
+
+  /** The last one that a broker named. */
+  get clusterId(): string | undefined {
+    return this.#clusterId;
   }
 
   /** Requests metadata for all topics. Concurrent callers share one request. */
   refresh(): Promise<void> {
-    this.#refreshing ??= this.#request([...new Set([...this.#topics, ...this.#groupTopics])])
-      .then((known) => {
-        this.#known = known;
-        this.#onUpdate();
-      })
-      .finally(() => {
-        this.#refreshing = null;
-      });
+    this.#refreshing ??= this.#update([...new Set([...this.#topics, ...this.#groupTopics])]).finally(() => {
+      this.#refreshing = null;
+    });
     return this.#refreshing;
+  }
+
+  /** As {@link refresh}, with a request that is sent after this call. */
+  async refreshAnew(): Promise<void> {
+    if (this.#refreshing !== null) await Promise.allSettled([this.#refreshing]);
+    await this.refresh();
   }
 
   /** Replaces the subscribed topics. Those in `created` count as created after the consumer started. */
@@ -83,10 +95,22 @@ export class ClusterView {
     return this.#known.get(topic)?.topicId;
   }
 
-  /** Whether the topic was deleted and recreated since the consumer started. */
-  wasRecreated(topic: string): boolean {
-    const topicId = this.topicIdOf(topic);
-    return topicId !== undefined && topicId !== this.#firstIds.get(topic);
+  /** Of a subscribed topic; `undefined` until it has been seen to exist. */
+  incarnationOf(topic: string): Incarnation | undefined {
+    return this.#incarnations.of(topic);
+  }
+
+  /** Records that an offset of an earlier topic of this name was found. */
+  noteRecreated(topic: string): void {
+    this.#incarnations.noteRecreated(topic, this.#known.get(topic)?.leaders.length ?? 0);
+  }
+
+  isSubscribed(topic: string): boolean {
+    return this.#topics.has(topic);
+  }
+
+  isMissing(topic: string): boolean {
+    return this.#known.get(topic)?.errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
   }
 
   /**
@@ -94,7 +118,7 @@ export class ClusterView {
    * metadata has arrived.
    */
   firstCountOf(topic: string): number | undefined {
-    return this.wasRecreated(topic) ? 0 : this.#firstCounts.get(topic);
+    return this.incarnationOf(topic)?.recreatedCount ? 0 : this.#firstCounts.get(topic);
   }
 
   topicNameOf(topicId: string): string | undefined {
@@ -146,31 +170,29 @@ export class ClusterView {
    */
   async #requestOrCached(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
     try {
-      this.#known = await this.#request(topics);
+      await this.#update(topics);
     } catch (error) {
       if (!topics.every((topic) => this.#known.has(topic))) throw error;
     }
     return this.#known;
   }
 
-  async #request(topics: readonly string[]): Promise<ReadonlyMap<string, KnownTopic>> {
+  async #update(topics: readonly string[]): Promise<void> {
     const metadata: ClusterMetadata = await this.#transport.metadata(topics, { allowAutoTopicCreation: false });
-    for (const { topic, topicId, errorCode, partitions } of metadata.topics) {
-      if (!this.#topics.has(topic)) continue;
-      if (topicId !== undefined && !this.#firstIds.has(topic)) this.#firstIds.set(topic, topicId);
+    this.#clusterId = metadata.clusterId ?? this.#clusterId;
+    const known = new Map<string, KnownTopic>();
+    for (const each of metadata.topics) {
+      const { topic, topicId, errorCode, partitions } = each;
+      const isSubscribed = this.#topics.has(topic);
+      const isStale = isSubscribed && !this.#incarnations.learn(this.#clusterId, each);
+      const leaders = partitions.map(({ leader, leaderEpoch }) => ({ brokerId: leader, epoch: leaderEpoch }));
+      const entry = isStale ? this.#known.get(topic) : { errorCode, topicId, leaders };
+      if (entry !== undefined) known.set(topic, entry);
       const isCounted = partitions.length > 0 || errorCode === protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION;
-      if (isCounted && !this.#firstCounts.has(topic)) this.#firstCounts.set(topic, partitions.length);
+      if (isSubscribed && isCounted && !this.#firstCounts.has(topic)) this.#firstCounts.set(topic, partitions.length);
     }
-    return new Map(
-      metadata.topics.map(({ topic, errorCode, topicId, partitions }) => [
-        topic,
-        {
-          errorCode,
-          topicId,
-          leaders: partitions.map(({ leader, leaderEpoch }) => ({ brokerId: leader, epoch: leaderEpoch })),
-        },
-      ]),
-    );
+    this.#known = known;
+    for (const listener of this.#listeners) listener();
   }
 }
 

@@ -24,6 +24,11 @@ export async function matchingTopics(transport: ProtocolTransport, patterns: rea
     const what = `Cannot list the cluster's topics: the broker returned ${protocolErrorName(body.errorCode)}.`;
     throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });
   }
+  // A restarted ZooKeeper-mode broker serves clients before the controller has sent it the topics.
+  if (body.topics.length === 0 && (body.controllerId < 0 || body.brokers.length === 0)) {
+    const what = "Cannot list the cluster's topics: the broker knows no controller yet, as just after its start.";
+    throw new SendonceError(what, { code: 'TOPIC_UNKNOWN', retriable: true });
+  }
   // Unlike test(), search() ignores the position that the flags g and y keep.
   const isMatch = (name: string): boolean => !name.startsWith('__') && patterns.some((each) => name.search(each) >= 0);
   return body.topics.flatMap(({ name, isInternal }) => (name && !isInternal && isMatch(name) ? [name] : [])).sort();

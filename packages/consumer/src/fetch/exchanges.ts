@@ -6,9 +6,10 @@ import {
 } from '@sendonce/producer-core/transport';
 import type { Observer } from '../observe/observer.ts';
 import type { Partition } from '../partition/partition.ts';
+import { inBackground } from '../time/in-background.ts';
 import { BrokerState } from './broker-state.ts';
 import { epochEnds } from './epoch-ends.ts';
-import type { PlannedFetch } from './fetch-plan.ts';
+import { backlogWaitMs, type PlannedFetch } from './fetch-plan.ts';
 import { type FetchResponse, type PartitionResponse, sendFetch } from './fetch-request.ts';
 import { type FetchTarget, isIncremental, sessionErrors, withoutSession } from './fetch-session.ts';
 import type { Attempt, FetchState } from './fetch-state.ts';
@@ -70,7 +71,7 @@ export class Exchanges {
 
   /** Asks a new leader whether it has the partitions' positions (KIP-320). Does nothing if no connection is free. */
   validate(brokerId: number, states: readonly FetchState[]): void {
-    void this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
+    const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
       const leaders = states.map(({ leader }) => leader);
       const queries = states.map(({ partition: { topic, partition, epochs }, leader }) => ({
         topic,
@@ -85,11 +86,13 @@ export class Exchanges {
           this.#recovery.validated(partition, leaders[index]!, ends.get(partition.name));
       }
     });
+    inBackground(this.#runtime, exchange);
   }
 
   fetch(planned: PlannedFetch<FetchState>): void {
     const states = planned.partitions.map(({ candidate }) => candidate);
-    void this.#exchange(planned, states, (attempts, options) => this.#fetch(planned, attempts, options));
+    const exchange = this.#exchange(planned, states, (attempts, options) => this.#fetch(planned, attempts, options));
+    inBackground(this.#runtime, exchange);
   }
 
   /** Runs one request on a free connection, with its timeout. Never rejects. */
@@ -164,6 +167,7 @@ export class Exchanges {
       firstByteAtMs ??= this.#runtime.monotonicMs();
       options.onProgress?.();
     };
+    const sentAtMs = this.#runtime.monotonicMs();
     let response: FetchResponse;
     try {
       response = await sendFetch(transport, brokerId, request, parameters, usesTopicIds, { ...options, onProgress });
@@ -178,7 +182,12 @@ export class Exchanges {
     broker.size.received(recordBytes, nowMs - (firstByteAtMs ?? nowMs), nowMs);
     if (throttleTimeMs > 0 && broker.throttle(throttleTimeMs, nowMs)) this.#reportThrottle(brokerId, throttleTimeMs);
     if (errorCode === NONE && !(throttleTimeMs > 0 && response.isEmpty)) {
-      this.#apply(targets, response, isIncremental(request));
+      if (response.isByName)
+        await this.#recovery.confirmAfterGap(
+          targets.map(({ attempt }) => attempt.state.partition),
+          sentAtMs,
+        );
+      this.#apply(targets, response, isIncremental(request), maxWaitMs);
       return;
     }
     unreserve(targets);
@@ -187,7 +196,8 @@ export class Exchanges {
       this.#failAll(attempts, ({ partition }) => this.#recovery.refused(partition, errorCode));
   }
 
-  #apply(targets: readonly Requested[], response: FetchResponse, isIncremental: boolean): void {
+  #apply(targets: readonly Requested[], response: FetchResponse, isIncremental: boolean, maxWaitMs: number): void {
+    const nowMs = this.#runtime.monotonicMs();
     const withoutBatches: (readonly [Requested, PartitionResponse])[] = [];
     let hadBatches = false;
     for (const target of targets) {
@@ -197,9 +207,9 @@ export class Exchanges {
       const found = response.of(target);
       partition.buffer.budget.change(state.account, -reservedBytes);
       // A session reports these only once, so they count even if the position has changed.
-      if (found?.errorCode === NONE && partition.topicId === target.topicId) this.#noteOffsets(state, found);
+      if (found?.errorCode === NONE) this.#noteOffsets(state, found);
       if (!state.awaits(attempt)) hadBatches ||= hasBytes(found);
-      else if (found === undefined && isIncremental) this.#succeeded(state);
+      else if (found === undefined && isIncremental) this.#succeeded(state, nowMs);
       else if (found === undefined)
         this.#fail(attempt, () => this.#recovery.invalid(partition, 'The Fetch response omits the partition.'));
       else if (found.errorCode === OFFSET_OUT_OF_RANGE)
@@ -211,7 +221,7 @@ export class Exchanges {
           hadBatches = true;
           this.#filled.push(partition);
           if (partition.fetchOffset !== attempt.fetchOffset) state.servedAt = ++this.#served;
-          this.#succeeded(state);
+          this.#succeeded(state, nowMs);
         }
         this.#followRedirect(attempt, found.preferredReadReplica);
       }
@@ -223,10 +233,11 @@ export class Exchanges {
         this.#fail(attempt, () => this.#recovery.invalid(state.partition, 'The Fetch response has no complete batch.'));
         continue;
       }
-      this.#succeeded(state);
+      this.#succeeded(state, nowMs);
       if (state.brokerId !== attempt.brokerId) continue;
-      if (!hadBatches) state.foundEmpty();
-      else if (reservedBytes > 0) state.passedOver(maxBytes);
+      // After a shorter wait, the broker may have interrupted a read from tiered storage.
+      if (!hadBatches && maxWaitMs >= backlogWaitMs) state.foundEmpty();
+      else if (hadBatches && reservedBytes > 0) state.passedOver(maxBytes);
     }
   }
 
@@ -239,7 +250,8 @@ export class Exchanges {
     partition.logStartOffset = Number(logStartOffset);
   }
 
-  #succeeded({ partition }: FetchState): void {
+  #succeeded({ partition }: FetchState, nowMs: number): void {
+    partition.confirmedAtMs = nowMs;
     // The position is in this leader's log, so the next leader can validate it even if no record comes.
     partition.epochs.assume(partition.validatedBy?.epoch ?? -1);
     this.#recovery.succeeded(partition);

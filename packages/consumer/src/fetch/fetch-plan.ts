@@ -65,6 +65,11 @@ export interface FetchPlan<C> {
 
 /** Used while other partitions may need the same connection. */
 export const shortWaitMs = 50;
+/**
+ * The least wait of a request for records that are known to exist. It ends as soon as they are read, but before Kafka 3.8 it also limits a read
+ * from tiered storage, which is then discarded. Java's default.
+ */
+export const backlogWaitMs = 500;
 /** The prefetch limit per partition. More does not raise throughput. */
 const aheadBytesMax = 8 * 1024 * 1024;
 /** Kafka's default `max.partition.fetch.bytes`. */
@@ -90,7 +95,14 @@ export function planFetches<C extends Candidate>(
     else if (holdsNothing(candidate.account) || budget.prefetchRoomOf(candidate.account) > 0)
       listIn(caughtUp, candidate.brokerId).push(candidate);
   }
-  const { requests, waitingForMemory } = planBacklog(backlog, connectionsOf, budget, aheadBytes, behind === 1);
+  const { requests, waitingForMemory } = planBacklog(
+    backlog,
+    connectionsOf,
+    budget,
+    aheadBytes,
+    behind === 1,
+    Math.max(backlogWaitMs, options.fetchMaxWaitMs),
+  );
   const fetches: PlannedFetch<C>[] = [...requests.values()].flat();
   for (const [brokerId, members] of caughtUp) {
     const connections = connectionsOf(brokerId);
@@ -138,6 +150,7 @@ function planBacklog<C extends Candidate>(
   budget: MemoryBudget,
   aheadBytes: number,
   isAlone: boolean,
+  maxWaitMs: number,
 ) {
   const requests = new Map<number, BacklogFetch<C>[]>();
   const waitingForMemory: C[] = [];
@@ -161,7 +174,7 @@ function planBacklog<C extends Candidate>(
         full.add(brokerId);
         continue;
       }
-      request = { brokerId, kind: 'backlog', maxWaitMs: shortWaitMs, minBytes: 1, maxBytes: 0, partitions: [] };
+      request = { brokerId, kind: 'backlog', maxWaitMs, minBytes: 1, maxBytes: 0, partitions: [] };
       ofBroker.push(request);
     }
     budget.change(account, bytes);

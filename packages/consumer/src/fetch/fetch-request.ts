@@ -17,6 +17,7 @@ export interface FetchParameters {
 export interface FetchResponse extends Pick<FetchBody, 'errorCode' | 'sessionId' | 'throttleTimeMs'> {
   readonly recordBytes: number;
   readonly isEmpty: boolean;
+  readonly isByName: boolean;
   readonly of: (target: FetchTarget) => PartitionResponse | undefined;
 }
 
@@ -64,6 +65,7 @@ export async function sendFetch(
     throttleTimeMs: body.throttleTimeMs,
     recordBytes,
     isEmpty: topics.size === 0,
+    isByName: version <= lastVersionWithNames,
     of: (target) => topics.get(keyOf(target))?.get(target.partition),
   };
 }

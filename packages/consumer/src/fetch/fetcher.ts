@@ -22,13 +22,10 @@ export class Fetcher {
   readonly #options: FetcherOptions;
   readonly #runtime: Runtime;
   readonly #cluster: ClusterView;
-  readonly #observer: Observer;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #recovery: Recovery;
   readonly #exchanges: Exchanges;
   readonly #states = new WeakMap<Partition, FetchState>();
-  /** By partition name. Includes revoked partitions, since deleting a topic revokes them. */
-  readonly #topicIds = new Map<string, string>();
   readonly #topicSizes = new Map<string, number>();
   #timer: TimerHandle | null = null;
   #poolExhaustedAtMs: number | null = null;
@@ -47,7 +44,6 @@ export class Fetcher {
     this.#options = options;
     this.#runtime = options.runtime;
     this.#cluster = cluster;
-    this.#observer = observer;
     this.#partitions = partitions;
     this.#recovery = new Recovery(options.runtime, cluster, errors, wake);
     this.#exchanges = new Exchanges(options, this.#recovery, observer, wake);
@@ -100,7 +96,6 @@ export class Fetcher {
     const stuckInMs = (this.#poolExhaustedAtMs ?? Number.POSITIVE_INFINITY) + poolStuckAfterMs - nowMs;
     let nextInMs = stuckInMs > 0 ? stuckInMs : Number.POSITIVE_INFINITY;
     for (const partition of this.#partitions.values()) {
-      this.#compareTopic(partition);
       partition.isWaitingToFetch = false;
       if (partition.state !== 'running' || partition.isPaused || partition.isSuspended) continue;
       if (this.#recovery.isPostponed(partition)) continue;
@@ -134,20 +129,5 @@ export class Fetcher {
     const state = new FetchState(partition, this.#topicSizes);
     this.#states.set(partition, state);
     return state;
-  }
-
-  /** A recreated topic is read from its beginning: the old offsets mean nothing in its log. */
-  #compareTopic(partition: Partition): void {
-    const topicId = this.#cluster.topicIdOf(partition.topic);
-    if (topicId === undefined || topicId === partition.topicId) return;
-    const lastId = this.#topicIds.get(partition.name) ?? topicId;
-    this.#topicIds.set(partition.name, topicId);
-    // A newly assigned partition starts at the group's offset: another member may already have read
-    // the new topic.
-    if (partition.topicId === undefined) partition.topicId = topicId;
-    else partition.startOver(topicId);
-    if (lastId === topicId) return;
-    const { topic, partition: index } = partition;
-    this.#observer.event({ type: 'topic-recreated', topic, partition: index });
   }
 }

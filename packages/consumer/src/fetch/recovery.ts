@@ -2,10 +2,12 @@ import { protocolErrorCodes, protocolErrorName, type Runtime, SendonceError } fr
 import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
 import { clusterPlace, fetchingPlaceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import { confirmTopics, isUnconfirmed } from '../partition/confirm-topics.ts';
 import { LeaderEpochs, type Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
+import { inBackground } from '../time/in-background.ts';
 import { within } from '../time/within.ts';
 import type { EpochEnd } from './epoch-ends.ts';
 
@@ -62,7 +64,7 @@ export class Recovery {
       this.#needsMetadata.delete(partition);
       this.#errors.forget(fetchingPlaceOf(partition));
     }
-    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) void this.#findLeaders();
+    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) inBackground(this.#runtime, this.#findLeaders());
   }
 
   succeeded(partition: Partition): void {
@@ -110,6 +112,12 @@ export class Recovery {
     partition.restart();
   }
 
+  /** For a fetch that named topics instead of their IDs, as before Kafka 3.1: after a gap, its response may come from a recreated topic. */
+  async confirmAfterGap(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
+    if (partitions.some((partition) => partition.topicId !== undefined && isUnconfirmed(partition, sentAtMs)))
+      await confirmTopics(partitions, this.#cluster, this.#runtime);
+  }
+
   async refreshMetadata(): Promise<void> {
     try {
       await this.#cluster.refresh();
@@ -123,11 +131,21 @@ export class Recovery {
     this.#failures.set(partition, (this.#failures.get(partition) ?? 0) + 1);
     this.#needsMetadata.add(partition);
     partition.validatedBy = null;
+    partition.confirmedAtMs = Number.NEGATIVE_INFINITY;
   }
 
   /** Refreshes metadata with exponential backoff, so that a leaderless partition costs almost nothing. */
   async #findLeaders(): Promise<void> {
     this.#isFindingLeaders = true;
+    try {
+      await this.#awaitLeaders();
+    } finally {
+      this.#isFindingLeaders = false;
+    }
+    this.#onRetry();
+  }
+
+  async #awaitLeaders(): Promise<void> {
     let failures = 0;
     for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
     await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
@@ -140,7 +158,5 @@ export class Recovery {
         this.failed(partition, new SendonceError(reason, { code: 'NO_LEADER', retriable: true }));
       }
     }
-    this.#isFindingLeaders = false;
-    this.#onRetry();
   }
 }

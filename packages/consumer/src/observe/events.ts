@@ -85,6 +85,8 @@ export type ConsumerEvent =
   | { readonly type: 'throttled'; readonly brokerId: number; readonly throttleMs: number }
   /** The topic was deleted and recreated. The partition is read from its beginning. */
   | ({ readonly type: 'topic-recreated' } & TopicPartition)
+  /** The brokers belong to another cluster than before, in which the consumer's positions and membership are void. */
+  | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
   /**
    * An ongoing error, emitted when it starts and every minute while it lasts; `trouble-ended`
    * follows when it is resolved. `place` is its source, such as `partition payments-3`, `the group`

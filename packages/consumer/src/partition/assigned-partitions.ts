@@ -1,7 +1,8 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import type { Incarnation } from '../cluster/incarnations.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import { groupPlace, placeOf } from '../observe/error-sources.ts';
+import { fetchingPlaceOf, groupPlace, placeOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
@@ -95,6 +96,23 @@ export class AssignedPartitions {
       });
     }
     if (taken.length > 0) this.#onChange();
+  }
+
+  /**
+   * Ends a partition whose topic was recreated and, unless it is being revoked, starts one for the new topic. Handlers, transactions and
+   * commits that are under way keep the old one, so none of them can attribute an old offset to the new topic.
+   */
+  replace(old: Partition, incarnation: Incarnation, awaitsAssignment: boolean): void {
+    const { isWorkedOn, name } = old;
+    old.leave();
+    if (!isWorkedOn) return;
+    for (const place of [placeOf(old), fetchingPlaceOf(old)]) this.#errors.ended(place);
+    const ending = this.#working.get(name);
+    this.take([old], old.group);
+    const partition = this.partitions.get(name)!;
+    partition.succeed(old, incarnation, awaitsAssignment);
+    // Its last transaction may overwrite the commit of the new start position.
+    if (old.isBusy && old.isInTransactions) void ending?.then(() => partition.commitAgain());
   }
 
   /**

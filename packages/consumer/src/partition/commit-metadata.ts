@@ -1,17 +1,24 @@
+import { topicTagPattern } from '../cluster/topic-tag.ts';
 import { type CommittedReading, metadataOf, readingIn } from './reading.ts';
 
 /**
  * What the consumer keeps with a committed offset. Format 1 has the reading alone; format 2 may append `sendonce partitions N`, after `; `
- * where there is a reading.
+ * where there is a reading. Format 3 adds the topic's tag where earlier releases still read the rest: at the start of the reading's id, or
+ * as `sendonce topic TAG` in place of a reading.
  */
 export interface CommitMetadata {
   readonly reading: CommittedReading | null;
   /** How many partitions the topic had when the group started on it. `null` unless that mattered, as with `from: 'latest'`. */
   readonly initialCount: number | null;
+  /** The topic that the offset belongs to. A commit names its topic, so the broker accepts it for a recreated one too. */
+  readonly topicTag: string | null;
 }
 
-export function encodeMetadata({ reading, initialCount }: CommitMetadata): string {
-  const parts = [metadataOf(reading), initialCount === null ? '' : `sendonce partitions ${initialCount}`];
+const tagPattern = new RegExp(`^sendonce (?:topic|reading) (${topicTagPattern})`);
+
+export function encodeMetadata({ reading, initialCount, topicTag }: CommitMetadata): string {
+  const first = reading === null && topicTag !== null ? `sendonce topic ${topicTag}` : metadataOf(reading);
+  const parts = [first, initialCount === null ? '' : `sendonce partitions ${initialCount}`];
   return parts.filter((part) => part !== '').join('; ');
 }
 
@@ -21,5 +28,6 @@ export function decodeMetadata(metadata: string | null): CommitMetadata {
   return {
     reading: readingIn(found === null ? metadata : found.input.slice(0, found.index)),
     initialCount: found === null ? null : Number(found[1]),
+    topicTag: tagPattern.exec(metadata ?? '')?.[1] ?? null,
   };
 }

@@ -1,5 +1,6 @@
-import { offsetCommit } from '@sendonce/kafka-protocol';
-import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { type Runtime, SendonceError, type TimerHandle } from '@sendonce/producer-core/transport';
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { type GroupAction, groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import type { MemberState } from '../group/group-member.ts';
@@ -9,7 +10,9 @@ import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { placeOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
+import { inBackground } from '../time/in-background.ts';
 import { encodeMetadata } from './commit-metadata.ts';
+import { confirmTopics, isUnconfirmed } from './confirm-topics.ts';
 import type { Partition } from './partition.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
@@ -28,6 +31,13 @@ const graceMs = 10_000;
 const repeatMs = 1_000;
 /** The shortest pause after a failed commit: a transaction can fail without any I/O. */
 const retryMs = 100;
+/**
+ * Once no member subscribes to a topic, as during a restart, its offsets expire by the age of their commits. So unchanged offsets are committed
+ * again, well within the shortest `offsets.retention.minutes`.
+ */
+const renewEveryMs = 20_000;
+/** From this version on (Kafka 4.2), the coordinator itself refuses the offset of a deleted topic. */
+const firstWithTopicIds = 10;
 /** Errors of a producer that will never begin another transaction. */
 const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
 
@@ -46,7 +56,9 @@ export class Committer {
   readonly #runtime: Runtime;
   readonly #errors: OngoingErrors;
   readonly #partitions: ReadonlyMap<string, Partition>;
+  readonly #cluster: ClusterView;
   readonly #alarm: Alarm;
+  #renewal: TimerHandle | null = null;
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
@@ -64,6 +76,7 @@ export class Committer {
     runtime: Runtime,
     errors: OngoingErrors,
     partitions: ReadonlyMap<string, Partition>,
+    cluster: ClusterView,
   ) {
     this.#coordinator = coordinator;
     this.#groupId = groupId;
@@ -73,39 +86,66 @@ export class Committer {
     this.#runtime = runtime;
     this.#errors = errors;
     this.#partitions = partitions;
+    this.#cluster = cluster;
     this.#alarm = new Alarm(runtime);
+    if (intervalMs !== null) this.#renewLater();
   }
 
   /** Schedules a commit. Called for each message, so it is free while one is already scheduled. */
   schedule(): void {
-    if (!this.#isScheduled && this.#intervalMs !== null) void this.#commitSoon(this.#intervalMs);
+    if (!this.#isScheduled && this.#intervalMs !== null) this.#commitLater(this.#intervalMs);
   }
 
   /** Commits these partitions now, and resolves with the action for the response. Never rejects. */
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
     if (this.#intervalMs === null) return 'fine';
-    while (this.#committing !== null) await this.#committing;
-    const dirty = partitions.filter((partition) => partition.isDirty || this.#mayBeMovedBack(partition));
+    const nowMs = this.#runtime.monotonicMs();
+    if (partitions.some((partition) => this.#needsCommit(partition) && isUnconfirmed(partition, nowMs)))
+      await confirmTopics(partitions, this.#cluster, this.#runtime);
+    while (this.#committing !== null) await Promise.allSettled([this.#committing]);
+    const dirty = partitions.filter((partition) => this.#needsCommit(partition));
     if (dirty.length === 0) {
-      if (this.#errors.find(place) && ![...this.#partitions.values()].some(({ isDirty }) => isDirty))
+      if (this.#errors.find(place) && ![...this.#partitions.values()].some((each) => this.#needsCommit(each)))
         this.#errors.ended(place, 'no assigned partition needs a commit. Uncommitted messages may be redelivered.');
       return 'fine';
     }
     for (const partition of dirty) partition.isCommitting = true;
     this.#committing = this.#transactions ? this.#transact(this.#transactions, dirty) : this.#send(dirty);
-    const action = await this.#committing;
-    this.#committing = null;
-    for (const partition of dirty) {
-      partition.isCommitting = false;
-      if (partition.isInTransactions !== false) partition.alarm.ring();
+    try {
+      return await this.#committing;
+    } finally {
+      this.#committing = null;
+      for (const partition of dirty) {
+        partition.isCommitting = false;
+        if (partition.isInTransactions !== false) partition.alarm.ring();
+      }
+      this.#lastMs = this.#runtime.monotonicMs();
     }
-    this.#lastMs = this.#runtime.monotonicMs();
-    return action;
   }
 
   /** Ends the wait for the next scheduled commit. */
   close(): void {
+    if (this.#renewal !== null) this.#runtime.cancel(this.#renewal);
     this.#alarm.ring();
+  }
+
+  #renewLater(): void {
+    this.#renewal = this.#runtime.schedule(renewEveryMs, () => {
+      this.#renewLater();
+      // A message that keeps failing in transactions keeps its partition from committing until it is revoked.
+      for (const partition of this.#partitions.values())
+        partition.renewCommit(this.#transactions !== undefined && partition.isBusy);
+      this.schedule();
+    });
+  }
+
+  /** A deleted topic's offset is void, and would be accepted once the topic is created again. */
+  #needsCommit(partition: Partition): boolean {
+    return (partition.isDirty || this.#mayBeMovedBack(partition)) && !this.#cluster.isMissing(partition.topic);
+  }
+
+  #commitLater(intervalMs: number): void {
+    inBackground(this.#runtime, this.#commitSoon(intervalMs));
   }
 
   async #commitSoon(intervalMs: number): Promise<void> {
@@ -116,11 +156,10 @@ export class Committer {
     this.#isScheduled = false;
     const action = await this.commit([...this.#partitions.values()]);
     if (this.#isScheduled) return;
-    const partitions = [...this.#partitions.values()];
-    if (partitions.some(({ isDirty }) => isDirty))
-      void this.#commitSoon(Math.max(this.#intervalMs ?? 0, action === 'fine' ? 0 : retryMs));
-    else if (partitions.some((partition) => this.#mayBeMovedBack(partition)))
-      void this.#commitSoon(Math.max(intervalMs, repeatMs));
+    const open = [...this.#partitions.values()].filter((partition) => this.#needsCommit(partition));
+    if (open.some(({ isDirty }) => isDirty))
+      this.#commitLater(Math.max(this.#intervalMs ?? 0, action === 'fine' ? 0 : retryMs));
+    else if (open.length > 0) this.#commitLater(Math.max(intervalMs, repeatMs));
   }
 
   /** Where handlers run their own transactions, plain commits cannot be avoided. What a late one may overwrite is committed repeatedly. */
@@ -160,9 +199,10 @@ export class Committer {
         { partition, to: partition.handledTo, reading: partition.reading },
       ]),
     );
+    const namesById = new Map(partitions.map(({ topic, topicId }) => [topicId, topic]));
     let worst: GroupAction = 'fine';
     try {
-      const { body } = await this.#coordinator.request(
+      const { version, body } = await this.#coordinator.request(
         offsetCommit,
         {
           groupId: this.#groupId,
@@ -171,24 +211,26 @@ export class Committer {
           generationIdOrMemberEpoch: generation,
           topics: groupByTopic(partitions).map(({ topic, partitions: members }) => ({
             name: topic,
-            partitions: members.map(({ partition, handledTo, epochs, reading, initialCount }) => ({
+            topicId: members[0]!.topicId,
+            partitions: members.map(({ partition, handledTo, epochs, reading, initialCount, topicTag }) => ({
               partitionIndex: partition,
               committedOffset: BigInt(handledTo),
               committedLeaderEpoch: epochs.before(handledTo),
-              committedMetadata: encodeMetadata({ reading, initialCount }),
+              committedMetadata: encodeMetadata({ reading, initialCount, topicTag }),
             })),
           })),
         },
-        { versions: { min: 2, max: 9 } },
+        { versions: { min: 2, max: namesById.has(undefined) ? firstWithTopicIds - 1 : firstWithTopicIds } },
       );
-      for (const { name, partitions: members } of body.topics) {
+      for (const { name, topicId, partitions: members } of body.topics) {
+        const topic = version < firstWithTopicIds ? name : (namesById.get(topicId) ?? '');
         for (const { partitionIndex, errorCode } of members) {
-          const partitionName = nameOf({ topic: name, partition: partitionIndex });
+          const partitionName = nameOf({ topic, partition: partitionIndex });
           const committed = offsets.get(partitionName);
           if (committed === undefined) continue;
           // Repeated entries for a partition are ignored.
           offsets.delete(partitionName);
-          const action = groupActionFor(errorCode);
+          const action = errorCode === protocolErrorCodes.UNKNOWN_TOPIC_ID ? 'again' : groupActionFor(errorCode);
           if (action === 'fine') {
             // After a concurrent seek the new reading still has to be committed, even at the same
             // offset.

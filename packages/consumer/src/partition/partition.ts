@@ -1,5 +1,6 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { Leader } from '../cluster/cluster-view.ts';
+import type { Incarnation } from '../cluster/incarnations.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
@@ -51,11 +52,10 @@ export class Partition implements TopicPartition {
   readonly topic: string;
   readonly partition: number;
   readonly name: string;
-  /**
-   * The ID of the topic that its offsets belong to, if the cluster has IDs. A recreated topic has a
-   * new one.
-   */
-  topicId: string | undefined;
+  /** The topic that its offsets belong to. Set once, as soon as it is known: a recreated topic gets another `Partition`. */
+  incarnation: Incarnation | undefined;
+  /** When a fetch or metadata last showed that its topic still exists, on the monotonic clock. */
+  confirmedAtMs = Number.NEGATIVE_INFINITY;
   /** Wakes its worker. */
   readonly alarm: Alarm;
   readonly buffer: BatchBuffer;
@@ -73,7 +73,10 @@ export class Partition implements TopicPartition {
   #changes = 0;
   #interruptions = 0;
   #readTo = -1;
-  #isOfNewTopic = false;
+  #awaitsAssignment = false;
+  #committedTo = -1;
+  #isRenewalDue = false;
+  #renewsIfRevoked = false;
   #fetchOffset = -1;
   #handledTo = -1;
   #delayMs = 0;
@@ -113,8 +116,6 @@ export class Partition implements TopicPartition {
   isCommitting = false;
   /** The broker to which a fetch for it is in flight. */
   inFlightBroker: number | null = null;
-  /** The last known committed offset; -1 if none. */
-  committedTo = -1;
   /** The high watermark or last stable offset from the last fetch; -1 if unknown. */
   readableTo = -1;
   /** As last seen; -1 if unknown. The last stable offset is lower while a transaction is open. */
@@ -164,13 +165,31 @@ export class Partition implements TopicPartition {
    * with it are fenced.
    */
   get group(): GroupMetadata {
-    const { initialCount } = this;
-    if (initialCount === null) return this.#group;
-    return { ...this.#group, offsetMetadata: encodeMetadata({ reading: null, initialCount }) };
+    const offsetMetadata = encodeMetadata({ reading: null, initialCount: this.initialCount, topicTag: this.topicTag });
+    return offsetMetadata === '' ? this.#group : { ...this.#group, offsetMetadata };
   }
 
   set group(group: GroupMetadata) {
     this.#group = group;
+  }
+
+  /** `undefined` if the cluster has no topic IDs. */
+  get topicId(): string | undefined {
+    return this.incarnation?.topicId;
+  }
+
+  get topicTag(): string | null {
+    return this.incarnation?.tag ?? null;
+  }
+
+  /** The last known committed offset; -1 if none. */
+  get committedTo(): number {
+    return this.#committedTo;
+  }
+
+  set committedTo(offset: number) {
+    this.#committedTo = offset;
+    this.#isRenewalDue = false;
   }
 
   /** Aborted when the partition is revoked. */
@@ -197,9 +216,9 @@ export class Partition implements TopicPartition {
     return this.#interruptions;
   }
 
-  /** The group's committed offset belongs to a deleted topic of the same name. */
-  get isOfNewTopic(): boolean {
-    return this.#isOfNewTopic;
+  /** It does not start until the group has assigned it. */
+  get awaitsAssignment(): boolean {
+    return this.#awaitsAssignment;
   }
 
   /**
@@ -252,7 +271,10 @@ export class Partition implements TopicPartition {
    * group.
    */
   get isDirty(): boolean {
-    return this.isCommittable && this.handledTo !== this.committedTo;
+    return (
+      this.isCommittable &&
+      (this.handledTo !== this.committedTo || (this.#isRenewalDue && (this.isWorkedOn || this.#renewsIfRevoked)))
+    );
   }
 
   get isCommittable(): boolean {
@@ -272,6 +294,12 @@ export class Partition implements TopicPartition {
     this.#onChange();
   }
 
+  /** Has the offset committed again although it has not changed. A revocation waits for that only with `evenIfRevoked`. */
+  renewCommit(evenIfRevoked = false): void {
+    this.#renewsIfRevoked = evenIfRevoked;
+    this.#isRenewalDue = true;
+  }
+
   /**
    * Whether messages must wait for an in-flight commit, which could overwrite their transaction's
    * offset.
@@ -289,7 +317,6 @@ export class Partition implements TopicPartition {
     this.validatedBy = null;
     this.truncatedAt = null;
     this.#readTo = offset;
-    this.#isOfNewTopic = false;
     this.#fetchOffset = offset;
     this.handled(offset);
     this.#interrupt();
@@ -302,15 +329,19 @@ export class Partition implements TopicPartition {
     this.#interrupt();
   }
 
-  /** Discards all state, because the topic was deleted and recreated. */
-  startOver(topicId: string): void {
-    this.topicId = topicId;
-    this.reading = null;
-    if (this.initialCount !== null) this.initialCount = 0;
-    this.handled(-1);
-    this.#isOfNewTopic = true;
-    if (this.#state === 'starting') this.#interrupt();
-    else this.restart();
+  /** Takes the place of `old`, whose topic was deleted. */
+  succeed(old: Partition, incarnation: Incarnation, awaitsAssignment: boolean): void {
+    this.incarnation = incarnation;
+    this.#group = old.#group;
+    this.#isPaused = old.#isPaused;
+    this.#isHeld = old.#isHeld;
+    this.#awaitsAssignment = awaitsAssignment || old.#awaitsAssignment;
+  }
+
+  confirmAssignment(): void {
+    if (!this.#awaitsAssignment) return;
+    this.#awaitsAssignment = false;
+    this.#change();
   }
 
   /**
@@ -474,6 +505,7 @@ export class Partition implements TopicPartition {
 
   #change(): void {
     this.#changes++;
+    this.confirmedAtMs = Number.NEGATIVE_INFINITY;
     // A paused partition must not keep its turn. Its worker queues again if it still needs to.
     if (this.isPaused) this.buffer.budget.stopWaiting(this.buffer.account);
     this.alarm.ring();

@@ -74,10 +74,16 @@ export function inheritFrom(before: CommittedReading | null, stored: EffectOffse
   };
 }
 
-export function newReading(startOffset: number, before: InheritedState | null, runtime: Runtime): Reading {
+/** Its id starts with `topicTag`, which is longer than the random part alone can be. */
+export function newReading(
+  startOffset: number,
+  before: InheritedState | null,
+  runtime: Runtime,
+  topicTag = '',
+): Reading {
   const { storedTo = 0, created = null, movedBack = null } = before ?? {};
   const ordinal = (before?.ordinal ?? 0) + 1;
-  const id = `${Math.floor(runtime.random() * Number.MAX_SAFE_INTEGER).toString(36)}_${ordinal}`;
+  const id = `${topicTag}${Math.floor(runtime.random() * Number.MAX_SAFE_INTEGER).toString(36)}_${ordinal}`;
   return { id, ordinal, startOffset, storedTo, storedBefore: storedTo, created, movedBack };
 }
 

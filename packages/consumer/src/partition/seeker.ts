@@ -13,6 +13,11 @@ function isTarget(to: unknown): boolean {
   return to === 'earliest' || to === 'latest' || (to instanceof Date && !Number.isNaN(to.getTime()));
 }
 
+function unresolved(name: string, reason: string): SendonceError {
+  const what = `Cannot resolve the seek position in ${name}: ${reason}. Try again.`;
+  return new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true });
+}
+
 /** Moves assigned partitions. Of two seeks the later call wins, whichever lookup returns first. */
 export class Seeker {
   readonly #assigned: AssignedPartitions;
@@ -32,17 +37,16 @@ export class Seeker {
   async seek(where: TopicPartition, to: bigint | StartPosition): Promise<void> {
     if (!isTarget(to))
       fail('to', 'an offset as a bigint from 0n to 2n ** 53n - 1n, "earliest", "latest" or a Date', to);
-    this.#assigned.require(where);
+    const { incarnation } = this.#assigned.require(where);
     const call = ++this.#calls;
     const name = nameOf(where);
     const offset = typeof to === 'bigint' ? Number(to) : await this.#lookUp(where, to);
     if (call < (this.#applied.get(name) ?? 0)) return;
-    if (offset === undefined) {
-      const what = `Cannot resolve the seek position in ${name}: its leader returned no offset. Try again.`;
-      throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true });
-    }
+    if (offset === undefined) throw unresolved(name, 'its leader returned no offset');
     // It may have been revoked meanwhile.
     const partition = this.#assigned.require(where);
+    if (incarnation !== undefined && incarnation !== partition.incarnation)
+      throw unresolved(name, 'its topic was recreated');
     this.#applied.set(name, call);
     partition.restart();
     this.#starts.start(partition, offset);

@@ -1,10 +1,11 @@
 import { type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
+import type { Incarnation } from '../cluster/incarnations.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { DelayTopic } from '../model/delay-topic.ts';
 import { nameOf } from '../model/topic-partition.ts';
-import { placeOf, startPlace } from '../observe/error-sources.ts';
+import { placeOf, startPlace, topicPlaceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
@@ -12,6 +13,7 @@ import { Alarm } from '../time/alarm.ts';
 import { allEnded } from '../time/all-ended.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { within } from '../time/within.ts';
+import { confirmTopics } from './confirm-topics.ts';
 import { initialCountOf } from './initial-count.ts';
 import type { Position } from './leader-epochs.ts';
 import type { Partition } from './partition.ts';
@@ -19,6 +21,7 @@ import {
   type Creation,
   type InheritedState,
   inheritFrom,
+  isOfGroup,
   namespaceTag,
   newReading,
   recordMoveBack,
@@ -39,10 +42,18 @@ export interface StartOptions {
  * Where a partition continues whose position is not in the log. Below it: retention removed records that nobody handled. Above it, or beyond
  * `truncatedAt`: the log was truncated, as by an unclean election, and the records from there on are new.
  */
-function positionInLog({ handledTo, epochs, truncatedAt }: Partition, earliest: Position, latest: Position): Position {
+function positionInLog(
+  { handledTo, epochs, truncatedAt, topicId }: Partition,
+  earliest: Position,
+  latest: Position,
+): Position {
   const wanted = truncatedAt ?? { offset: handledTo, leaderEpoch: epochs.before(handledTo) };
   if (wanted.offset < earliest.offset) return earliest;
-  return truncatedAt === null && wanted.offset > latest.offset ? latest : wanted;
+  if (truncatedAt !== null || wanted.offset <= latest.offset) return wanted;
+  // A log is truncated only by a new leader. Without topic IDs, nothing else shows that a shorter one belongs to a recreated topic.
+  return topicId === undefined && latest.leaderEpoch >= 0 && latest.leaderEpoch <= wanted.leaderEpoch
+    ? earliest
+    : latest;
 }
 
 /**
@@ -79,6 +90,7 @@ export class StartFinder {
   readonly #options: StartOptions;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
+  readonly #reported = new WeakSet<Incarnation>();
   #isFinding = false;
   /** Partitions whose last lookup failed. */
   #failing: ReadonlySet<Partition> = new Set();
@@ -113,21 +125,24 @@ export class StartFinder {
       return;
     }
     this.#isFinding = true;
-    for (let failures = 0; ; ) {
-      const starting = this.#starting;
-      if (starting.length === 0 || this.#isClosed) break;
-      this.#timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
-      const error = await this.#find(starting);
-      if (error === null) this.#errors.ended(startPlace);
-      else if (!this.#isClosed) this.#errors.failed(startPlace, error, graceMs);
-      this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
-      failures = this.#failing.size > 0 ? failures + 1 : 0;
-      if (failures > 0 && !this.#isAnyNew) await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
-      // Leaders may have moved.
-      if (failures > 0) await this.#cluster.refresh().catch(() => {});
+    try {
+      for (let failures = 0; ; ) {
+        const starting = this.#starting;
+        if (starting.length === 0 || this.#isClosed) break;
+        this.#timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
+        const error = await this.#find(starting);
+        if (error === null) this.#errors.ended(startPlace);
+        else if (!this.#isClosed) this.#errors.failed(startPlace, error, graceMs);
+        this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
+        failures = this.#failing.size > 0 ? failures + 1 : 0;
+        if (failures > 0 && !this.#isAnyNew) await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
+        // Leaders may have moved.
+        if (failures > 0) await this.#cluster.refresh().catch(() => {});
+      }
+    } finally {
+      this.#isFinding = false;
+      this.#failing = new Set();
     }
-    this.#isFinding = false;
-    this.#failing = new Set();
     this.#errors.ended(startPlace);
   }
 
@@ -142,7 +157,7 @@ export class StartFinder {
   /** Also resolves the partition's ongoing error, which concerned the old position. */
   #startAt(partition: Partition, position: Position, stored: InheritedState | null = partition.reading): void {
     if (this.#options.dedup?.commitsOffsets) {
-      partition.reading = newReading(position.offset, stored, this.#runtime);
+      partition.reading = newReading(position.offset, stored, this.#runtime, partition.topicTag ?? '');
       // The new reading has to be committed, even at the same offset.
       partition.committedTo = -1;
     }
@@ -165,7 +180,9 @@ export class StartFinder {
   }
 
   get #starting(): Partition[] {
-    return [...this.#partitions.values()].filter(({ state }) => state === 'starting');
+    return [...this.#partitions.values()].filter(
+      ({ state, awaitsAssignment }) => state === 'starting' && !awaitsAssignment,
+    );
   }
 
   /** Whether a partition awaits its first lookup, which need not wait for the others' backoff. */
@@ -176,11 +193,9 @@ export class StartFinder {
   /** Resolves with the first error, if any. Some partitions may have started regardless. */
   async #find(starting: readonly Partition[]): Promise<unknown> {
     const removed = starting.filter(({ handledTo }) => handledTo >= 0);
-    const ofNewTopics = starting.filter(({ isOfNewTopic }) => isOfNewTopic);
-    const fresh = starting.filter(({ handledTo, isOfNewTopic }) => handledTo < 0 && !isOfNewTopic);
+    const fresh = starting.filter(({ handledTo }) => handledTo < 0);
     const lookups = await Promise.allSettled([
       ...this.#ofEachLeader(removed, (led) => this.#goOn(led)),
-      ...this.#ofEachLeader(ofNewTopics, (led) => this.#beginAt(led, 'earliest')),
       ...(fresh.length > 0 ? [this.#begin(fresh)] : []),
     ]);
     const failed = lookups.find((each) => each.status === 'rejected');
@@ -210,15 +225,21 @@ export class StartFinder {
     return this.#errors.find(placeOf(partition)) !== undefined;
   }
 
-  async #begin(partitions: readonly Partition[]): Promise<void> {
+  async #begin(fresh: readonly Partition[]): Promise<void> {
     const { groupId } = this.#options;
-    const committed = await committedOffsets(this.#coordinator, groupId, partitions);
+    const committed = await committedOffsets(this.#coordinator, groupId, fresh, { cluster: this.#cluster });
+    // A commit's tag cannot be checked until its topic is known.
+    const partitions = fresh.filter(
+      ({ name, incarnation }) => incarnation !== undefined || !committed.get(name)?.topicTag,
+    );
     for (const partition of partitions) partition.initialCount ??= committed.get(partition.name)?.initialCount ?? null;
     if (this.#options.dedup?.commitsOffsets) return this.#beginWithStore(partitions, committed);
     for (const partition of partitions) {
       const position = committed.get(partition.name);
       if (position === undefined || partition.state !== 'starting') continue;
       partition.committedTo = position.offset;
+      // It may be about to expire.
+      partition.renewCommit();
       this.#startAt(partition, position);
     }
     await this.#beginUncommitted(partitions.filter(({ name }) => !committed.has(name)));
@@ -230,13 +251,20 @@ export class StartFinder {
     // With a stale topic ID, a deleted topic's offsets would be applied to the recreated one.
     await this.#cluster.refresh();
     const present = offsets.filter(({ topic, topicId }) => topicId === (this.#cluster.topicIdOf(topic) ?? null));
+    const uncommitted = new Set(partitions.map(({ name }) => name).filter((name) => !committed.has(name)));
+    for (const each of offsets) {
+      const topicId = this.#cluster.topicIdOf(each.topic);
+      const isOfDeletedTopic = topicId !== undefined && each.topicId !== null && each.topicId !== topicId;
+      if (isOfDeletedTopic && uncommitted.has(nameOf(each)) && isOfGroup(each, this.#options.groupId))
+        this.#cluster.noteRecreated(each.topic);
+    }
     const stored = new Map(present.map((each) => [nameOf(each), each]));
     const begin = async (led: readonly Partition[]): Promise<void> => {
       const ends = await this.#positionsAt(led, 'latest');
       const unknown: Partition[] = [];
       for (const partition of led) {
         const end = ends.get(partition.name);
-        if (end === undefined || partition.state !== 'starting' || partition.isOfNewTopic) continue;
+        if (end === undefined || partition.state !== 'starting') continue;
         const ofGroup = committed.get(partition.name);
         const ofStore = stored.get(partition.name);
         if (!this.#resume(partition, ofGroup, ofStore, end)) unknown.push(partition);
@@ -334,7 +362,9 @@ export class StartFinder {
     const begin = (some: readonly Partition[], position: StartPosition) =>
       this.#ofEachLeader(some, (led) => this.#beginAt(led, position));
     const beginSkipping = async (): Promise<void> => {
-      const commits = [...(await committedOffsets(this.#coordinator, groupId, 'all')).values()];
+      const commits = [
+        ...(await committedOffsets(this.#coordinator, groupId, 'all', { cluster: this.#cluster })).values(),
+      ];
       const starts = [...Map.groupBy(skipping, ({ topic }) => topic)].flatMap(([topic, ofTopic]) => {
         const firstSeen = this.#cluster.firstCountOf(topic);
         if (firstSeen === undefined) return [];
@@ -358,8 +388,19 @@ export class StartFinder {
     const positions = await this.#positionsAt(partitions, position);
     for (const partition of partitions) {
       const found = positions.get(partition.name);
-      if (found !== undefined && partition.state === 'starting') this.#startAt(partition, found);
+      if (found === undefined || partition.state !== 'starting') continue;
+      this.#startAt(partition, found);
+      this.#reportIfRecreated(partition);
     }
+  }
+
+  #reportIfRecreated({ topic, partition, incarnation }: Partition): void {
+    if (incarnation === undefined || partition >= incarnation.recreatedCount) return;
+    this.#observer.event({ type: 'topic-recreated', topic, partition });
+    if (this.#reported.has(incarnation)) return;
+    this.#reported.add(incarnation);
+    const what = `Topic "${topic}" was deleted and created again, and is read from its beginning. Unhandled messages of the deleted topic are lost.`;
+    this.#errors.happened(topicPlaceOf(topic), what, 'SENDONCE_TOPIC_RECREATED');
   }
 
   #positionsAt(partitions: readonly Partition[], position: StartPosition) {
@@ -371,6 +412,8 @@ export class StartFinder {
     const { onRemovedMessages } = this.#options;
     const find = (position: StartPosition) => this.#positionsAt(partitions, position);
     const [earliest, latest] = await Promise.all([find('earliest'), find('latest')]);
+    // These may be the offsets of a recreated topic.
+    await confirmTopics(partitions, this.#cluster, this.#runtime);
     for (const partition of partitions) {
       const first = earliest.get(partition.name);
       const end = latest.get(partition.name);

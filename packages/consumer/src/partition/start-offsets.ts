@@ -6,6 +6,7 @@ import {
   SendonceError,
 } from '@sendonce/producer-core/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
+import { areNamesakes } from '../cluster/topic-tag.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
@@ -29,12 +30,13 @@ function timestampOf(position: StartPosition): bigint {
 /**
  * Fetches the group's committed offsets by partition name, omitting partitions without one. Unless
  * `isStable`, it does not wait for open transactions, which other members may have at any time.
+ * With `cluster`, it also omits offsets that were committed for a deleted topic of the same name.
  */
 export async function committedOffsets(
   coordinator: Coordinator,
   groupId: string,
   partitions: readonly TopicPartition[] | 'all',
-  { isStable = partitions !== 'all' }: { readonly isStable?: boolean } = {},
+  { isStable = partitions !== 'all', cluster }: { readonly isStable?: boolean; readonly cluster?: ClusterView } = {},
 ): Promise<Map<string, GroupOffset>> {
   const topics =
     partitions === 'all'
@@ -74,7 +76,23 @@ export async function committedOffsets(
       });
     }
   }
+  if (cluster !== undefined) await dropOfDeletedTopics(found, cluster);
   return found;
+}
+
+async function dropOfDeletedTopics(offsets: Map<string, GroupOffset>, cluster: ClusterView): Promise<void> {
+  const tagOf = (topic: string) => cluster.incarnationOf(topic)?.tag ?? null;
+  const doubtful = [...offsets.values()].filter(
+    ({ topic, topicTag }) => topicTag !== null && topicTag !== tagOf(topic) && cluster.isSubscribed(topic),
+  );
+  // Only metadata that is newer than the commit shows which of the two is outdated.
+  if (doubtful.length > 0) await cluster.refreshAnew();
+  for (const offset of doubtful) {
+    const tag = tagOf(offset.topic);
+    if (tag === null || !areNamesakes(offset.topicTag!, tag)) continue;
+    offsets.delete(nameOf(offset));
+    cluster.noteRecreated(offset.topic);
+  }
 }
 
 /**

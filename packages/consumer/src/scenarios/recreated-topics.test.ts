@@ -1,0 +1,332 @@
+import { offsetCommit, offsetFetch, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { createProducer } from '@sendonce/producer-core';
+import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import { describe, expect, test } from 'vitest';
+import { Coordinator } from '../group/coordinator.ts';
+import type { ConsumerMessage, MessageDeduplicator } from '../index.ts';
+import type { EffectOffset } from '../model/deduplicator.ts';
+import { changedTransport } from '../testkit/changed-transport.testkit.ts';
+import { type TopicIds, withTopicIds } from '../testkit/older-brokers.testkit.ts';
+import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+
+const fresh = numbers(20, 100);
+const settleMs = 15_000;
+
+/** The old topic has the values 0 to 4, and the new one more, so that the old offsets are within its log. */
+class Scenario extends SimulatedGroup {
+  readonly handled: string[] = [];
+  readonly #gate = Promise.withResolvers<void>();
+  readonly openGate = (): void => this.#gate.resolve();
+
+  constructor() {
+    super(1, { autoCreateTopics: false, topics: { payments: {} } });
+  }
+
+  readonly handle = ({ value }: ConsumerMessage): void => void this.handled.push(String(value));
+
+  /** The last message of the old topic runs until the gate opens. */
+  readonly handleGated = async (message: ConsumerMessage): Promise<void> => {
+    this.handle(message);
+    if (String(message.value) === '4') await this.#gate.promise;
+  };
+
+  async fill(values: readonly string[]): Promise<void> {
+    const producer = await createProducer({ transport: this.cluster.transport(), runtime: this.runtime });
+    await Promise.all(values.map((value) => producer.send({ topic: 'payments', value })));
+    await producer.close();
+  }
+
+  async recreate(afterMs = 0, values = fresh): Promise<void> {
+    this.cluster.deleteTopic('payments');
+    if (afterMs > 0) await this.pause(afterMs);
+    this.cluster.createTopic('payments', {});
+    await this.fill(values);
+  }
+
+  /** As a tool does it. */
+  async commit(offset: number, committedMetadata: string): Promise<void> {
+    const partitions = [{ partitionIndex: 0, committedOffset: BigInt(offset), committedMetadata }];
+    const request = { groupId: 'ledger', topics: [{ name: 'payments', partitions }] };
+    await this.#coordinator().request(offsetCommit, request);
+    expect(this.committed()).toBe(offset);
+  }
+
+  async committedMetadata(): Promise<string> {
+    const request = { groups: [{ groupId: 'ledger', topics: null }] };
+    const { body } = await this.#coordinator().request(offsetFetch, request);
+    return body.groups[0]!.topics[0]!.partitions[0]!.metadata!;
+  }
+
+  async expectNewTopicRead(): Promise<void> {
+    await this.pause(settleMs);
+    expect(this.handled).toEqual([...numbers(5), ...fresh]);
+    expect(this.committed()).toBe(fresh.length);
+    expect(this.warnings.filter((warning) => warning.includes('internal error'))).toEqual([]);
+  }
+
+  #coordinator(): Coordinator {
+    return new Coordinator(this.cluster.transport(), 'ledger', this.runtime);
+  }
+}
+
+/** Stores its offset with the effect, and skips nothing. */
+function storingOffsets(): MessageDeduplicator<object, object> {
+  const stored: EffectOffset[] = [];
+  return {
+    commitsOffsets: true,
+    offsets: async () => [...stored],
+    processBatch: () => Promise.reject(new Error('not used')),
+    process: async (message, handler, { topic, partition, topicId = null, reader = null }) => {
+      await handler(message, {});
+      stored[0] = { topic, partition, topicId, reader, nextOffset: message.offset + 1n };
+      return { status: 'processed' };
+    },
+  };
+}
+
+describe.each<['classic' | 'consumer', TopicIds]>([
+  ['consumer', 'in Fetch'],
+  ['classic', 'in Fetch'],
+  ['classic', 'in Metadata'],
+])('H1: a recreated topic is read once from its beginning (%s protocol, topic IDs %s)', (groupProtocol, topicIds) => {
+  const optionsIn = (group: Scenario) => ({
+    groupProtocol,
+    transport: withTopicIds(topicIds, group.cluster.transport()),
+    handle: group.handleGated,
+  });
+
+  test.each([0, 8_000])('while a handler runs, after %i ms without the topic', async (afterMs) => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill(numbers(5));
+      const consumer = await group.consume(optionsIn(group));
+      await group.until(() => group.handled.length === 5);
+      await group.recreate(afterMs);
+      await group.pause(8_000);
+      group.openGate();
+      await group.expectNewTopicRead();
+      expect(group.eventsOf('topic-recreated')).toEqual([{ type: 'topic-recreated', topic: 'payments', partition: 0 }]);
+      expect(consumer.health().incidents).toMatchObject([{ reason: expect.stringContaining('created again') }]);
+    });
+  });
+
+  test('while its partition is paused, which it remains', async () => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill(numbers(5));
+      const consumer = await group.consume({ ...optionsIn(group), handle: group.handle });
+      await group.until(() => group.committed() === 5);
+      consumer.pause();
+      await group.pause(1_000);
+      await group.recreate();
+      await group.pause(100);
+      expect(group.handled).toHaveLength(5);
+      consumer.resume();
+      await group.expectNewTopicRead();
+    });
+  });
+
+  test('by the successor of a consumer that closes without having noticed, and commits nothing', async () => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill(numbers(5));
+      const first = await group.consume(optionsIn(group));
+      await group.until(() => group.handled.length === 5);
+      first.pause();
+      await group.pause(6_000);
+      const closing = first.close();
+      await group.recreate();
+      group.openGate();
+      await closing;
+      expect(group.committed()).toBeNull();
+      await group.consume(optionsIn(group));
+      await group.expectNewTopicRead();
+    });
+  });
+
+  test.each(['earliest', 'latest'] as const)('if a commit in flight lands in it (from: %s)', async (from) => {
+    const group = new Scenario();
+    await group.play(async () => {
+      const first = await group.consume({ ...optionsIn(group), from });
+      await first.ready();
+      await group.fill(numbers(5));
+      await group.until(() => group.committed() === 4);
+      group.cluster.faults.delay({ api: 'offsetCommit' }, { requestMs: 1_500 });
+      const closing = first.close();
+      group.openGate();
+      await group.pause(500);
+      await group.recreate();
+      await closing;
+      expect(group.committed()).toBe(5);
+      const second = await group.consume({ ...optionsIn(group), from });
+      second.pause();
+      expect((await second.committed())[0]!.committed).not.toBe(5n);
+      second.resume();
+      await group.expectNewTopicRead();
+      expect(group.eventsOf('topic-recreated')).not.toEqual([]);
+    });
+  });
+
+  test('if a transaction that began before commits to it', async () => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill(numbers(5));
+      const { cluster, runtime } = group;
+      const transactions = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'one' });
+      const first = await group.consume({ ...optionsIn(group), transactions });
+      await group.until(() => group.handled.length === 5);
+      const closing = first.close();
+      await group.recreate();
+      await group.pause(2_000);
+      group.openGate();
+      await closing;
+      await group.consume({ ...optionsIn(group), transactions });
+      await group.expectNewTopicRead();
+      await transactions.close();
+    });
+  });
+
+  test('if the deduplicator stores an old offset after the consumer has noticed', async () => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill(numbers(5));
+      const dedup = storingOffsets();
+      const first = await group.consume({ ...optionsIn(group), dedup });
+      await group.until(() => group.handled.length === 5);
+      await group.recreate();
+      await group.pause(8_000);
+      const closing = first.close();
+      group.openGate();
+      await closing;
+      await group.consume({ ...optionsIn(group), dedup });
+      await group.expectNewTopicRead();
+    });
+  });
+
+  test("if no consumer ran and only the deduplicator's offset shows it, also from latest", async () => {
+    const group = new Scenario();
+    await group.play(async () => {
+      const options = { dedup: storingOffsets(), handle: group.handle, from: 'latest' } as const;
+      const first = await group.consume({ ...optionsIn(group), ...options });
+      await first.ready();
+      await group.fill(numbers(5));
+      await group.until(() => group.committed() === 5);
+      await first.close();
+      await group.recreate();
+      await group.consume({ ...optionsIn(group), ...options });
+      await group.expectNewTopicRead();
+    });
+  });
+});
+
+test.each([
+  ['was seen missing', 3_000, fresh],
+  ['is shorter than the position', 0, fresh.slice(0, 3)],
+])('H1: without topic IDs, a recreated topic that %s is read from its beginning', async (_, afterMs, values) => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const transport = withTopicIds('nowhere', group.cluster.transport());
+    const consumer = await group.consume({ transport, groupProtocol: 'classic', handle: group.handle });
+    await group.until(() => group.committed() === 5);
+    if (afterMs === 0) consumer.pause();
+    await group.pause(1_000);
+    await group.recreate(afterMs, values);
+    consumer.resume();
+    await group.pause(settleMs);
+    expect(group.handled).toEqual([...numbers(5), ...values]);
+  });
+});
+
+test('metadata from a broker that still has the deleted topic does not make the new one start again', async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const own = group.cluster.transport();
+    const outdated = await own.metadata(['payments']);
+    let staleResponses = 0;
+    const metadata: ProtocolTransport['metadata'] = async (...request) =>
+      staleResponses-- > 0 ? outdated : own.metadata(...request);
+    await group.consume({
+      transport: changedTransport(own, { metadata }),
+      metadataMaxAgeMs: 1_000,
+      handle: group.handle,
+    });
+    await group.until(() => group.committed() === 5);
+    await group.recreate();
+    await group.until(() => group.committed() === fresh.length);
+    staleResponses = 3;
+    await group.expectNewTopicRead();
+  });
+});
+
+test('where OffsetCommit takes topic IDs, a commit in flight does not reach the recreated topic', async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const own = group.cluster.transport();
+    // The in-memory broker ends at version 9, so this plays version 10 in front of it.
+    const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
+      if (api.key !== offsetCommit.key) return own.request(brokerId, api, body, options);
+      expect(options.versions?.max).toBe(10);
+      await group.pause(1_000);
+      const { topicId } = (body as { topics: { topicId: string }[] }).topics[0]!;
+      const isCurrent = topicId === (await own.metadata(['payments'])).topics[0]!.topicId;
+      if (isCurrent) await own.request(brokerId, api, body, options);
+      const partitions = [{ partitionIndex: 0, errorCode: isCurrent ? 0 : protocolErrorCodes.UNKNOWN_TOPIC_ID }];
+      return { version: 10, body: { topics: [{ name: '', topicId, partitions }] } } as never;
+    };
+    const consumer = await group.consume({ transport: changedTransport(own, { request }), handle: group.handleGated });
+    await group.until(() => group.committed() === 4);
+    const closing = consumer.close();
+    group.openGate();
+    await group.pause(500);
+    await group.recreate();
+    await closing;
+    expect(group.committed()).toBeNull();
+    expect(group.warnings).toEqual([]);
+  });
+});
+
+test('an offset that was copied from another cluster with its metadata, as by MirrorMaker, is used', async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const first = await group.consume({ handle: group.handle });
+    await group.until(() => group.committed() === 5);
+    await first.close();
+    const metadata = await group.committedMetadata();
+    group.cluster.replace();
+    await group.fill(['mirrored', 'mirrored', ...fresh]);
+    await group.commit(2, metadata);
+    await group.consume({ handle: group.handle });
+    await group.pause(settleMs);
+    expect(group.handled).toEqual([...numbers(5), ...fresh]);
+  });
+});
+
+test.each<['classic' | 'consumer', TopicIds]>([
+  ...groupProtocols.map((each): [typeof each, TopicIds] => [each, 'in Fetch']),
+  ['classic', 'nowhere'],
+])(
+  'H1: in another cluster the consumer starts anew and says so (%s, topic IDs %s)',
+  async (groupProtocol, topicIds) => {
+    const group = new Scenario();
+    await group.play(async () => {
+      await group.fill(numbers(5));
+      const transport = withTopicIds(topicIds, group.cluster.transport());
+      const consumer = await group.consume({ transport, groupProtocol, handle: group.handleGated });
+      await group.until(() => group.handled.length === 5);
+      const from = transport.clusterId;
+      group.cluster.replace();
+      await group.fill(fresh);
+      await group.pause(8_000);
+      group.openGate();
+      await group.expectNewTopicRead();
+      expect(group.eventsOf('cluster-changed')).toEqual([{ type: 'cluster-changed', from, to: transport.clusterId }]);
+      expect(consumer.health().incidents).toContainEqual(
+        expect.objectContaining({ reason: expect.stringContaining(`instead of ${from}`) }),
+      );
+    });
+  },
+);
