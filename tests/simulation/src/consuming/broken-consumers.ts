@@ -21,6 +21,12 @@ const assignment = 'consumer/src/group/assignment.ts';
 const fetchState = 'consumer/src/fetch/fetch-state.ts';
 const classicMember = 'consumer/src/group/classic-member.ts';
 
+const trustsAnyCommit: Patch = {
+  file: 'consumer/src/partition/start-offsets.ts',
+  find: 'if (cluster !== undefined) await dropOfDeletedTopics(found, cluster);',
+  replace: '',
+};
+
 const seedsMax = 100;
 /** Seeds of operations are short, and each fault needs several operations to coincide. `seeds.long.test.ts` shows that these pass without patches. */
 const operations = { mode: 'operations', seedsMax: 600 } as const;
@@ -137,7 +143,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: 'const dirty = partitions.filter((partition) => partition.isDirty || this.#mayBeMovedBack(partition));',
+        find: 'const dirty = partitions.filter((partition) => this.#needsCommit(partition));',
         replace: `const ever = (this.ever ??= new Set());
         for (const each of this.#partitions.values()) ever.add(each);
         const dirty = [...ever].filter(({ handledTo }) => handledTo >= 0);`,
@@ -282,6 +288,40 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ],
   },
   {
+    name: 'the offset of a deleted topic is committed to the recreated one, and used there',
+    rule: 'H1',
+    ...operations,
+    patches: [
+      { file: committer, find: ' && !this.#cluster.isMissing(partition.topic)', replace: '' },
+      { file: committer, find: 'await confirmTopics(partitions, this.#cluster, this.#runtime);', replace: ';' },
+      trustsAnyCommit,
+    ],
+  },
+  {
+    name: 'a commit that was in flight while its topic was recreated is trusted',
+    rule: 'H1',
+    ...operations,
+    patches: [trustsAnyCommit],
+  },
+  {
+    name: 'a running partition keeps its position when its topic is recreated',
+    rule: 'H1',
+    ...operations,
+    patches: [
+      {
+        file: 'consumer/src/partition/topic-identities.ts',
+        find: 'partition.incarnation ??= current;',
+        replace: 'partition.incarnation = current;',
+      },
+    ],
+  },
+  {
+    name: 'an unchanged offset is never committed again, so it expires in a restart',
+    rule: 'H2',
+    ...operations,
+    patches: [{ file: 'consumer/src/partition/partition.ts', find: 'this.#isRenewalDue = true;', replace: '' }],
+  },
+  {
     name: 'with transactions, offsets are also sent in plain commits, which may arrive late',
     rule: 'X7',
     ...operations,
@@ -301,8 +341,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: 'consumer/src/fetch/fetcher.ts',
-        find: '      this.#compareTopic(partition);\n',
-        replace: `      this.#compareTopic(partition);
+        find: '      partition.isWaitingToFetch = false;\n',
+        replace: `      partition.isWaitingToFetch = false;
       partition.wasPaused ||= partition.isPausedByUser;
       if (partition.wasPaused) continue;
 `,

@@ -134,7 +134,8 @@ export class SimulatedDatabase {
 
   #storeOffset(open: OpenTransaction, { processedFrom, expectedOffset, ...offset }: NextOffset): void {
     const { topic, partition, nextOffset } = offset;
-    const stored = this.#offsets.get(rowOf(offset))?.nextOffset ?? null;
+    const row = this.#offsets.get(rowOf(offset));
+    const stored = row !== undefined && row.topicId === offset.topicId ? row.nextOffset : null;
     const isWritten = stored === null || stored < nextOffset || (processedFrom !== null && processedFrom < stored);
     if (!isWritten) return;
     if (expectedOffset !== undefined && (stored ?? 0n) < expectedOffset)

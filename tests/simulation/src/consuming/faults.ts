@@ -31,7 +31,8 @@ const isStall = (kind: ConsumingFault): kind is StallFault => stallFaults.some((
 export class ConsumingFaults {
   readonly #world: ConsumingWorld;
   readonly #brokerIds: readonly number[];
-  readonly #stalls: Promise<void>[] = [];
+  /** Stalls and deletions, which end by themselves. */
+  readonly #lasting: Promise<void>[] = [];
   #isOver = false;
 
   constructor(world: ConsumingWorld) {
@@ -47,12 +48,12 @@ export class ConsumingFaults {
       void this.#strikeAgainAndAgain(kind as ConsumingFault, gapMs);
   }
 
-  /** Resolves when the stalls are over too. */
+  /** Resolves when the lasting faults are over too. */
   async stop(): Promise<void> {
     this.#isOver = true;
     this.#world.cluster.faults.clear();
     for (const brokerId of this.#brokerIds) this.#bringUp(brokerId);
-    await Promise.all(this.#stalls);
+    await Promise.all(this.#lasting);
   }
 
   async #strikeAgainAndAgain(kind: ConsumingFault, gapMs: number): Promise<void> {
@@ -75,8 +76,8 @@ export class ConsumingFaults {
   #strike(kind: ConsumingFault, dice: Dice): void | Promise<void> {
     const { cluster, plan, ledger } = this.#world;
     if (isStall(kind)) {
-      this.#stalls.push(stall(this.#world, kind, dice));
-      return this.#stalls.at(-1);
+      this.#lasting.push(stall(this.#world, kind, dice));
+      return this.#lasting.at(-1);
     }
     const { faults } = cluster;
     const struck = plan.effects === 'transactions' ? [...apis, ...transactionApis] : apis;
@@ -105,7 +106,8 @@ export class ConsumingFaults {
       case 'pauseBroker':
         return this.#takeDown(dice, (brokerId) => cluster.broker(brokerId).pause());
       case 'moveLeader': {
-        const { topic, partition: index } = dice.pick(ledger.partitionsOf(plan.topics));
+        const { topic, partition: index, isDeleted } = dice.pick(ledger.partitionsOf(plan.topics));
+        if (isDeleted) return;
         const partition = cluster.partition(topic, index);
         const others = partition.isr.filter((id) => id !== partition.leader && cluster.broker(id).state === 'running');
         if (others.length > 0) partition.moveLeader(dice.pick(others));
@@ -115,6 +117,9 @@ export class ConsumingFaults {
         return this.#addPartition(dice.pick(plan.topics));
       case 'truncateLog':
         return this.#truncateLog(dice);
+      case 'recreateTopic':
+        this.#lasting.push(this.#recreateTopic(dice));
+        return this.#lasting.at(-1);
       case 'lateCommit': {
         const api = plan.effects === 'transactions' && dice.chance(0.5) ? 'txnOffsetCommit' : 'offsetCommit';
         // It arrives after the client has given up on it, and has committed more.
@@ -129,6 +134,7 @@ export class ConsumingFaults {
   #addPartition(topic: string): void {
     const { cluster, plan, ledger, coverage, trace } = this.#world;
     const count = ledger.partitionsOf([topic]).length;
+    if (ledger.partition({ topic, partition: 0 }).isDeleted) return;
     if (count >= (plan.mode === 'operations' ? plan.partitions + 2 : partitionsMax)) return;
     // `from` says where a group begins a topic. Once it has, whatever is written to a new partition is new to it.
     const hasBegun = ledger
@@ -145,14 +151,15 @@ export class ConsumingFaults {
   async #truncateLog(dice: Dice): Promise<void> {
     const { cluster, plan, ledger, coverage, trace } = this.#world;
     const target = dice.pick(ledger.partitionsOf(plan.topics));
-    const partition = cluster.partition(target.topic, target.partition);
-    const { leader } = partition;
+    if (target.isDeleted) return;
+    const { leader } = cluster.partition(target.topic, target.partition);
     const followers = this.#brokerIds.filter((id) => id !== leader);
     if (this.#brokerIds.some((id) => cluster.broker(id).state !== 'running') || leader < 0) return;
     for (const id of followers) cluster.broker(id).kill();
     await pauseFor(this.#world, dice.int(500, 4_000));
     if (this.#isOver) return;
-    if (String(partition.isr) === String(leader)) {
+    const partition = target.isDeleted ? null : cluster.partition(target.topic, target.partition);
+    if (partition !== null && String(partition.isr) === String(leader)) {
       const removed = target.truncate(() => {
         cluster.broker(leader).kill();
         this.#bringUp(dice.pick(followers));
@@ -164,6 +171,21 @@ export class ConsumingFaults {
       await pauseFor(this.#world, dice.scale(1, 2_000));
     }
     for (const id of this.#brokerIds) this.#bringUp(id);
+  }
+
+  /** At once, or after long enough for the group to revoke its partitions. */
+  async #recreateTopic(dice: Dice): Promise<void> {
+    const { cluster, plan, ledger, coverage, trace } = this.#world;
+    const topic = dice.pick(plan.topics);
+    const partitions = ledger.partitionsOf([topic]);
+    for (const partition of partitions) partition.delete(plan.from === 'earliest');
+    cluster.deleteTopic(topic);
+    trace.note('fault', () => `${topic} is deleted`);
+    if (dice.chance(0.6)) await pauseFor(this.#world, dice.scale(10, 6_000));
+    cluster.createTopic(topic, { partitions: partitions.length });
+    for (const partition of partitions) partition.isDeleted = false;
+    trace.note('fault', () => `${topic} is created again`);
+    coverage.add('operation: topic recreated');
   }
 
   #failOverDatabase(dice: Dice): void {

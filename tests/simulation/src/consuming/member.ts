@@ -123,7 +123,13 @@ export class Member implements RunningMember {
         return { outcome: 'skipped' };
       },
       hooks: { onEvent: (event) => this.#onEvent(event) },
-      logger: quiet,
+      logger: {
+        ...quiet,
+        warn: (line: string) => {
+          if (line.includes('internal error'))
+            ledger.report('the consumer has no internal error', `${this.name}: ${line}`);
+        },
+      },
     };
     this.#consumer = await createConsumer(options);
     this.awakeSinceMs = runtime.monotonicMs();
@@ -269,6 +275,7 @@ export class Member implements RunningMember {
     }
     if (
       (event.type === 'store-behind' && !database.hasLostOffsetOf(event)) ||
+      (event.type === 'topic-recreated' && !ledger.partition(event).wasDeleted) ||
       (event.type === 'log-truncated' && !ledger.partition(event).wasTruncated)
     )
       ledger.report(

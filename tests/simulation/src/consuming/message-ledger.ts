@@ -43,7 +43,6 @@ export class MessageLedger {
   addPartition(topic: string, isReadWhole: boolean): void {
     const partitions = this.#topics.get(topic)!;
     const partition = partitions.length;
-    const handle = this.#cluster.partition(topic, partition);
     partitions.push(
       new PartitionLedger(
         { topic, partition },
@@ -51,7 +50,7 @@ export class MessageLedger {
           requiredFrom: isReadWhole ? 0 : Number.POSITIVE_INFINITY,
           isTransactional: this.#plan.effects === 'transactions',
         },
-        (from) => idsIn(handle, from).map((id) => this.#records[id] ?? marker),
+        (from) => idsIn(this.#cluster.partition(topic, partition), from).map((id) => this.#records[id] ?? marker),
         (violation) => this.violations.push(violation),
       ),
     );

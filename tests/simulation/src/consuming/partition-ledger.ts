@@ -8,11 +8,11 @@ export interface LedgerRecord {
   handled: number;
   /** The failure policy skipped it. */
   isSkipped: boolean;
-  /** An unclean election removed it from the log. Its producer may have written it again. */
+  /** An unclean election or the deletion of its topic removed it from the log. Its producer may have written it again. */
   wasTruncated: boolean;
 }
 
-/** The partition's log between two truncations. */
+/** The partition's log between two truncations, or of one topic of that name. */
 interface LogVersion {
   /** By offset. */
   readonly records: LedgerRecord[];
@@ -36,6 +36,10 @@ export class PartitionLedger {
   /** Until when handlers of its messages hang, and fail. */
   hangsUntilMs = 0;
   failsUntilMs = 0;
+  /** Its topic is deleted, and will be created again. */
+  isDeleted = false;
+  wasTruncated = false;
+  wasDeleted = false;
   readonly #isTransactional: boolean;
   readonly #readLog: (from: number) => readonly LedgerRecord[];
   readonly #report: (violation: Violation) => void;
@@ -77,10 +81,6 @@ export class PartitionLedger {
   get hasOpenRecord(): boolean {
     const version = this.#readTo(Number.POSITIVE_INFINITY);
     return firstMissing(version, version.records.length) !== null;
-  }
-
-  get wasTruncated(): boolean {
-    return this.#versions.length > 1;
   }
 
   /** With `orderByKey`, only records of the same key wait for each other. */
@@ -153,8 +153,18 @@ export class PartitionLedger {
       requiredFrom: Number.isFinite(requiredFrom) ? Math.min(requiredFrom, end) : requiredFrom,
       doneTo: 0,
     });
+    this.wasTruncated = true;
     this.allowRewindTo(end);
     return records.length - end;
+  }
+
+  /** Call just before its topic is deleted. Unless `isReadWhole`, the group's first commit says where it begins the new one. */
+  delete(isReadWhole: boolean): void {
+    for (const record of this.#readTo(Number.POSITIVE_INFINITY).records) record.wasTruncated = true;
+    this.#versions.unshift({ records: [], requiredFrom: isReadWhole ? 0 : Number.POSITIVE_INFINITY, doneTo: 0 });
+    this.isDeleted = true;
+    this.wasDeleted = true;
+    this.allowRewindTo(0);
   }
 
   allowRewindTo(offset: number): void {
@@ -180,7 +190,7 @@ export class PartitionLedger {
   /** The present log, read up to `end` if it is that long. */
   #readTo(end: number): LogVersion {
     const version = this.#versions[0]!;
-    if (version.records.length < end) version.records.push(...this.#readLog(version.records.length));
+    if (version.records.length < end && !this.isDeleted) version.records.push(...this.#readLog(version.records.length));
     return version;
   }
 

@@ -5,7 +5,8 @@ import { Dice } from '../dice.ts';
  * - `calm`: members come and go in order, and partitions move between brokers. Each message must be handled exactly once.
  * - `rough`: processes die and freeze, brokers die, requests get lost. Each must be handled at least once.
  * - `operations`: short runs, calm or rough, with what operators do and suffer: redeploys with other subscriptions, static members, added
- *   partitions, log truncation, late commits and database failover. Effects in transactions or in a database must be there exactly once.
+ *   partitions, log truncation, late commits, database failover, recreated topics and restarts after a long idle time.
+ *   Effects in transactions or in a database must be there exactly once.
  * - `stalls`: handlers hang or fail, partitions are paused, transactions stay open and requests get lost, each for up to 90 s. Health must say why.
  */
 export const consumingModes = ['calm', 'rough', 'operations', 'stalls'] as const;
@@ -30,6 +31,7 @@ export type ConsumingFault =
   | (typeof roughFaults)[number]
   | StallFault
   | 'truncateLog'
+  | 'recreateTopic'
   | 'lateCommit'
   | 'failOverDatabase';
 
@@ -86,6 +88,8 @@ export interface ConsumingPlan {
   /** Values are padded to this size, and then sent one to a batch. */
   readonly valueBytes: number;
   readonly maxConcurrentHandlers: number;
+  /** If set, the group ends with a longer idle time than this, and then a restart. */
+  readonly offsetsRetentionMs?: number;
   /** Mean time between faults of each kind; those that are missing don't happen. */
   readonly faultGapsMs: Partial<Record<ConsumingFault, number>>;
 }
@@ -94,7 +98,7 @@ export function planConsuming(seed: number, mode: ConsumingMode): ConsumingPlan 
   const runtime = createSimulatedRuntime({ seed }).fork('consuming plan');
   const dice = new Dice(() => runtime.random());
   if (mode === 'stalls') return planStalls(seed, dice);
-  return mode === 'operations' ? planOperations(seed, dice) : planGroup(seed, mode, dice);
+  return mode === 'operations' ? withLifetimes(planOperations(seed, dice), dice) : planGroup(seed, mode, dice);
 }
 
 function planGroup(seed: number, mode: 'calm' | 'rough', dice: Dice): ConsumingPlan {
@@ -160,6 +164,20 @@ function planStalls(seed: number, dice: Dice): ConsumingPlan {
     ...(dice.chance(0.4) && { fetchAheadBytes: 1_000, maxDecompressedBytes: 16_384, valueBytes: 9_000 }),
     maxConcurrentHandlers: dice.pick([1, Number.POSITIVE_INFINITY, Number.POSITIVE_INFINITY]),
     faultGapsMs: { ...base.faultGapsMs, ...Object.fromEntries(kinds.map((kind) => [kind, dice.scale(5_000, 30_000)])) },
+  };
+}
+
+/** Topics and offsets do not live for ever. */
+function withLifetimes(plan: ConsumingPlan, dice: Dice): ConsumingPlan {
+  const recreation = {
+    handlesOnce: false,
+    faultGapsMs: { ...plan.faultGapsMs, recreateTopic: dice.scale(2_000, 12_000) },
+  };
+  return {
+    ...plan,
+    ...(dice.chance(0.3) && recreation),
+    // The offsets of a topic that no member subscribes to any more are meant to expire.
+    ...(plan.topics.length === 1 && dice.chance(0.2) && { offsetsRetentionMs: 60_000 }),
   };
 }
 

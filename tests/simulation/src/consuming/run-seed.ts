@@ -35,6 +35,7 @@ export interface ConsumingRun {
 const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
 const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000 };
+const restartMs = 8_000;
 
 /** Runs a group of consumers from its plan to the ledger's verdict. */
 export async function runConsumingSeed(
@@ -51,6 +52,8 @@ export async function runConsumingSeed(
       ...Object.fromEntries(plan.topics.map((topic) => [topic, { partitions: plan.partitions }])),
       ...(plan.effects === 'transactions' && { [resultsTopic]: {} }),
     },
+    autoCreateTopics: false,
+    offsetsRetentionMs: plan.offsetsRetentionMs,
     latencyMs: { minMs: 0, maxMs: 5 },
   });
   const coverage = new Coverage();
@@ -113,14 +116,28 @@ async function live(world: ConsumingWorld): Promise<void> {
     coverage.add('operation: members ended with different subscriptions');
   // Frozen members wake up, and the sessions of dead ones end.
   if (plan.mode !== 'operations') await pauseFor(world, plan.sessionTimeoutMs * 2);
-  const deadlineMs = runtime.monotonicMs() + catchUpMaxMs[plan.mode];
-  while (backlog(world, subscribed).length > 0 && runtime.monotonicMs() < deadlineMs) await pauseFor(world, 250);
-  ledger.violations.push(...backlog(world, subscribed));
+  await catchUp(world, subscribed);
+  if (plan.offsetsRetentionMs !== undefined) {
+    await pauseFor(world, plan.offsetsRetentionMs + restartMs);
+    await Promise.all(members.splice(0).map((member) => member.close()));
+    await pauseFor(world, restartMs);
+    members.push(await startMember(world, 'restarted', { topics: plan.topics, instance: 'last', isStatic: false }));
+    coverage.add('operation: restarted after idling beyond the retention of offsets');
+    await pauseFor(world, restartMs);
+    await catchUp(world, subscribed);
+  }
   watching.end();
   standstills.end();
   await Promise.all(members.map((member) => member.close()));
   if (plan.handlesOnce) ledger.checkHandledOnce();
   ledger.checkEffectsOnce(effectsOf(world));
+}
+
+async function catchUp(world: ConsumingWorld, topics: readonly string[]): Promise<void> {
+  const { plan, runtime, ledger } = world;
+  const deadlineMs = runtime.monotonicMs() + catchUpMaxMs[plan.mode];
+  while (backlog(world, topics).length > 0 && runtime.monotonicMs() < deadlineMs) await pauseFor(world, 250);
+  ledger.violations.push(...backlog(world, topics));
 }
 
 /** What the group has yet to do in these topics. */

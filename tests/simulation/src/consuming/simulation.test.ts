@@ -31,7 +31,7 @@ test('H8: where processes die and freeze and brokers fail, each message is handl
     expect(counts.get(`event: ${event}`), event).toBeGreaterThan(0);
 }, 240_000);
 
-test('H8: through redeploys, added partitions, truncation, late commits and failover, each message has one effect', async () => {
+test('H8: through redeploys, added partitions, truncation, late commits, failover and recreated topics, each message has one effect', async () => {
   const { counts } = await expectNoFailure('operations', 0, 60);
   for (const what of [
     'operation: static member restarted',
@@ -40,6 +40,9 @@ test('H8: through redeploys, added partitions, truncation, late commits and fail
     'operation: members ended with different subscriptions',
     "operation: partition added under from: 'latest'",
     'operation: log truncated',
+    'operation: topic recreated',
+    'operation: restarted after idling beyond the retention of offsets',
+    'event: topic-recreated',
     'operation: subscribed by pattern',
     'operation: consumer paused',
     'operation: commit held back with transactions',

@@ -37,6 +37,7 @@ export function watchStandstills(world: ConsumingWorld): { end(): void } {
   const poll = (): void => {
     const nowMs = runtime.monotonicMs();
     for (const each of ledger.partitionsOf(plan.topics)) {
+      if (each.isDeleted) continue;
       const state = watched.get(each) ?? { outcomes: 0, sinceMs: nowMs, resumingPolls: 0, silentPolls: 0, seen: [] };
       watched.set(each, state);
       const { leader, highWatermark, lastStableOffset } = cluster.partition(each.topic, each.partition);
