@@ -59,6 +59,7 @@ export class Committer {
   readonly #cluster: ClusterView;
   readonly #alarm: Alarm;
   #renewal: TimerHandle | null = null;
+  readonly #committedAtRenewal = new WeakMap<Partition, number>();
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
@@ -132,9 +133,12 @@ export class Committer {
   #renewLater(): void {
     this.#renewal = this.#runtime.schedule(renewEveryMs, () => {
       this.#renewLater();
-      // A message that keeps failing in transactions keeps its partition from committing until it is revoked.
-      for (const partition of this.#partitions.values())
-        partition.renewCommit(this.#transactions !== undefined && partition.isBusy);
+      for (const partition of this.#partitions.values()) {
+        const isUnchanged = this.#committedAtRenewal.get(partition) === partition.committedTo;
+        this.#committedAtRenewal.set(partition, partition.committedTo);
+        // A message that keeps failing in transactions keeps its partition from committing until it is revoked.
+        if (isUnchanged) partition.renewCommit(this.#transactions !== undefined && partition.isBusy);
+      }
       this.schedule();
     });
   }
