@@ -37,6 +37,7 @@ import type { OffsetTransaction, TransactionRunner } from './model/transaction-r
 import type { AttemptPreview } from './model/watch.ts';
 import type { ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
+import type { MarkedOffsets } from './work/marked-offsets.ts';
 
 /** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. */
 export interface ConsumerOptions<
@@ -256,6 +257,8 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> 
   readonly hooks: HookCaller;
   /** Set by a middleware whose handler calls are not all attempts of all their messages. */
   readonly previewAttempt?: AttemptPreview;
+  /** Set if marks can make a part of a batch committable. */
+  readonly marked?: MarkedOffsets;
   /** The topics that are subscribed to by name. */
   readonly topics: readonly string[];
   readonly patterns: readonly RegExp[];

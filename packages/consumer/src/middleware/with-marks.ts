@@ -6,6 +6,7 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { changedContext, partitionOf } from '../work/context.ts';
+import { MarkedOffsets } from '../work/marked-offsets.ts';
 
 const ignored: BatchMarks['markDone'] = () => Promise.resolve();
 
@@ -20,15 +21,16 @@ export function withMarks(options: ResolvedOptions): ResolvedOptions {
   const { handleBatch, dedup, transactions } = options;
   if (handleBatch === undefined) return options;
   const observer = new Observer(options);
-  if (dedup !== undefined) return { ...options, handleBatch: markedInStore(handleBatch, observer) };
+  const marked = new MarkedOffsets();
+  if (dedup !== undefined) return { ...options, marked, handleBatch: markedInStore(handleBatch, marked, observer) };
   if (transactions !== undefined)
     return { ...options, handleBatch: (messages, context) => handleBatch(messages, marking(context, ignored)) };
-  const done = new WeakSet<object>();
   return {
     ...options,
-    handleBatch: markedInMemory(handleBatch, done, observer, options.redact),
+    marked,
+    handleBatch: markedInMemory(handleBatch, marked, observer, options.redact),
     previewAttempt: (given, attempt) => {
-      const messages = given.filter((message) => !done.has(message));
+      const messages = unmarked(given, marked.of(given[0]!));
       return messages.length === 0 ? null : { messages, attempt };
     },
   };
@@ -38,66 +40,71 @@ function marking(context: MessageContext, markDone: BatchMarks['markDone']): Mes
   return changedContext(context, { ...context, markDone });
 }
 
-function markedInStore(handle: BatchHandler, observer: Observer): BatchHandler {
+function markedInStore(handle: BatchHandler, marked: MarkedOffsets, observer: Observer): BatchHandler {
   return async (messages, context) => {
     const { markDone = unsupported } = context as Partial<BatchMarks>;
+    // Fencing tokens come with leases, under which nothing is rolled back.
+    const isLeased = 'fences' in context;
     let hasMarked = false;
+    let isRunning = true;
     const mark: BatchMarks['markDone'] = (message) => {
       const stored = markDone(message);
       hasMarked = true;
+      // The next owner may not see the store's mark, as with a store in memory.
+      if (isLeased && isRunning) marked.of(message).add(message.offset);
       return stored;
     };
     try {
       await handle(messages, marking(context, mark));
     } catch (error) {
-      // Fencing tokens come with leases, under which nothing is rolled back.
-      if (!hasMarked && messages.length > 1 && 'fences' in context) {
+      if (!hasMarked && messages.length > 1 && isLeased) {
         const { topic, partition, offset: from } = messages[0]!;
         const to = messages.at(-1)!.offset;
         observer.event({ type: 'batch-repeated', topic, partition, from, to, count: messages.length, error });
       }
       throw error;
+    } finally {
+      isRunning = false;
     }
   };
 }
 
 function markedInMemory(
   handle: BatchHandler,
-  done: WeakSet<object>,
+  marked: MarkedOffsets,
   observer: Observer,
   redact: Redactor | undefined,
 ): BatchHandler {
   return async (messages, context) => {
     const partition = partitionOf(context)!;
-    const { interruptions } = partition;
-    const open = messages.filter((message) => !done.has(message));
+    const done = marked.of(partition);
+    const open = unmarked(messages, done);
     if (open.length === 0) return;
-    const marked = new Set<ConsumerMessage<unknown>>();
-    const mark: BatchMarks['markDone'] = (message) => {
-      marked.add(message);
+    let isRunning = true;
+    const mark: BatchMarks['markDone'] = ({ offset }) => {
+      if (isRunning) done.add(offset);
       return Promise.resolve();
     };
     try {
       await handle(open, marking(context, mark));
     } catch (error) {
       // The handler's own Kafka transaction has rolled back what it marked.
-      if (marked.size === 0 || partition.isInTransactions) throw error;
-      for (const message of marked) done.add(message);
-      const next = messages.find((message) => !done.has(message));
-      if (next === undefined) {
-        const what = 'handleBatch threw after it had marked all its messages as done, so they count as handled';
-        const { topic, partition: index, offset } = open[0]!;
-        observer.warn(`${what}: ${await loggedReasonOf(error, redact)}`, 'SENDONCE_FAILED_AFTER_DONE', {
-          topic,
-          partition: index,
-          offset,
-          err: error,
-        });
-        return;
-      }
-      // Committed even if the partition is being revoked, so that its next owner does not repeat them.
-      if (partition.isCountedBy(interruptions)) partition.handled(Number(next.offset));
-      throw error;
+      if (partition.isInTransactions) done.clear();
+      if (unmarked(open, done).length > 0) throw error;
+      const what = 'handleBatch threw after it had marked all its messages as done, so they count as handled';
+      const { topic, partition: index, offset } = open[0]!;
+      observer.warn(`${what}: ${await loggedReasonOf(error, redact)}`, 'SENDONCE_FAILED_AFTER_DONE', {
+        topic,
+        partition: index,
+        offset,
+        err: error,
+      });
+    } finally {
+      isRunning = false;
     }
   };
+}
+
+function unmarked(messages: readonly ConsumerMessage[], done: ReadonlySet<bigint>): readonly ConsumerMessage[] {
+  return done.size === 0 ? messages : messages.filter(({ offset }) => !done.has(offset));
 }

@@ -1,7 +1,13 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
-import { expect, test } from 'vitest';
-import { type BatchHandler, type BatchMarks, type MessageDeduplicator, retryThenPark } from '../index.ts';
+import { describe, expect, test } from 'vitest';
+import {
+  type BatchHandler,
+  type BatchMarks,
+  type Consumer,
+  type MessageDeduplicator,
+  retryThenPark,
+} from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const leases = () =>
@@ -93,4 +99,108 @@ test.each(['the option transactions', 'the handler’s own transaction'])('with 
     await consumer.close();
   });
   expect(handled).toEqual([['0', '1'], ['0'], ['1']]);
+});
+
+describe.each([
+  ['no deduplicator', () => undefined],
+  ['a lease store that the next owner does not share', leases],
+])('with %s, the next owner repeats no marked message', (_, dedup) => {
+  const never = (): Promise<never> => new Promise(() => {});
+  type Ending = (group: SimulatedGroup, consumer: Consumer) => Promise<unknown>;
+  const endings: Record<string, Ending> = {
+    'a close': (_, consumer) => consumer.close(),
+    'a pause and a close': async (group, consumer) => {
+      consumer.pause();
+      await group.pause(5_000);
+      await consumer.close();
+    },
+  };
+
+  test.each(Object.keys(endings).flatMap((ending) => [1, 2, 3].map((call) => [ending, call] as const)))(
+    'after %s during failing call %i',
+    async (ending, call) => {
+      const group = new SimulatedGroup(1);
+      await group.play(async () => {
+        await group.send(numbers(20));
+        let failures = 0;
+        const consumer = await group.consume({
+          dedup: dedup(),
+          async handleBatch(messages, { markDone }) {
+            for (const message of messages) {
+              if (message.offset === 15n) {
+                failures++;
+                await group.pause(1_000);
+                throw new Error('downstream timed out');
+              }
+              await markDone(message);
+            }
+          },
+        });
+        await group.until(() => failures === call);
+        await endings[ending]!(group, consumer);
+        expect(group.committed()).toBe(15);
+      });
+    },
+  );
+
+  test('if the handler outlasts the drain timeout', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await group.send(numbers(5));
+      const consumer = await group.consume({
+        dedup: dedup(),
+        async handleBatch(messages, { markDone }) {
+          for (const message of messages.slice(0, 3)) await markDone(message);
+          await never();
+        },
+      });
+      await group.pause(10_000);
+      await consumer.close();
+      expect(group.committed()).toBe(3);
+    });
+  });
+
+  test('that follows a message which is skipped during the close', async () => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      await group.send(numbers(8));
+      const consumer: Consumer = await group.consume({
+        dedup: dedup(),
+        async handleBatch(messages, { markDone }) {
+          await Promise.all(messages.filter(({ offset }) => offset !== 2n && offset < 7n).map(markDone));
+          throw new Error('refused');
+        },
+        onFailure() {
+          void consumer.close();
+          return { outcome: 'skipped' };
+        },
+      });
+      await group.until(() => consumer.health().state === 'closed');
+      expect(group.committed()).toBe(7);
+    });
+  });
+});
+
+test('a marked message is not repeated after a revocation', async () => {
+  const group = new SimulatedGroup(2);
+  const effects: string[] = [];
+  await group.play(async () => {
+    for (const partition of [0, 1]) await group.send(numbers(20), partition);
+    const handlerOf =
+      (isBroken: boolean): BatchHandler<BatchMarks> =>
+      async (messages, { markDone }) => {
+        for (const message of messages) {
+          if (isBroken && message.offset === 15n)
+            await group.pause(6_000).then(() => Promise.reject(new Error('late')));
+          effects.push(`${message.partition} ${message.value}`);
+          await markDone(message);
+        }
+      };
+    await group.consume({ handleBatch: handlerOf(true) });
+    await group.until(() => effects.length === 30);
+    await group.pause(6_500);
+    await group.consume({ handleBatch: handlerOf(false) });
+    await group.until(() => group.committed(0) === 20 || group.committed(1) === 20);
+  });
+  expect([effects.length, new Set(effects).size]).toEqual([35, 35]);
 });

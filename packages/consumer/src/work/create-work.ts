@@ -42,6 +42,7 @@ export function createWork(
         slicer,
         onHandled,
         maxBatchMessages,
+        options.marked,
       );
     const limited = limit.around(partition, handle);
     if (concurrency > 1)

@@ -5,6 +5,7 @@ import type { TimeSlicer } from '../time/time-slicer.ts';
 import { contextOf } from './context.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
+import type { MarkedOffsets } from './marked-offsets.ts';
 
 /** Delivers messages in batches, in log order. */
 export class InBatches implements Handling {
@@ -16,6 +17,9 @@ export class InBatches implements Handling {
   readonly #slicer: TimeSlicer;
   readonly #onHandled: () => void;
   readonly #firstAttempt: MessageContext;
+  readonly #marked: MarkedOffsets | undefined;
+  /** The batch that is being handled, with the partition's interruption count when it was read. */
+  #current: { readonly messages: readonly ConsumerMessage[]; readonly interruptions: number } | null = null;
 
   constructor(
     partition: Partition,
@@ -24,6 +28,7 @@ export class InBatches implements Handling {
     slicer: TimeSlicer,
     onHandled: () => void,
     maxMessages: number,
+    marked: MarkedOffsets | undefined,
   ) {
     this.#partition = partition;
     this.#handle = handle;
@@ -33,12 +38,18 @@ export class InBatches implements Handling {
     this.needed = maxMessages;
     this.#onHandled = onHandled;
     this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
+    this.#marked = marked;
+    partition.countMarked = () => this.#countMarked();
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
     const partition = this.#partition;
     const { interruptions } = partition;
-    if (messages.length > 0 && !(await this.#work(messages, interruptions))) return;
+    this.#current = { messages, interruptions };
+    const isDone = messages.length === 0 || (await this.#work(messages, interruptions));
+    this.#current = null;
+    this.#marked?.forget(partition);
+    if (!isDone) return;
     if (this.#slicer.isOver()) await this.#slicer.next();
     if (partition.interruptions !== interruptions) return;
     partition.handled(nextOffset);
@@ -60,6 +71,7 @@ export class InBatches implements Handling {
     try {
       await this.#handle(messages, this.#firstAttempt);
     } catch (error) {
+      this.#countMarked();
       const isWanted = partition.interruptions === interruptions;
       if (isWanted && messages.length > 1 && !this.#failureHandler.isOutcomeUnknown(error)) {
         if (this.#slicer.isOver()) await this.#slicer.next();
@@ -70,9 +82,29 @@ export class InBatches implements Handling {
         );
       }
       const retry = (context: MessageContext) => this.#handle(messages, context);
-      if (!(await this.#failureHandler.settle(messages[0]!, error, interruptions, retry))) return false;
+      if (!(await this.#failureHandler.settle(messages[0]!, error, interruptions, retry))) {
+        this.#countMarked();
+        return false;
+      }
     }
-    if (partition.isCountedBy(interruptions)) partition.handled(Number(messages.at(-1)!.offset) + 1);
+    // Marks may have moved the position past this part of a bisected batch.
+    const nextOffset = Math.max(Number(messages.at(-1)!.offset) + 1, partition.handledTo);
+    if (partition.isCountedBy(interruptions)) partition.handled(nextOffset);
+    this.#countMarked();
     return partition.interruptions === interruptions;
+  }
+
+  /** Moves the position past the marked messages that follow it, also during a revocation, so that the next owner does not repeat them. */
+  #countMarked(): void {
+    const partition = this.#partition;
+    const { handledTo } = partition;
+    // The handler's own Kafka transaction rolls back what it has marked.
+    if (this.#current === null || this.#marked === undefined || partition.isInTransactions || handledTo < 0) return;
+    const { messages, interruptions } = this.#current;
+    const marked = this.#marked.of(partition);
+    if (marked.size === 0 || !partition.isCountedBy(interruptions)) return;
+    const next = messages.find(({ offset }) => offset >= handledTo && !marked.has(offset));
+    partition.handled(Number(next?.offset ?? messages.at(-1)!.offset + 1n));
+    this.#onHandled();
   }
 }
