@@ -2,6 +2,7 @@ import type { LogDetails, Runtime } from '@sendonce/producer-core/transport';
 import { messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { locationOf } from './error-sources.ts';
+import { withCauses } from './error-text.ts';
 import type { Observer } from './observer.ts';
 
 /** An ongoing error is reported again at this interval. */
@@ -68,7 +69,8 @@ export class OngoingErrors {
     const ongoing: Known = {
       place,
       sinceMs,
-      reason: messageOf(error),
+      // The error of a failed message quotes its causes already, after redaction.
+      reason: offset === undefined ? withCauses(messageOf(error), error) : messageOf(error),
       error,
       offset,
       graceEndMs: sinceMs + graceMs,

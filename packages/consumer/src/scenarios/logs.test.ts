@@ -6,6 +6,7 @@ import { createProducer, type LogEntry, type ProducerOptions } from '@sendonce/p
 import { pino } from 'pino';
 import { afterEach, describe, expect, onTestFinished, test, vi } from 'vitest';
 import winston from 'winston';
+import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 type Logger = NonNullable<ProducerOptions['logger']>;
@@ -214,4 +215,39 @@ test('a commit that is abandoned at shutdown is not logged as a recovery', async
   });
   expect(lines.filter((line) => line.includes('recovered'))).toEqual([]);
   expect(lines).toContainEqual(expect.stringContaining('redelivered'));
+});
+
+test.each([
+  ['blocks its partition', undefined],
+  ['is skipped', () => ({ outcome: 'skipped' }) as const],
+])('the causes of an error that %s are logged, without credentials or objects', async (_, onFailure) => {
+  const group = new SimulatedGroup(1);
+  const entries: LogEntry[] = [];
+  await group.play(async () => {
+    await group.send(['only']);
+    const refused = new Error('GET https://app:hunter2@api/pay?token=hunter2&id=7', { cause: { row: 'hunter2' } });
+    const cause = new AggregateError([new Error('violates foreign key'), refused]);
+    const consumer = await group.consume({
+      logger: (entry) => void entries.push(entry),
+      onFailure,
+      handle: () => Promise.reject(new Error(`Failed query: ${'x'.repeat(5_000)}`, { cause })),
+    });
+    await group.until(() => entries.length > 0);
+    const { blocked } = consumer.health();
+    for (const text of [entries[0]!.message, ...blocked.map(({ reason }) => reason)])
+      expect(text).toMatch(/; caused by: violates foreign key; caused by: GET https:..app:\*+@api.pay.token=\*+&id=7$/);
+    expect(blocked).toHaveLength(onFailure === undefined ? 1 : 0);
+  });
+  expect(JSON.stringify(entries)).not.toContain('hunter2');
+});
+
+test('health() gives the cause of a failed request', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    const request = () => Promise.reject(new Error('No connection', { cause: new Error('certificate has expired') }));
+    const transport = changedTransport(group.cluster.transport(), { request });
+    const consumer = await group.consume({ transport, handle() {} });
+    await group.pause(1_000);
+    expect(consumer.health().reason).toBe('No connection; caused by: certificate has expired');
+  });
 });

@@ -186,7 +186,7 @@ export class FailureHandler {
           if (!this.#isInterrupted(interruptions, error)) this.#partition.resetToCommitted();
           return null;
         }
-        const what = `The message at offset ${failure.message.offset} failed (${reason}), and onFailure also failed: ${textOf(error)}`;
+        const what = `The message at offset ${failure.message.offset} failed (${reason}), and onFailure also failed: ${await loggedReasonOf(error, this.#dependencies.redact)}`;
         if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions, failure.message.offset)))
           return null;
       }
