@@ -1,3 +1,4 @@
+import { checkFields } from '@sendonce/producer-core/option-reader';
 import { outsideCallers, type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect } from './connect.ts';
@@ -10,6 +11,7 @@ import { Coordinator } from './group/coordinator.ts';
 import type { GroupMember } from './group/group-member.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
+import { HandlerTrace, withHandlerTrace } from './middleware/handler-trace.ts';
 import { withAttemptHooks } from './middleware/with-attempt-hooks.ts';
 import { withCallCount } from './middleware/with-call-count.ts';
 import { withCopies } from './middleware/with-copies.ts';
@@ -61,7 +63,10 @@ export interface SeekTarget extends TopicPartition {
 }
 
 const leaveMaxMs = 4_000;
-const startCommitMaxMs = 2_000;
+/** How long a caller waits for a commit that is only a precaution. */
+const commitMaxMs = 2_000;
+/** How often `close` checks whether a handler has begun to await it. */
+const callerCheckMs = 250;
 /**
  * Added to `drainTimeoutMs` for the rebalance timeout: time to notice the rebalance and to commit.
  */
@@ -79,6 +84,7 @@ export class Consumer implements AsyncDisposable {
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
   readonly #supervisor: Supervisor;
+  readonly #trace = new HandlerTrace();
   readonly #unhandled: UnhandledMessages;
   readonly #partitions = new Map<string, Partition>();
   readonly #member: GroupMember;
@@ -160,8 +166,9 @@ export class Consumer implements AsyncDisposable {
       options,
       partitions,
     );
+    const traced = withHandlerTrace(options, this.#trace);
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions, this.#errors);
-    const deduplicated = withDedup(withCallCount(options, partitions, 'handlerCalls'), cluster, this.#storeWatch);
+    const deduplicated = withDedup(withCallCount(traced, partitions, 'handlerCalls'), cluster, this.#storeWatch);
     // Another group's message is refused before it can claim a key.
     const layered = withAttemptHooks(
       withDecoding(withTransactions(withDelays(withCallCount(deduplicated, partitions, 'dedupCalls')))),
@@ -193,7 +200,7 @@ export class Consumer implements AsyncDisposable {
       runtime,
       observer,
       this.#errors,
-      work,
+      (partition) => this.#trace.around(work(partition)),
       onChange,
     );
     this.#seeker = new Seeker(this.#assigned, this.#starts, async (where, to) =>
@@ -260,7 +267,7 @@ export class Consumer implements AsyncDisposable {
     );
     if (uncommitted.length === 0) return;
     const committing = outsideCallers(() => this.#committer.commit(uncommitted));
-    await within(startCommitMaxMs, committing, this.#runtime);
+    await within(commitMaxMs, committing, this.#runtime);
   }
 
   /**
@@ -329,14 +336,26 @@ export class Consumer implements AsyncDisposable {
   /**
    * Shuts down gracefully: starts no new handlers, waits for running ones, commits their offsets,
    * leaves the group and closes the transport. Never rejects. A further call can shorten the timeout.
+   * If a handler or `onFailure` awaits it, it resolves early, and the shutdown completes once that has returned.
    */
-  close({ timeoutMs }: CloseOptions = {}): Promise<void> {
+  async close(options: CloseOptions = {}): Promise<void> {
     const deadlines = this.#assigned.closeDeadlines;
-    const limitMs = Math.max(0, timeoutMs ?? Number.NaN);
+    const limitMs = this.#timeoutOf(options);
     if (!Number.isNaN(limitMs)) deadlines.limitTo(limitMs);
     else if (this.#closing === null) deadlines.limitDrainTo(this.#options.drainTimeoutMs);
-    this.#closing ??= outsideCallers(() => this.#close());
-    return this.#closing;
+    if (this.#closing === null) {
+      // Set first: hooks and abort listeners run during the first step, and may call close() again.
+      const closed = Promise.withResolvers<void>();
+      this.#closing = closed.promise;
+      closed.resolve(outsideCallers(() => this.#close()));
+    }
+    for (let waitMs = 0; !(await within(waitMs, this.#closing, this.#runtime)); waitMs = callerCheckMs) {
+      if (!this.#trace.isAwaitingCaller()) continue;
+      // The handler may go on to exit the process.
+      const committing = outsideCallers(() => this.#committer.commit(this.#assigned.list));
+      await deadlines.drain.wait(committing, commitMaxMs);
+      return;
+    }
   }
 
   [Symbol.asyncDispose](): Promise<void> {
@@ -348,6 +367,16 @@ export class Consumer implements AsyncDisposable {
     if (this.#closing !== null) return 'closing';
     // During a cooperative rebalance it keeps working on the partitions that it retains.
     return this.#member.state === 'stable' || this.#partitions.size > 0 ? 'ready' : 'joining';
+  }
+
+  /** NaN if none is given. An invalid option is only logged, since it must not prevent a shutdown. */
+  #timeoutOf(options: CloseOptions): number {
+    try {
+      checkFields('consumer.close', options, ['timeoutMs']);
+    } catch (error) {
+      this.#observer.warn(`${textOf(error)} The consumer closes regardless.`, 'SENDONCE_IGNORED_OPTION');
+    }
+    return Math.max(0, options?.timeoutMs ?? Number.NaN);
   }
 
   async #close(): Promise<void> {
