@@ -205,6 +205,8 @@ export class GroupLoop {
         if (this.#member.groupProtocol === 'consumer') this.#passOnEpoch();
         for (const partition of this.#assigned.list) partition.releaseHold();
         this.#errors.ended(groupPlace);
+        // The outage may be over, and a paused consumer has no other reason to request metadata.
+        if (this.#errors.find(clusterPlace) !== undefined) this.#topicsDue.ring();
         failures = 0;
       } catch (error) {
         failures++;

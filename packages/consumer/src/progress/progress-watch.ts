@@ -102,7 +102,11 @@ export class ProgressWatch {
     }));
     endOffsets.lookUp(tracked, (found) => {
       const partition = partitions.get(nameOf(found));
-      if (partition !== undefined) this.#sampleOf(partition, runtime.monotonicMs());
+      if (partition === undefined) return;
+      // Its leader has responded, and no fetch will show that while the partition takes no records.
+      if (partition.isPaused || partition.isSuspended || partition.isWaitingToFetch || partition.evictedForMs > 0)
+        errors.ended(fetchingPlaceOf(partition));
+      this.#sampleOf(partition, runtime.monotonicMs());
     });
     inBackground(runtime, assignmentWait.describe());
     this.#report(sample);

@@ -498,3 +498,19 @@ test.each(['handle', 'handleBatch'] as const)(
     });
   },
 );
+
+test('an outage that ends during a pause is forgotten', async () => {
+  const group = new SimulatedGroup(1);
+  await group.play(async () => {
+    const consumer = await group.consume({ handle() {} });
+    await group.pause(10_000);
+    for (const brokerId of [1, 2, 3]) group.cluster.broker(brokerId).pause();
+    await group.until(() => consumer.health().blocked.some(({ name }) => name === 'fetching from payments-0'));
+    consumer.pause();
+    await group.pause(20_000);
+    expect(consumer.health().canHandle).toBe(false);
+    for (const brokerId of [1, 2, 3]) group.cluster.broker(brokerId).resume();
+    await group.pause(20_000);
+    expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [], partitions: [{ state: 'paused' }] });
+  });
+});
