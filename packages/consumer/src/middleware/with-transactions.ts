@@ -1,4 +1,4 @@
-import { type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { isUnknownCommitOfConsumer, noteCommitFailure } from '../failure/unknown-commit.ts';
 import { Waits } from '../failure/waits.ts';
@@ -6,13 +6,19 @@ import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import { fieldOf } from '../model/thrown.ts';
+import { nameOf } from '../model/topic-partition.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
+import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { RunningTransaction } from '../partition/partition.ts';
+import { within } from '../time/within.ts';
 import { changedContext, partitionOf, withEither } from '../work/context.ts';
 import { producerErrorOf } from './producer-error.ts';
 
 type Work = (tx: OffsetTransaction) => Promise<void>;
+
+/** After an abort, a handler that observes its signal or only awaits its sends ends within this time. */
+const abortGraceMs = 1_000;
 
 /**
  * Runs handlers in transactions that also commit the consumed offsets (rule X7). Partitions run
@@ -43,13 +49,15 @@ export function withTransactions(options: ResolvedOptions): ResolvedOptions {
 class InTransactions {
   readonly waits: Waits;
   readonly #transactions: TransactionRunner;
-  readonly #transport: ProtocolTransport;
+  readonly #options: ResolvedOptions;
+  /** Handlers that have outlived their transactions and still run, by the first message of the call. */
+  readonly #outliving = new WeakMap<ConsumerMessage, Promise<unknown>>();
   /** The tail of the queue, where transactions run one at a time. */
   #last: Promise<unknown> = Promise.resolve();
 
   constructor(transactions: TransactionRunner, options: ResolvedOptions) {
     this.#transactions = transactions;
-    this.#transport = options.transport;
+    this.#options = options;
     this.waits = new Waits(options.runtime);
   }
 
@@ -61,23 +69,52 @@ class InTransactions {
     const [first] = messages;
     this.waits.passOn(first!, context.attempt);
     const attempt = this.waits.triesOf(first!, context.attempt);
-    let run: Promise<Run> | null = null;
+    const earlier = this.#outliving.get(first!);
+    if (earlier !== undefined) await this.#awaitEarlier(first!, earlier, context.signal);
+    let started: Started | null = null;
     try {
       await this.#runFor(context, async (tx) => {
         // The partition may have been revoked while this was queued.
         context.signal.throwIfAborted();
-        run = runIn(tx, (signal) => handle(changedContext(context, { attempt, signal, tx })), context.signal);
+        const run = runIn(tx, (signal) => handle(changedContext(context, { attempt, signal, tx })), context.signal);
+        started = { tx, run };
         const { failure } = await run;
         if (failure !== null) throw failure.error;
         tx.consumed(context.group, messages);
       });
       noteCommitted(context, messages.at(-1)!);
     } catch (error) {
-      // A handler may outlive its transaction, and the next attempt must not overlap it.
-      const ended: Run | null = await run;
+      const ended = started === null ? null : await this.#endOf(started, first!);
       if (!isUnknownCommitOfConsumer(error) && !isOfMessage(ended)) this.waits.add(first!, error, context.attempt);
       throw error;
     }
+  }
+
+  /** A handler that ignores the abort does not hold up the failure policy: it can no longer write to Kafka or commit. */
+  async #endOf({ tx, run }: Started, first: ConsumerMessage): Promise<Run> {
+    if (await within(abortGraceMs, run, this.#options.runtime)) return run;
+    this.#outliving.set(first, run);
+    return { tx, failure: null, isLate: true };
+  }
+
+  /** Keeps a retry from overlapping the previous attempt, unless that seems to hang for ever. */
+  async #awaitEarlier(message: ConsumerMessage, earlier: Promise<unknown>, revoked: AbortSignal): Promise<void> {
+    const { drainTimeoutMs, runtime } = this.#options;
+    this.#outliving.delete(message);
+    revoked.throwIfAborted();
+    const ended = Promise.withResolvers<unknown>();
+    earlier.then(ended.resolve, ended.reject);
+    revoked.addEventListener('abort', ended.resolve);
+    const isOver = await within(drainTimeoutMs, ended.promise, runtime);
+    revoked.removeEventListener('abort', ended.resolve);
+    revoked.throwIfAborted();
+    if (isOver) return;
+    const { topic, partition, offset } = message;
+    new Observer(this.#options).warn(
+      `The handler of offset ${offset} of ${nameOf(message)} still runs ${drainTimeoutMs} ms after its transaction was aborted. The message is retried beside it. Make the handler observe context.signal.`,
+      'SENDONCE_HANDLER_ABANDONED',
+      { topic, partition, offset },
+    );
   }
 
   /**
@@ -87,7 +124,7 @@ class InTransactions {
   async move(message: ConsumerMessage, context: MessageContext, record: MovedRecord): Promise<void> {
     const { topic } = record;
     // Checked first: a transaction that waits for a missing topic blocks the other partitions.
-    const cluster = new ClusterView(this.#transport, [topic]);
+    const cluster = new ClusterView(this.#options.transport, [topic]);
     await cluster.refresh();
     const fault = cluster.faultOf(topic);
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
@@ -152,6 +189,11 @@ class InTransactions {
 function noteCommitted(context: MessageContext, last: ConsumerMessage): void {
   const partition = partitionOf(context);
   if (partition !== undefined) partition.committedTo = Number(last.offset) + 1;
+}
+
+interface Started {
+  readonly tx: OffsetTransaction;
+  readonly run: Promise<Run>;
 }
 
 /** How a handler ended. */

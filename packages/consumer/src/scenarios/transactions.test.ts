@@ -1,5 +1,10 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
-import { createProducer, type TransactionalProducer, type TransactionalProducerOptions } from '@sendonce/producer-core';
+import {
+  createProducer,
+  type Transaction,
+  type TransactionalProducer,
+  type TransactionalProducerOptions,
+} from '@sendonce/producer-core';
 import { readBatchHeader } from '@sendonce/producer-core/record-batch';
 import { type ProtocolTransport, protocolErrorCodes, type SendonceError } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
@@ -378,10 +383,36 @@ test('X7: a handler that outlives its transaction is signalled, fails, and ends 
       },
     });
     await group.until(() => group.committed() === 1);
-    const late = [1, 2, 3].flatMap((attempt) => [`${attempt} begins`, `${attempt} ends late`, `${attempt} failed: `]);
+    const late = [1, 2, 3].flatMap((attempt) => [`${attempt} begins`, `${attempt} failed: `, `${attempt} ends late`]);
     expect(story.map((line) => line.replace(/(?<=failed: ).*/, ''))).toEqual([...late, '4 begins', '4 ends']);
-    expect(story[2]).toBe('1 failed: TRANSACTION_TIMEOUT');
+    expect(story[1]).toBe('1 failed: TRANSACTION_TIMEOUT');
     expect(await readAll(group, 'invoices', 1)).toEqual(['for only']);
+    await producer.close();
+  });
+});
+
+test.each(['handle', 'handleBatch'] as const)('X7: onFailure applies if %s never returns', async (kind) => {
+  const group = new SimulatedGroup(1, { topics });
+  await group.play(async () => {
+    await group.send(numbers(3));
+    const producer = await impatient(group);
+    const handle = async ({ value }: ConsumerMessage, { tx }: { readonly tx: Transaction }): Promise<void> => {
+      await tx.send({ topic: 'invoices', value: `for ${value}` });
+      if (String(value) === '1') await new Promise(() => {});
+    };
+    await group.consume<unknown, unknown, Transaction>({
+      transactions: producer,
+      ...(kind === 'handle'
+        ? { handle }
+        : { handleBatch: (messages, context) => Promise.all(messages.map((each) => handle(each, context))) }),
+      onFailure: ({ attempt }) => (attempt < 2 ? { outcome: 'retry' } : skip()),
+    });
+    await group.until(() => group.committed() === 3);
+    expect(group.eventsOf('message-skipped')).toMatchObject([
+      { offset: 1n, attempts: 2, error: { code: 'TRANSACTION_TIMEOUT' } },
+    ]);
+    expect(group.warnings).toContainEqual(expect.stringContaining('is retried beside it'));
+    expect(await readAll(group, 'invoices', 2)).toEqual(['for 0', 'for 2']);
     await producer.close();
   });
 });
