@@ -116,11 +116,11 @@ export class ChoosingMember implements GroupMember {
   }
 
   async #prefersClassic(): Promise<boolean> {
-    const { body } = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });
-    if (this.#hasMembers(body.groups[0], 'DescribeGroups')) return true;
-    const { mainTopics, hasPatterns } = this.#subscription;
-    if (mainTopics.length < 2 && !hasPatterns) return false;
     try {
+      const classic = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });
+      if (this.#hasMembers(classic.body.groups[0], 'DescribeGroups')) return true;
+      const { mainTopics, hasPatterns } = this.#subscription;
+      if (mainTopics.length < 2 && !hasPatterns) return false;
       const { body } = await this.#coordinator.request(consumerGroupDescribe, { groupIds: [this.groupId] });
       return !this.#hasMembers(body.groups[0], 'ConsumerGroupDescribe');
     } catch (error) {

@@ -17,6 +17,7 @@ import {
   decodeSubscription,
   encodeAssignment,
   encodeSubscription,
+  isOwnSubscription,
 } from './member-messages.ts';
 
 /**
@@ -71,6 +72,8 @@ export class ClassicMember implements GroupMember {
   #mayReclaim = true;
   /** As the leader, it has left all partitions with their owners, and owes the group another rebalance. */
   #hasDeferred = false;
+  /** See {@link Assignment.isMixed}. */
+  #isMixed = false;
   /** The topics of its last JoinGroup. */
   #subscribed: readonly string[] = [];
 
@@ -105,9 +108,12 @@ export class ClassicMember implements GroupMember {
     return this.#generation;
   }
 
-  /** Whether partitions are kept during a rebalance. */
+  /**
+   * Whether partitions are kept during a rebalance. Among other clients, any rebalance can change the vote to an eager protocol, whose leader
+   * reassigns them at once. So there they are revoked first, as Java does if it offers both kinds.
+   */
   get keepsPartitions(): boolean {
-    return isCooperative(this.#protocol);
+    return isCooperative(this.#protocol) && !this.#isMixed;
   }
 
   /** The partition counts behind the current assignment; empty unless this member is the leader. */
@@ -124,7 +130,8 @@ export class ClassicMember implements GroupMember {
     this.#become('joining');
     const joined = await this.#join(owned);
     this.#become('syncing');
-    const turnsEager = !isCooperative(joined.protocolName) && (this.#protocol === null || this.keepsPartitions);
+    const turnsEager =
+      !isCooperative(joined.protocolName) && (this.#protocol === null || isCooperative(this.#protocol));
     this.#hasDeferred = false;
     this.#protocol = joined.protocolName;
     const isLeader = joined.leader === joined.memberId;
@@ -148,8 +155,9 @@ export class ClassicMember implements GroupMember {
     this.#become('stable');
     const topics = this.#subscribed;
     const assignment = decodeAssignment(body.assignment);
+    this.#isMixed = assignment.isMixed;
     if (turnsEager && !includesAll(assignment.partitions, owned))
-      loseAll('another client joined, and the group switched to an eager rebalance protocol.');
+      loseAll('the group switched to an eager rebalance protocol, led by another client.');
     const isOutdated = this.#mayInherit && !isComputedFor(topics, assignment);
     this.#mayInherit = false;
     // The next JoinGroup has a new generation in its metadata, and changed metadata starts a rebalance.
@@ -246,13 +254,17 @@ export class ClassicMember implements GroupMember {
     const assigned = this.#hasDeferred
       ? keepOwners(subscribers, this.#assignedCounts)
       : assignPartitions(protocol, subscribers, this.#assignedCounts);
+    // A client that reports owned partitions is cooperative. If any other is left when this leader goes, it may lead an eager rebalance.
+    const isMixed =
+      isCooperative(protocol) &&
+      members.some(({ metadata }, index) => subscribers[index]!.owned.length === 0 && !isOwnSubscription(metadata));
     return subscribers.map(({ memberId, topics, owned }, index) => {
       const partitions = assigned.get(memberId)!;
       // What it revokes is assigned only when it rejoins. If it stops before that, its successor has to.
       const isFinal = !this.#hasDeferred && includesAll(partitions, owned);
       const partitionCounts = memberId === this.#memberId ? this.#assignedCounts : new Map<string, number>();
       const basis = members[index]!.groupInstanceId !== null && isFinal ? { topics, partitionCounts } : null;
-      return { memberId, assignment: encodeAssignment(partitions, basis) };
+      return { memberId, assignment: encodeAssignment(partitions, basis, isMixed && memberId !== this.#memberId) };
     });
   }
 

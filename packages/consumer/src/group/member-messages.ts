@@ -4,7 +4,10 @@ import type { Subscriber } from './assignment.ts';
 
 /** The first version with a generation. All current clients can read it. */
 const subscriptionVersion = 2;
+/** Cooperative Java clients write a later one. */
 const assignmentVersion = 0;
+/** The same format, under the version that Java writes. */
+const mixedAssignmentVersion = 1;
 
 const generationBytes = 4;
 
@@ -34,6 +37,17 @@ export function decodeSubscription(memberId: string, bytes: Uint8Array): Subscri
   return { memberId, topics, owned: sanitizedPartitions(ownedPartitions), generation: generationId };
 }
 
+/** Whether it has the form that `encodeSubscription` gives it in every release. */
+export function isOwnSubscription(bytes: Uint8Array): boolean {
+  return (
+    versionOf(bytes) === subscriptionVersion && consumerSubscription.decode(bytes).userData?.length === generationBytes
+  );
+}
+
+function versionOf(bytes: Uint8Array): number {
+  return (bytes[0]! << 8) | bytes[1]!;
+}
+
 /**
  * What an assignment was computed from. The coordinator gives a restarted static member its predecessor's assignment without a rebalance,
  * whatever has changed since, so the leader stores this in the assignment's user data.
@@ -49,18 +63,29 @@ export interface Assignment {
   readonly partitions: readonly TopicPartition[];
   /** `null` for a dynamic member, for one that has partitions to revoke, and where the leader is another client or an earlier release. */
   readonly basis: AssignmentBasis | null;
+  /** Another client leads the group, or the leader has seen one that may prefer an eager protocol. */
+  readonly isMixed: boolean;
 }
 
-export function encodeAssignment(partitions: readonly TopicPartition[], basis: AssignmentBasis | null): Buffer {
+export function encodeAssignment(
+  partitions: readonly TopicPartition[],
+  basis: AssignmentBasis | null,
+  isMixed = false,
+): Buffer {
   const userData = basis && Buffer.from(JSON.stringify({ topics: basis.topics, counts: [...basis.partitionCounts] }));
-  return consumerAssignment.encode(assignmentVersion, { assignedPartitions: toTopics(partitions), userData });
+  return consumerAssignment.encode(isMixed ? mixedAssignmentVersion : assignmentVersion, {
+    assignedPartitions: toTopics(partitions),
+    userData,
+  });
 }
 
 /** Empty bytes: nothing is assigned. */
 export function decodeAssignment(bytes: Uint8Array): Assignment {
-  if (bytes.length === 0) return { partitions: [], basis: null };
+  if (bytes.length === 0) return { partitions: [], basis: null, isMixed: false };
   const { assignedPartitions, userData } = consumerAssignment.decode(bytes);
-  return { partitions: sanitizedPartitions(assignedPartitions), basis: userData && decodeBasis(userData) };
+  const basis = userData && decodeBasis(userData);
+  const isMixed = versionOf(bytes) !== assignmentVersion || (userData !== null && basis === null);
+  return { partitions: sanitizedPartitions(assignedPartitions), basis, isMixed };
 }
 
 function decodeBasis(userData: Uint8Array): AssignmentBasis | null {

@@ -149,3 +149,51 @@ test.each(['RoundRobinAssigner', 'roundrobin'])(
   },
   60_000,
 );
+
+test.each(['theirs', 'ours'])(
+  'H5: a leave that turns the vote back to an eager protocol loses no partition (leader: %s)',
+  async (leader) => {
+    await using running = await start();
+    const { kafka, handled, note, send, until, transport } = running;
+    const theirs = kafka.consumer({
+      groupId: 'ledger',
+      maxWaitTimeInMs: 20,
+      heartbeatInterval: 50,
+      // Java's defaults.
+      partitionAssigners: ['range', 'cooperative-sticky'].map((name) => (context) => {
+        const assigner = kafkajs.PartitionAssigners.roundRobin(context);
+        return { ...assigner, name, protocol: (given) => ({ ...assigner.protocol(given), name }) };
+      }),
+    });
+    const startTheirs = async (): Promise<void> => {
+      await theirs.subscribe({ topic: 'payments', fromBeginning: true });
+      await theirs.run({ eachMessage: async ({ partition, message }) => note('theirs', partition, message.value) });
+    };
+    const startOurs = async (): Promise<Consumer> => {
+      const consumer = await createConsumer({
+        transport: transport(),
+        groupId: 'ledger',
+        groupProtocol: 'classic',
+        topics: ['payments'],
+        heartbeatIntervalMs: 50,
+        commitIntervalMs: 600_000,
+        handle: ({ partition, value }) => note('ours', partition, value),
+      });
+      await vi.waitFor(() => expect(consumer.assignment).not.toEqual([]), patience);
+      return consumer;
+    };
+    if (leader === 'theirs') await startTheirs();
+    const first = await startOurs();
+    if (leader === 'ours') await startTheirs();
+    const second = await startOurs();
+    await send('first');
+    await until(() => handled.length >= 4);
+    await first.close();
+    await vi.waitFor(() => expect(second.assignment).toHaveLength(2), patience);
+    await send('second');
+    await until(() => handled.filter((each) => each.endsWith('second')).length >= 4);
+    await Promise.all([second.close(), theirs.disconnect()]);
+    expect([handled.length, second.health().incidents]).toEqual([8, []]);
+  },
+  60_000,
+);
