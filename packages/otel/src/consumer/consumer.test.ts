@@ -187,6 +187,8 @@ describe('metrics', () => {
       'sendonce.consumer.dead_letters',
     ];
     expect(counted.map((name) => sum(name, labels))).toEqual([3, 2, 1]);
+    const required = { 'messaging.system.name': 'kafka', 'messaging.operation.name': 'process' };
+    expect(sum('messaging.client.consumed.messages', required)).toBe(3);
     expect(points('sendonce.consumer.rebalances')).toMatchObject([
       { attributes: { ...ledger, 'sendonce.assignment.change': 'assigned' }, value: 1 },
     ]);

@@ -1,5 +1,5 @@
 import type { measuredPerSecond } from '../measured-per-second.ts';
-import { conventional, own } from '../semconv.ts';
+import { conventional, kafka, own } from '../semconv.ts';
 
 interface Described {
   readonly name: string;
@@ -10,6 +10,8 @@ interface Described {
 /** An exact counter, kept in a {@link Tally}. `labels` are in the order in which their values are passed. */
 export interface CounterDefinition extends Described {
   readonly labels: readonly string[];
+  /** Attributes that all its series have. */
+  readonly fixed?: Readonly<Record<string, string>>;
 }
 
 /** A sampled histogram: every event at low rates, every n-th above {@link measuredPerSecond}. Do not use its count as a rate. */
@@ -35,8 +37,15 @@ const counter = (name: string, unit: string, description: string, ...labels: str
   labels,
 });
 
+/** The conventions require the system and the operation on their metrics. */
+const messagingCounter = (operation: string, ...definition: Parameters<typeof counter>): CounterDefinition => ({
+  ...counter(...definition),
+  fixed: { [conventional.systemName]: kafka, [conventional.operationName]: operation },
+});
+
 export const counters = {
-  sentMessages: counter(
+  sentMessages: messagingCounter(
+    'send',
     'messaging.client.sent.messages',
     'message',
     'Records that were acknowledged or failed, counted once regardless of retries. Failed records have error.type.',
@@ -170,7 +179,8 @@ export const counters = {
     errorType,
   ),
   producersCreated: counter('sendonce.producer.created', 'producer', 'Producers that became ready.'),
-  consumedMessages: counter(
+  consumedMessages: messagingCounter(
+    'process',
     'messaging.client.consumed.messages',
     'message',
     'Messages passed to a handler or deduplicator, counted once per attempt. Failed attempts have error.type.',

@@ -39,7 +39,10 @@ export class Metrics {
     this.#provider = provider;
     this.#readGauges = readGauges;
     this.#tallies = Object.fromEntries(
-      entries(counters).map(([name, { labels }]) => [name, new Tally(labels, attributesOf)]),
+      entries(counters).map(([name, { labels, fixed }]) => [
+        name,
+        new Tally(labels, (attributes) => attributesOf({ ...fixed, ...attributes })),
+      ]),
     ) as Record<CounterName, Tally>;
   }
 

@@ -19,7 +19,8 @@ describe('what is counted of sends', () => {
     watch(producer.sendBatch([payment, payment, payment]));
     await runtime.advance(5_000);
     const { sum } = await collect();
-    expect(sum('messaging.client.sent.messages', topic)).toBe(3);
+    const required = { 'messaging.system.name': 'kafka', 'messaging.operation.name': 'send' };
+    expect(sum('messaging.client.sent.messages', { ...topic, ...required })).toBe(3);
     expect(sum('sendonce.producer.record.sends', topic)).toBe(6);
     expect(
       sum('sendonce.producer.record.retries', {
