@@ -47,6 +47,7 @@ export class InBatches implements Handling {
     const { interruptions } = partition;
     this.#current = { messages, interruptions };
     const isDone = messages.length === 0 || (await this.#work(messages, interruptions));
+    if (!isDone) this.#countMarked();
     this.#current = null;
     this.#marked?.forget(partition);
     if (!isDone) return;
@@ -82,15 +83,11 @@ export class InBatches implements Handling {
         );
       }
       const retry = (context: MessageContext) => this.#handle(messages, context);
-      if (!(await this.#failureHandler.settle(messages[0]!, error, interruptions, retry))) {
-        this.#countMarked();
-        return false;
-      }
+      if (!(await this.#failureHandler.settle(messages[0]!, error, interruptions, retry))) return false;
     }
     // Marks may have moved the position past this part of a bisected batch.
     const nextOffset = Math.max(Number(messages.at(-1)!.offset) + 1, partition.handledTo);
     if (partition.isCountedBy(interruptions)) partition.handled(nextOffset);
-    this.#countMarked();
     return partition.interruptions === interruptions;
   }
 
