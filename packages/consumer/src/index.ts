@@ -14,7 +14,14 @@ export type {
   SchemaResult,
   ValueSchema,
 } from './model/decoder.ts';
-export type { DedupOutcome, EffectOffset, LogPosition, MessageDeduplicator, ReadPlace } from './model/deduplicator.ts';
+export type {
+  DedupGroupWatch,
+  DedupOutcome,
+  EffectOffset,
+  LogPosition,
+  MessageDeduplicator,
+  ReadPlace,
+} from './model/deduplicator.ts';
 export type { DelayTopic } from './model/delay-topic.ts';
 export {
   type Failure,
