@@ -6,6 +6,7 @@ const conditions = ['@sendonce/source'];
 /** Slow tests that rarely break: run by `npm run test:long`, not by `npm test`. */
 const long = '**/*.long.test.ts';
 const chaosTest = 'tests/chaos/test/storm.test.ts';
+const docsWithServices = 'scripts/docs/services.test.ts';
 /** These mostly wait on real timeouts and use little CPU, so three at a time fit on two cores. */
 const patient = [
   chaosTest,
@@ -56,7 +57,7 @@ export default defineConfig({
             '{packages,apps,tests}/*/{src,examples}/**/*.test.ts',
             '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts',
           ],
-          exclude: ['**/node_modules/**', '{bench,tests/chaos}/test/**', long],
+          exclude: ['**/node_modules/**', '{bench,tests/chaos}/test/**', docsWithServices, long],
           testTimeout: 30_000,
           // By itself vitest leaves one core free, which on two means one file at a time, after all other projects.
           maxWorkers: Math.max(2, availableParallelism()),
@@ -68,7 +69,7 @@ export default defineConfig({
         extends: true,
         test: {
           name: 'services',
-          include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts'],
+          include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts', docsWithServices],
           exclude: ['**/node_modules/**', ...patient, long],
           ...serviceTimeouts,
           retry: serviceRetry,

@@ -3,7 +3,7 @@ import { relative } from 'node:path';
 import { promisify } from 'node:util';
 import { describe, expect, it } from 'vitest';
 import { repositoryRoot } from '../workspaces.ts';
-import { examplesOf, placeInMarkdown } from './examples.ts';
+import { examplesOf, placeInMarkdown, withWorkspaceImports } from './examples.ts';
 import { extractExamples } from './extracted.ts';
 import { headingsOf, localLinksOf, namedPlacesOf } from './links.ts';
 
@@ -29,14 +29,20 @@ const page = [
   '```sh',
   'npm test',
   '```',
+  '<!-- run: services -->',
+  '<!-- check e(); -->',
+  '```ts',
+  'd();',
+  '```',
 ].join('\n');
 
 describe('examples in Markdown', () => {
   it('a block is found with its line, its hidden setup, and whether it runs', () => {
     expect(examplesOf(page)).toEqual([
-      { code: "import { a } from 'a';\ndeclare const b: string;\na(b);\n", line: 7, setupLines: 2, runs: false },
-      { code: 'console.log(1);\n', line: 12, setupLines: 0, runs: true },
-      { code: 'c();\n', line: 17, setupLines: 0, runs: false },
+      { code: "import { a } from 'a';\ndeclare const b: string;\na(b);\n", line: 7, setupLines: 2, runs: 'never' },
+      { code: 'console.log(1);\n', line: 12, setupLines: 0, runs: 'alone' },
+      { code: 'c();\n', line: 17, setupLines: 0, runs: 'never' },
+      { code: 'd();\ne();\n', line: 25, setupLines: 0, runs: 'with services' },
     ]);
   });
 
@@ -45,7 +51,13 @@ describe('examples in Markdown', () => {
     expect(placeInMarkdown(example!, 3)).toBe(7);
   });
 
-  const runnable = extractExamples('docs-run').filter(({ example }) => example.runs);
+  it('imports from the sendonce package lead to the workspaces, and other text is kept', () => {
+    const code = (client: string, other: string): string =>
+      `import a from '${client}'; await import("${other}"); import '@sendonce/otel'; const schema = 'sendonce';`;
+    expect(withWorkspaceImports(code('sendonce', 'sendonce/a/b'))).toBe(code('@sendonce/client', '@sendonce/a/b'));
+  });
+
+  const runnable = extractExamples('docs-run').filter(({ example }) => example.runs === 'alone');
   it.for(runnable.map(({ markdown, example, file }) => [`${markdown}:${example.line}`, file] as const))(
     '%s runs to its end',
     async ([, file]) => {

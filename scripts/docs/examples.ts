@@ -1,20 +1,23 @@
 /** A TypeScript code block of a Markdown file. */
 export interface DocExample {
-  /** The code, preceded by the hidden setup where there is one. */
+  /** The code, between its hidden setup and its hidden check. */
   readonly code: string;
   /** Line of the block's first line of code in the Markdown file, from 1. */
   readonly line: number;
   /** Lines of `code` that come before the block's own: its hidden setup. */
   readonly setupLines: number;
-  /** Marked with `<!-- run -->`: a test runs it, and it must end without an error. */
-  readonly runs: boolean;
+  /** How a test runs it. It must end by itself, without an error or a warning. */
+  readonly runs: 'never' | 'alone' | 'with services';
 }
 
 /**
- * Finds the TypeScript blocks (fenced with ```ts or ```typescript). An HTML comment directly above a block can say two things, which
- * a reader of the page does not see:
+ * Finds the TypeScript blocks (fenced with ```ts or ```typescript). HTML comments directly above a block, which a reader of the page
+ * does not see, can say:
  *
  * - `<!-- run -->`: run it in the tests.
+ * - `<!-- run: services -->`: run it with an empty Kafka at `localhost:9092` and KAFKA_BROKERS, and an empty database in the PG
+ *   variables. Its hidden code can use `services`, which is `example-services.ts`.
+ * - `<!-- check … -->`: code that is put after it, to assert its effect and close what it leaves running.
  * - `<!-- setup … -->`: code that the block takes for granted (imports, declarations), put in front of it.
  */
 export function examplesOf(markdown: string): DocExample[] {
@@ -39,21 +42,31 @@ export function examplesOf(markdown: string): DocExample[] {
     index = start;
     while (index < lines.length && !lines[index]!.startsWith(fence[1]!)) index += 1;
     if (/^(ts|typescript)$/.test(fence[2]!)) {
-      const setup = comments
-        .find((comment) => comment.startsWith('setup'))
-        ?.slice('setup'.length)
-        .trim();
-      const code = lines.slice(start, index);
+      const setup = hiddenLines(comments, 'setup');
+      const code = [...setup, ...lines.slice(start, index), ...hiddenLines(comments, 'check')];
       examples.push({
-        code: `${[...(setup === undefined ? [] : setup.split('\n')), ...code].join('\n')}\n`,
+        code: `${code.join('\n')}\n`,
         line: start + 1,
-        setupLines: setup === undefined ? 0 : setup.split('\n').length,
-        runs: comments.includes('run'),
+        setupLines: setup.length,
+        runs: comments.includes('run: services') ? 'with services' : comments.includes('run') ? 'alone' : 'never',
       });
     }
     comments = [];
   }
   return examples;
+}
+
+function hiddenLines(comments: readonly string[], name: string): string[] {
+  const comment = comments.find((each) => each.startsWith(name));
+  return comment === undefined ? [] : comment.slice(name.length).trim().split('\n');
+}
+
+/** The manual imports from the `sendonce` package, which is assembled from the workspaces. */
+export function withWorkspaceImports(code: string): string {
+  return code.replaceAll(
+    /(\b(?:from |import |import\(|require\()(['"]))sendonce(\/[^'"]+)?\2/g,
+    (_, start: string, quote: string, path = '/client') => `${start}@sendonce${path}${quote}`,
+  );
 }
 
 /** Turns `file.ts(12,3): error …` of the extracted file into the place in the Markdown file. */

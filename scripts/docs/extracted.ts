@@ -1,7 +1,10 @@
 import { mkdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
-import { join } from 'node:path';
+import { join, relative } from 'node:path';
+import { fileURLToPath } from 'node:url';
 import { listFiles, listWorkspaces, repositoryRoot } from '../workspaces.ts';
-import { type DocExample, examplesOf } from './examples.ts';
+import { type DocExample, examplesOf, withWorkspaceImports } from './examples.ts';
+
+const services = fileURLToPath(import.meta.resolve('./example-services.ts'));
 
 /** The Markdown files that people read, from the repository's root. */
 export function markdownFiles(): string[] {
@@ -37,7 +40,9 @@ export function extractExamples(folderName: string): ExtractedExample[] {
     return examplesOf(readFileSync(join(repositoryRoot, markdown), 'utf8')).map((example) => {
       mkdirSync(target, { recursive: true });
       const file = join(target, `${name}-line-${example.line}.ts`);
-      writeFileSync(file, `${example.code}export {};\n`);
+      // Imports are hoisted, so this one shifts no line.
+      const last = example.runs === 'with services' ? `import * as services from '${relative(target, services)}';` : '';
+      writeFileSync(file, `${withWorkspaceImports(example.code)}${last}export {};\n`);
       return { example, markdown, file };
     });
   });

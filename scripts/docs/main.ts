@@ -10,7 +10,7 @@ import { headingsOf, localLinksOf, namedPlacesOf } from './links.ts';
 /**
  * Whether the documents are true, as far as a machine can tell: every TypeScript block type-checks, every link leads to a file
  * and every function it names is there, and every rule that is cited is explained. Blocks marked `<!-- run -->` are run by
- * `examples.test.ts` beside this file.
+ * `examples.test.ts` beside this file, and those marked `<!-- run: services -->` by `services.test.ts`.
  */
 const extracted = extractExamples('docs-types');
 if (extracted.length > 0) {
