@@ -77,6 +77,7 @@ export class SessionProducer extends Producer {
   readonly #outages: Outages;
   readonly #accumulator: Accumulator;
   readonly #sender: Sender;
+  readonly #directory: TopicDirectory;
   readonly #metadata: MetadataRefresher;
   readonly #stats = new SenderStats();
   readonly #churn: ChurnWatch;
@@ -146,9 +147,15 @@ export class SessionProducer extends Producer {
       fatal: (error) => this.#stop(error),
     });
     this.#accumulator = new Accumulator(ports, this.#sender);
-    this.#metadata.setListener(
-      new TopicDirectory(this.#accumulator, this.#sender, this.#observer, this.#outages, this.#deferred, runtime),
+    this.#directory = new TopicDirectory(
+      this.#accumulator,
+      this.#sender,
+      this.#observer,
+      this.#outages,
+      this.#deferred,
+      runtime,
     );
+    this.#metadata.setListener(this.#directory);
   }
 
   get state(): ProducerState {
@@ -162,6 +169,7 @@ export class SessionProducer extends Producer {
     try {
       starting.throwIfAborted();
       await this.#connect(starting);
+      this.#sender.clusterId = transport.clusterId;
       if (idempotence) await this.#identify(maxBlockMs, starting);
       starting.throwIfAborted();
     } catch (error) {
@@ -312,8 +320,15 @@ export class SessionProducer extends Producer {
         this.#sender.pass(() => {
           for (const partition of partitions) this.#sender.wake(partition);
         }),
+      checkCluster: () => outsideCallers(() => this.#checkCluster().catch(() => {})),
       fatal: (error) => this.#stop(error),
     };
+  }
+
+  async #checkCluster(): Promise<void> {
+    if (this.#sender.clusterId === undefined) return;
+    const metadata = await this.#options.transport.metadata([]);
+    if (this.#state === 'ready') this.#directory.onMetadata(metadata);
   }
 
   async #connect(signal: AbortSignal): Promise<void> {

@@ -9,6 +9,7 @@ import type { Runtime } from '../runtime.ts';
 import { unknownTopicLimit } from '../sender/attempt-outcomes.ts';
 import { detailsOf } from '../sender/failures.ts';
 import type { Sender } from '../sender/sender.ts';
+import { inOneLine } from '../transport/in-one-line.ts';
 import type { ClusterMetadata, TopicMetadata } from '../transport/transport.ts';
 import type { Accumulator } from './accumulator.ts';
 import { partitionsFault } from './partitions-fault.ts';
@@ -54,6 +55,10 @@ export class TopicDirectory implements MetadataListener {
     const again: string[] = [];
     this.#sender.pass(() => {
       this.#outages.clusterResponded(this.#runtime.monotonicMs());
+      if (this.#isOtherCluster(metadata)) {
+        const described = new Set(metadata.topics.map(({ topic }) => topic));
+        again.push(...[...this.#accumulator.topics.keys()].filter((name) => !described.has(name)));
+      }
       for (const response of metadata.topics) {
         const topic = this.#accumulator.topics.get(response.topic);
         if (topic !== undefined && !this.#take(topic, response)) again.push(topic.name);
@@ -75,6 +80,23 @@ export class TopicDirectory implements MetadataListener {
         if (finalCode !== null) this.#giveUp(topic, finalCode, `The metadata request failed: ${error.message}`, error);
       }
     });
+  }
+
+  /** Tracks the cluster ID. If it has changed, forgets what is known about the topics. */
+  #isOtherCluster({ clusterId: to }: ClusterMetadata): boolean {
+    const from = this.#sender.clusterId;
+    this.#sender.clusterId = to ?? from;
+    if (from === undefined || to === undefined || from === to) return false;
+    for (const topic of this.#accumulator.topics.values()) topic.clusterChanged();
+    this.#deferred.add(() => {
+      this.#observer.event({ type: 'cluster-changed', from, to });
+      this.#observer.warn(
+        `The cluster ID changed from ${inOneLine(from, 100)} to ${inOneLine(to, 100)}: previously acknowledged records are in the former cluster. Pending records go to the new one, and an open transaction is aborted.`,
+        'SENDONCE_CLUSTER_CHANGED',
+      );
+    });
+    this.#sender.clusterChanged();
+    return true;
   }
 
   /** False if the topic's metadata must be requested again. */

@@ -48,6 +48,14 @@ export class TopicState extends Topic {
     return false;
   }
 
+  /** In the new cluster it is another topic, which may have fewer partitions or not exist yet. */
+  clusterChanged(): void {
+    this.id = undefined;
+    this.wasWritten = false;
+    this.unknownResponses = 0;
+    this.hasFewerPartitions = true;
+  }
+
   /** Every partition that may hold something. */
   *allPartitions(): IterableIterator<Partition> {
     yield* this.partitions;

@@ -87,9 +87,10 @@ export interface ProducerIdRequest {
   readonly producer: ProducerInfo;
   /**
    * `epochs-used-up`: a partition exhausted its epochs and continues under a new producer ID (rule C10). `new-epoch`: the epoch
-   * is bumped so that late requests of the previous transaction cannot affect the next one (rule X3).
+   * is bumped so that late requests of the previous transaction cannot affect the next one (rule X3). `cluster-changed`: another
+   * cluster has replaced the one that issued the producer ID.
    */
-  readonly reason: 'start' | 'epochs-used-up' | 'new-epoch';
+  readonly reason: 'start' | 'epochs-used-up' | 'new-epoch' | 'cluster-changed';
   readonly startedAtMs: number;
 }
 
@@ -149,6 +150,8 @@ export type ProducerEvent =
       /** The ID of the new topic. */
       readonly topicId: string;
     }
+  /** The brokers report another cluster ID. Previously acknowledged records are in the former cluster. */
+  | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
   /**
    * Record timestamps are so old that the producer state may expire before a retry, causing duplicates (rule C19). Emitted once
    * per topic.
@@ -167,7 +170,7 @@ export type ProducerEvent =
       readonly brokerId: number;
       readonly leaderEpoch: number;
     }
-  /** The broker rejected a batch as too large, and it was split in two. */
+  /** The broker rejected a batch as too large or for invalid records, and it was split in two. */
   | { readonly type: 'batch-split'; readonly topic: string; readonly partition: number; readonly recordCount: number }
   /** Unhandled ("unheard") failures: records sent by `enqueue` without a callback have failed. */
   | {
@@ -219,8 +222,8 @@ export interface ProducerHooks {
    */
   onBatchDrained?: ((batch: BatchInfo) => void) | undefined;
   /**
-   * The broker rejected the batch as too large. Its records and sequence numbers move to `parts`; no more hooks are called for
-   * `batch`.
+   * The broker rejected the batch as too large or for invalid records. Its records and sequence numbers move to `parts`; no more
+   * hooks are called for `batch`.
    */
   onBatchSplit?: ((batch: BatchInfo, parts: readonly BatchInfo[]) => void) | undefined;
   /** A produce request is sent. Called once per batch in it. */

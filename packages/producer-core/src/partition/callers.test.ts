@@ -36,7 +36,10 @@ describe('a batch of whose records only some are listened for', () => {
     const { callers, told } = listeningAt(1, 4, 5, 8);
     for (const from of [0, 5]) {
       const half = new Callers();
-      half.inherit(callers, from, from + 5);
+      half.inherit(
+        callers,
+        [0, 1, 2, 3, 4].map((index) => from + index),
+      );
       store(half, BigInt(from * 100));
     }
     expect(told).toEqual(['1 at 1', '4 at 4', '5 at 500', '8 at 503']);

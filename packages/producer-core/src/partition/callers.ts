@@ -36,10 +36,12 @@ export class Callers {
     this.#end = at + slotsPerCaller;
   }
 
-  /** Takes over the callers of the records `[from, to)` of a batch that is split (C11, MESSAGE_TOO_LARGE). */
-  inherit(whole: Callers, from: number, to: number): void {
+  /** Takes over the callers of the records at these ascending indexes of a batch that is split (C11). */
+  inherit(whole: Callers, indexes: readonly number[]): void {
+    let position = 0;
     for (const [offsetDelta, ...rest] of whole.#list()) {
-      if (offsetDelta >= from && offsetDelta < to) this.add(offsetDelta - from, ...rest);
+      while (position < indexes.length && indexes[position]! < offsetDelta) position++;
+      if (indexes[position] === offsetDelta) this.add(position, ...rest);
     }
   }
 

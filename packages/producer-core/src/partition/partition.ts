@@ -470,6 +470,28 @@ export class Partition implements BatchPartition {
     this.#log.epochBegins(false);
   }
 
+  /**
+   * Starts afresh in a cluster that replaced the former one; nothing is in flight. Pending batches get new sequence numbers, since
+   * no earlier attempt can have reached this cluster.
+   */
+  restartIn({ producerId, epoch }: ProducerIdentity): readonly Decision[] {
+    for (const batch of this.sequenced) {
+      batch.inDoubtInFormerTopic = batch.inDoubtAttempts;
+      if (batch.knownStored) this.#acknowledge(batch, -1n);
+    }
+    this.#line.releaseAllSequences();
+    this.state = 'flowing';
+    this.#probe = null;
+    // A transaction's ID comes when it joins, and may have the same number as before.
+    this.producerId = this.#settings.transactionalId === undefined ? producerId : -1n;
+    this.epoch = epoch;
+    this.nextSequence = 0;
+    this.#gate.close();
+    this.#log.recreated();
+    this.#log.epochBegins(false);
+    return this.#decided();
+  }
+
   /** C10: a new producer id is there. */
   takeIdentity(identity: ProducerIdentity): void {
     this.#moveTo('flowing');

@@ -96,6 +96,10 @@ export function replyRow(errorCode: number): ReplyRow {
   return replyTable.get(errorCode) ?? unknownCode;
 }
 
+/** Whether a batch was refused for some of its records, so that the others can be sent again without them. */
+export const isAboutRecords = (errorCode: number): boolean =>
+  errorCode === code.INVALID_RECORD || errorCode === code.INVALID_TIMESTAMP;
+
 /**
  * Codes after which InitProducerId is retried. A broker returns COORDINATOR_LOAD_IN_PROGRESS while it waits for a block of IDs.
  */

@@ -31,8 +31,21 @@ function encodeBatch(records: readonly DecodedRecord[], header: RecordBatchHeade
  * @throws {RecordBatchError} when the batch is invalid.
  */
 export function splitBatch(whole: Buffer, codecs: readonly CompressionCodec[] = []): [first: Buffer, second: Buffer] {
-  const { header, records } = decodeRecordBatch(whole, { codecs, maxDecompressedBytes: Number.MAX_SAFE_INTEGER });
+  const { header, records } = decode(whole, codecs);
   if (records.length < 2) throw new RangeError("A batch of one record can't be split");
   const middle = Math.ceil(records.length / 2);
   return [encodeBatch(records.slice(0, middle), header, 0), encodeBatch(records.slice(middle), header, middle)];
 }
+
+/** An uncompressed batch of the records at these indexes, of which there is at least one. It has the whole's first sequence number. */
+export function selectRecords(whole: Buffer, indexes: readonly number[], codecs: readonly CompressionCodec[]): Buffer {
+  const { header, records } = decode(whole, codecs);
+  return encodeBatch(
+    indexes.map((index) => records[index]!),
+    header,
+    0,
+  );
+}
+
+const decode = (whole: Buffer, codecs: readonly CompressionCodec[]) =>
+  decodeRecordBatch(whole, { codecs, maxDecompressedBytes: Number.MAX_SAFE_INTEGER });

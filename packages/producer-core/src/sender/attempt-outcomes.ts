@@ -4,8 +4,9 @@ import type { AttemptOutcome } from '../hooks/hooks.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import type { Decision } from '../partition/decision.ts';
 import type { Partition } from '../partition/partition.ts';
-import { splitInTwo } from '../partition/split.ts';
-import { replyRow } from '../protocol/reply-table.ts';
+import { splitInTwo, splitOffInvalid } from '../partition/split.ts';
+import { isAboutRecords, replyRow } from '../protocol/reply-table.ts';
+import type { CompressionCodec } from '../record-batch/index.ts';
 import type { PartitionResult } from '../transport/transport.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
 import { authorizationError, fencedError, lostError, refusedError, responseError, tooLargeError } from './failures.ts';
@@ -23,7 +24,7 @@ export type NextStep =
   | Decision
   /** The response named the partition's new leader. */
   | { readonly do: 'follow-leader'; readonly brokerId: number; readonly leaderEpoch: number }
-  /** The batch was too large: its halves are to be compressed anew. */
+  /** A batch was split: this part is to be compressed anew. */
   | { readonly do: 'prepare'; readonly batch: ProducerBatch };
 
 /** How an attempt ended, and what that means for its batch and its partition (rule C11, row by row). */
@@ -124,6 +125,7 @@ export class AttemptOutcomes {
         return nothing;
       case 'unauthorized':
       case 'refused':
+        if (isAboutRecords(result.errorCode)) return this.#refuseRecords(partition, batch, result, nowMs);
         return this.#refuse(partition, batch, result, nowMs);
     }
   }
@@ -225,25 +227,60 @@ export class AttemptOutcomes {
     return this.#split(partition, batch);
   }
 
+  /** Fails the records that the broker names. If it names none, they are found by bisection. */
+  #refuseRecords(
+    partition: Partition,
+    batch: ProducerBatch,
+    result: PartitionResult,
+    nowMs: number,
+  ): readonly NextStep[] {
+    const { flushes, transaction } = this.#ports;
+    const named = (result.recordErrors ?? []).filter(
+      ({ batchIndex }) => batchIndex >= 0 && batchIndex < batch.recordCount,
+    );
+    const invalid = new Set(named.map(({ batchIndex }) => batchIndex));
+    const isUnwritten = batch.state !== 'settled' && !batch.knownStored && batch.inDoubtAttempts === 0;
+    const hasValid = batch.recordCount > Math.max(1, invalid.size);
+    // A transaction fails whichever record it is.
+    if (!isUnwritten || !hasValid || (invalid.size === 0 && transaction !== null))
+      return this.#refuse(partition, batch, result, nowMs);
+    if (partition.state === 'resolving') return partition.refusedWhileResolving(batch, nowMs);
+    if (invalid.size === 0) return this.#split(partition, batch);
+    const [valid, failed] = splitOffInvalid(batch, invalid, flushes, this.#codecs);
+    this.#replace(partition, batch, [valid, failed]);
+    const errorMessage = (named.length === 1 ? named[0]!.message : undefined) ?? result.errorMessage;
+    const steps = this.#refuse(partition, failed, { ...result, errorMessage }, nowMs);
+    return valid.state === 'settled' ? steps : [{ do: 'prepare', batch: valid }, ...steps];
+  }
+
   #split(partition: Partition, batch: ProducerBatch): readonly NextStep[] {
-    const { codec, flushes, memory, observer, stats, deferred } = this.#ports;
+    const halves = splitInTwo(batch, this.#ports.flushes, this.#codecs);
+    this.#replace(partition, batch, halves);
+    return halves.map((half) => ({ do: 'prepare', batch: half }));
+  }
+
+  #replace(partition: Partition, batch: ProducerBatch, parts: readonly ProducerBatch[]): void {
+    const { flushes, memory, observer, stats, deferred } = this.#ports;
     const { recordCount } = batch;
-    const halves = splitInTwo(batch, flushes, codec === null ? [] : [codec]);
-    for (const half of halves) {
-      this.#deadlines.add(half, batch.atMs);
-      memory.charge(half.chargedBytes);
+    for (const part of parts) {
+      this.#deadlines.add(part, batch.atMs);
+      memory.charge(part.chargedBytes);
     }
     this.#deadlines.remove(batch);
     batch.callers.forget();
-    partition.replace(batch, halves);
+    partition.replace(batch, parts);
     flushes.leave(batch.flushGroup);
     stats.splits++;
     deferred.add(() => {
-      observer.batchSplit(batch, halves);
+      observer.batchSplit(batch, parts);
       const { topic, index } = partition;
       observer.event({ type: 'batch-split', topic: topic.name, partition: index, recordCount });
     });
-    return halves.map((half) => ({ do: 'prepare', batch: half }));
+  }
+
+  get #codecs(): readonly CompressionCodec[] {
+    const { codec } = this.#ports;
+    return codec === null ? [] : [codec];
   }
 
   #now(): number {

@@ -15,7 +15,7 @@ import type { IdentitySource } from './sender-ports.ts';
 /** Without idempotence, batches carry these. */
 const noIdentity: ProducerIdentity = { producerId: -1n, epoch: -1 };
 
-/** The producer ID: requested at start-up, and again when a partition has exhausted its epochs (C10). */
+/** The producer ID: requested at start-up, and again when a partition has exhausted its epochs (C10) or the cluster is replaced. */
 export class Identity implements IdentitySource {
   current: ProducerIdentity = noIdentity;
   readonly #transport: Transport;
@@ -42,10 +42,21 @@ export class Identity implements IdentitySource {
   /** The current one when it is another, else a new one. */
   async after(used: bigint, signal: AbortSignal): Promise<ProducerIdentity> {
     if (this.current.producerId !== used) return this.current;
-    this.#asking ??= this.#ask('epochs-used-up', Number.POSITIVE_INFINITY, signal).finally(() => {
+    return await this.#renew('epochs-used-up', signal);
+  }
+
+  async replace(signal: AbortSignal): Promise<void> {
+    if (this.current === noIdentity) return;
+    // The response to an earlier request may be the former cluster's.
+    await this.#asking;
+    await this.#renew('cluster-changed', signal);
+  }
+
+  #renew(reason: ProducerIdRequest['reason'], signal: AbortSignal): Promise<ProducerIdentity> {
+    this.#asking ??= this.#ask(reason, Number.POSITIVE_INFINITY, signal).finally(() => {
       this.#asking = null;
     });
-    return await this.#asking;
+    return this.#asking;
   }
 
   retire({ producerId, epoch }: ProducerIdentity): boolean {

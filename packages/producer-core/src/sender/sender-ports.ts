@@ -18,6 +18,8 @@ export interface IdentitySource {
    * that its broker remembers, so new partitions start with a higher epoch. False if the epochs are exhausted.
    */
   retire(numbers: ProducerIdentity): boolean;
+  /** The cluster was replaced. Resolves when `current` is what partitions start with in the new one. */
+  replace(signal: AbortSignal): Promise<void>;
 }
 
 /** What a transaction decides for the sender. */
@@ -28,6 +30,8 @@ export interface TransactionRules {
   readonly requestFields: ProduceTransaction;
   /** A request may still arrive, and must not affect the next transaction (X3). */
   requireNewEpoch(): void;
+  /** The cluster was replaced, and the new one knows nothing of the open transaction. */
+  clusterChanged(): void;
   /** Marks the transaction abort-only because a record is, or may be, missing (X1). */
   markAbortOnly(error: Error): void;
 }

@@ -50,6 +50,10 @@ export class Sender implements PartitionTimes {
   #isEndOfTurnSet = false;
   #isPassing = false;
   #stopped = false;
+  /** The cluster that the producer ID belongs to, if the transport reports one. */
+  clusterId: string | undefined;
+  /** Set from a change of the cluster until all partitions have restarted in the new one. Nothing is sent meanwhile. */
+  #restarting: Promise<unknown> | null = null;
   #quietWaiters: (() => void)[] = [];
 
   constructor(ports: SenderPorts) {
@@ -210,6 +214,24 @@ export class Sender implements PartitionTimes {
     }
   }
 
+  /** Another cluster is at the same address. It may have issued our producer ID to another producer, so all state is void. */
+  clusterChanged(): void {
+    const { identity, lifetime, transaction } = this.#ports;
+    const restarting = Promise.all([identity.replace(lifetime), this.quiet()]);
+    this.#restarting = restarting;
+    transaction?.clusterChanged();
+    this.topicRecreated(this.#partitions);
+    for (const partition of this.#partitions) this.leaderIs(partition, -1, -1);
+    this.#whenIdentified(restarting, () => {
+      if (this.#restarting !== restarting) return;
+      this.#restarting = null;
+      for (const partition of this.#partitions) {
+        this.#carryOut(partition, partition.restartIn(identity.current));
+        if (partition.isWaitedFor) this.#makeRoom(partition);
+      }
+    });
+  }
+
   // ---- close, compress
 
   /** Closes the open batch: it accepts no more records and is sent as soon as possible. */
@@ -285,7 +307,7 @@ export class Sender implements PartitionTimes {
   /** Builds requests round-robin, one batch per partition, until `maxInFlight` is reached. */
   #drain(lane: BrokerLane): void {
     const { maxInFlight, maxRequestSize } = this.#ports.options;
-    while (lane.inFlight < maxInFlight && lane.ready.length > 0 && !this.#stopped) {
+    while (lane.inFlight < maxInFlight && lane.ready.length > 0 && !this.#stopped && this.#restarting === null) {
       const nowMs = this.#now();
       const request: Sent[] = [];
       const turn = lane.ready;
@@ -356,6 +378,7 @@ export class Sender implements PartitionTimes {
         acks,
         timeoutMs: requestTimeoutMs,
         mayBeThrottled,
+        clusterId: this.clusterId,
         partitions: request.map(({ partition: { topic, index }, attempt }) => ({
           topic: topic.name,
           topicId: topic.id,
@@ -492,13 +515,18 @@ export class Sender implements PartitionTimes {
   }
 
   #renewIdentity(partition: Partition): void {
-    const { fatal, identity, lifetime } = this.#ports;
-    identity.after(partition.producerId, lifetime).then(
-      (next) =>
-        this.pass(() => {
-          partition.takeIdentity(next);
-          this.wake(partition);
-        }),
+    const { identity, lifetime } = this.#ports;
+    this.#whenIdentified(identity.after(partition.producerId, lifetime), (next) => {
+      // Otherwise the cluster has changed meanwhile.
+      if (partition.state === 'awaitingIdentity') partition.takeIdentity(next);
+      this.wake(partition);
+    });
+  }
+
+  #whenIdentified<T>(request: Promise<T>, work: (response: T) => void): void {
+    const { fatal, lifetime } = this.#ports;
+    request.then(
+      (response) => this.pass(() => work(response)),
       (error: unknown) => {
         if (!lifetime.aborted) fatal(asError(error));
       },

@@ -92,6 +92,11 @@ export class CoordinatedSession {
     if (this.identity.epochBumpRequired || this.#now() - this.#usedAtMs >= surelyKnownForMs) await this.renew(untilMs);
   }
 
+  /** The cluster was replaced, perhaps by one with another protocol version. */
+  clusterChanged(): void {
+    this.#versionCheckedAtMs = Number.NEGATIVE_INFINITY;
+  }
+
   /** Bumps the epoch. This is the only place that detects a newer producer with the same transactional ID (X5). */
   async renew(untilMs: number): Promise<void> {
     await this.#takeEpoch('new-epoch', this.identity.current, untilMs);

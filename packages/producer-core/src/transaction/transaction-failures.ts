@@ -88,6 +88,13 @@ export function abortOnlyError(transactionalId: string, cause: Error): Transacti
   );
 }
 
+export function clusterChangedError(): SendonceError {
+  return new SendonceError('Another cluster has replaced the one in which the transaction began. Retry it.', {
+    code: 'CLUSTER_CHANGED',
+    retriable: true,
+  });
+}
+
 function forgottenError(transactionalId: string, cause: Error): TransactionError {
   return new TransactionError(
     `The transaction of ${transactionalId} was aborted because the coordinator expired the transactional ID, which happens when it is unused for ` +

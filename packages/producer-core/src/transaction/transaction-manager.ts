@@ -13,6 +13,7 @@ import {
   abortOnlyError,
   alreadyOpenError,
   closedError,
+  clusterChangedError,
   finishedByAgeError,
   isFence,
   isNewerProducer,
@@ -34,6 +35,8 @@ export interface TransactionRecords {
   drop(error: Error): void;
   /** Lets the partitions' batches be sent. */
   wake(partitions: readonly Partition[]): void;
+  /** Finds out whether the cluster was replaced. Never rejects. */
+  checkCluster(): Promise<void>;
   /** The producer stops for good. */
   fatal(error: Error): void;
 }
@@ -85,6 +88,11 @@ export class TransactionManager implements TransactionRules {
   requireNewEpoch(): void {
     // Version 2 bumps the epoch anyway.
     if (this.requestFields.version === 1) this.#session.identity.epochBumpRequired = true;
+  }
+
+  clusterChanged(): void {
+    this.#session.clusterChanged();
+    this.markAbortOnly(clusterChangedError());
   }
 
   /** Marks `target` abort-only. An error from a transaction that has ended does not affect the next one. */
@@ -246,6 +254,8 @@ export class TransactionManager implements TransactionRules {
   /** The coordinator ended the transaction, on timeout or for a newer producer. Requesting the next epoch shows which (X5). */
   async #learnWhy(): Promise<TransactionError | null> {
     const { maxBlockMs, runtime } = this.#options;
+    // A new cluster does not know the transaction either. Unnoticed, it would fail the next one too.
+    await this.#records.checkCluster();
     try {
       await this.#session.renew(runtime.monotonicMs() + maxBlockMs);
       this.#overdueAtMs = null;

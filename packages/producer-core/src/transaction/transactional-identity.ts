@@ -21,6 +21,11 @@ export class TransactionalIdentity implements IdentitySource {
     return this.current;
   }
 
+  /** The request for the next epoch names the present one, so that a newer producer in the new cluster still fences this one. */
+  async replace(): Promise<void> {
+    this.epochBumpRequired = true;
+  }
+
   retire({ producerId, epoch }: ProducerIdentity): boolean {
     return producerId !== this.current.producerId || epoch < this.current.epoch;
   }

@@ -46,8 +46,8 @@ export interface ProduceRequest {
   readonly mayBeThrottled?: boolean | undefined;
   readonly partitions: readonly ProducePartition[];
   /**
-   * The cluster that issued the batches' producer ID. A transport that finds the broker to be in another cluster rejects with
-   * `sent: 'no'` and the code `CLUSTER_CHANGED`, since that cluster may have issued the same ID to another producer.
+   * The cluster that issued the batches' producer ID. If the broker is in another one, which may have issued the same ID to
+   * another producer, a transport that reports cluster IDs must reject with `sent: 'no'` and the code `CLUSTER_CHANGED`.
    */
   readonly clusterId?: string | undefined;
   /** Absent when the batches belong to no transaction. */

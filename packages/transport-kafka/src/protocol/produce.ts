@@ -171,6 +171,14 @@ function readPartition(topic: string, response: PartitionResponse, texts: TextGu
   return {
     ...result,
     ...(message ? { errorMessage: texts.clean(message) } : {}),
+    ...(recordErrors.length === 0
+      ? {}
+      : {
+          recordErrors: recordErrors.map(({ batchIndex, batchIndexErrorMessage: text }) => ({
+            batchIndex,
+            message: text ? texts.clean(text) : undefined,
+          })),
+        }),
     ...(leaderId < 0 ? {} : { currentLeader: { brokerId: leaderId, leaderEpoch } }),
   };
 }

@@ -42,7 +42,7 @@ export const profiles: Readonly<Record<Profile, ProfileRules>> = {
     checksFirstOfTransaction: true,
   },
   'kafka-4': kafka4,
-  /** One rule from Redpanda's source, not a recording. In all else it is Kafka. */
+  /** One rule from Redpanda's source, not a recording. The other rules are Kafka's. */
   redpanda: { ...kafka4, checksFirstOfTransaction: false },
 };
 
