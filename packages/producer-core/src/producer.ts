@@ -24,7 +24,7 @@ import type { OnSettled, RejectOrIndex, Settler } from './partition/settler.ts';
 import { checkRecord, type ProducerRecord, type RecordMetadata, refusalOf, topicOf } from './record.ts';
 import type { CompressionCodec } from './record-batch/index.ts';
 import { gatherResults } from './send-batch.ts';
-import { detailsOf, droppedBatchError, droppedError } from './sender/failures.ts';
+import { detailsOf, droppedBatchError, droppedError, internalError } from './sender/failures.ts';
 import { Identity } from './sender/identity.ts';
 import { Sender } from './sender/sender.ts';
 import type { IdentitySource } from './sender/sender-ports.ts';
@@ -104,7 +104,7 @@ export class SessionProducer extends Producer {
       stats: () => this.stats(),
     });
     this.#outages = new Outages(this.#observer, this.#deferred);
-    this.#deadlines = new DeadlineQueue(runtime, outsideCallers);
+    this.#deadlines = new DeadlineQueue(runtime, outsideCallers, (error) => this.#stop(internalError(error)));
     const { transactionalId } = options;
     if (transactionalId === undefined) {
       const identity = new Identity(transport, runtime, this.#deadlines, options, this.#observer);

@@ -9,6 +9,7 @@ import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';
 import { Alarm } from '../time/alarm.ts';
 import { ReadingToEnd } from './reading-to-end.ts';
+import { runningHealth } from './running-health.ts';
 
 export interface MessagesOfOptions<Value = Buffer | null>
   extends Omit<
@@ -35,6 +36,7 @@ interface Invalid {
 }
 
 const checkEveryMs = 100;
+const idleCheckEveryMs = 5_000;
 
 /**
  * Iterates over messages, for scripts: `for await (const message of messagesOf({ … }))`. A message
@@ -88,7 +90,8 @@ export async function* messagesOf<Value>({
       const next = offered.shift();
       if (next === undefined) {
         if (await reading?.isOver()) return;
-        if (offered.length === 0) await alarm.wait(untilEnd ? checkEveryMs : undefined);
+        if (offered.length === 0) await alarm.wait(untilEnd ? checkEveryMs : idleCheckEveryMs);
+        if (offered.length === 0) runningHealth(consumer);
         continue;
       }
       const isWanted = !(await reading?.stopsAt(next.message));

@@ -86,7 +86,9 @@ async function rangesOf(
   const committed =
     afterGroupId === undefined
       ? undefined
-      : await committedOffsets(new Coordinator(transport, afterGroupId, runtime), afterGroupId, partitions);
+      : await committedOffsets(new Coordinator(transport, afterGroupId, runtime), afterGroupId, partitions, {
+          cluster,
+        });
   const starts = await offsetsAt(transport, cluster, partitions, 'earliest', 'read_committed');
   const ends = await offsetsAt(transport, cluster, partitions, 'latest', 'read_committed');
   return partitions.map((partition) => {

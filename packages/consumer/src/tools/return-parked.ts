@@ -28,6 +28,7 @@ import { offsetsAt } from '../partition/start-offsets.ts';
 import { Alarm } from '../time/alarm.ts';
 import { readWithoutGroup } from './read-without-group.ts';
 import { hasReached } from './reading-to-end.ts';
+import { runningHealth } from './running-health.ts';
 
 /** The part of a transactional producer that `returnParked` uses. */
 export interface ReturningProducer {
@@ -200,7 +201,7 @@ class Redrive {
     // The consumer's own commits could arrive later and overwrite those of the transactions.
     const consumer = new Consumer(options, { commits: false });
     try {
-      while (!hasReached(this.#ends, consumer.health()))
+      while (!hasReached(this.#ends, runningHealth(consumer)))
         await Promise.race([this.#alarm.wait(checkEveryMs), this.#stopped.promise]);
       return this.#counts;
     } finally {

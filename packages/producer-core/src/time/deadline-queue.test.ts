@@ -7,6 +7,20 @@ import { DeadlineQueue } from './deadline-queue.ts';
 const here = <T>(work: () => T): T => work();
 
 describe('DeadlineQueue', () => {
+  test('a callback that throws is reported, and later deadlines still come due', async () => {
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const seen: unknown[] = [];
+    const queue = new DeadlineQueue(runtime, here, (error) => seen.push(error));
+    const bug = new Error('a bug');
+    const throwing = new CallbackDeadline(() => {
+      throw bug;
+    });
+    queue.set(throwing, runtime.monotonicMs() + 1);
+    queue.set(new CallbackDeadline(() => seen.push('later')), runtime.monotonicMs() + 2);
+    await runtime.advance(10);
+    expect(seen).toEqual([bug, 'later']);
+  });
+
   test('deadlines come due in the order of their times, whatever was removed or moved', async () => {
     const command = fc.record({ entry: fc.nat(19), atMs: fc.nat(1_000), isRemoved: fc.boolean() });
     await fc.assert(

@@ -5,6 +5,10 @@ import { DeadlineLine } from './deadline-line.ts';
 import { Heap } from './heap.ts';
 import { scheduleLastCall } from './last-call.ts';
 
+function rethrow(error: unknown): never {
+  throw error;
+}
+
 /**
  * All deadlines of a producer behind one timer. Each entry knows its place, so that a settled batch leaves at once: with one entry a
  * batch and 120 s each, entries that only expire would hold memory for two minutes.
@@ -12,13 +16,16 @@ import { scheduleLastCall } from './last-call.ts';
 export class DeadlineQueue {
   readonly #runtime: Runtime;
   readonly #outsideCallers: OutsideCallers;
+  readonly #onError: (error: unknown) => void;
   readonly #line = new DeadlineLine();
   readonly #heap = new Heap<Deadline>((one, other) => one.atMs < other.atMs);
   #cancelTimer: (() => void) | null = null;
   #timerAtMs = Number.POSITIVE_INFINITY;
   #closed = false;
 
-  constructor(runtime: Runtime, outsideCallers: OutsideCallers) {
+  /** `onError` gets what a deadline's callback throws, which would otherwise be uncaught. */
+  constructor(runtime: Runtime, outsideCallers: OutsideCallers, onError: (error: unknown) => void = rethrow) {
+    this.#onError = onError;
     this.#runtime = runtime;
     this.#outsideCallers = outsideCallers;
   }
@@ -84,7 +91,11 @@ export class DeadlineQueue {
     const nowMs = this.#runtime.monotonicMs();
     for (let first = this.#first; first !== null && first.atMs <= nowMs; first = this.#first) {
       this.remove(first);
-      first.onDue(nowMs);
+      try {
+        first.onDue(nowMs);
+      } catch (error) {
+        this.#onError(error);
+      }
     }
     const next = this.#first;
     if (next !== null && !this.#closed && next.atMs < this.#timerAtMs) this.#arm(next.atMs);

@@ -1,4 +1,5 @@
 import type { Fields } from '@sendonce/kafka-protocol';
+import { asError } from '../as-error.ts';
 import type { TransactionOutcome } from '../errors.ts';
 import type { TransactionInfo } from '../hooks/hooks.ts';
 import type { Partition } from '../partition/partition.ts';
@@ -84,7 +85,8 @@ export class OpenTransaction {
       return true;
     }
     this.#pendingPartitions.add(partition);
-    if (!this.#isAdding) void this.#addPendingPartitions();
+    if (!this.#isAdding)
+      this.#addPendingPartitions().catch((cause: unknown) => this.#events.markAbortOnly(asError(cause)));
     return false;
   }
 

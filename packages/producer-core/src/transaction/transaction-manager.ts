@@ -2,6 +2,7 @@ import { ProducerClosedError, TransactionError } from '../errors.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
+import { internalError } from '../sender/failures.ts';
 import type { TransactionRules } from '../sender/sender-ports.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
@@ -294,7 +295,7 @@ export class TransactionManager implements TransactionRules {
     const open = this.#open;
     if (open === null) return;
     open.cutOff(error);
-    void this.abort(open, error);
+    this.abort(open, error).catch((cause: unknown) => this.#records.fatal(internalError(cause)));
   }
 
   /** Waits for a commit in progress, and aborts an open transaction. */
