@@ -148,7 +148,7 @@ describe('people’s code that throws', () => {
     producer.enqueue(record('a'));
     producer.enqueue(record('b'));
     await runtime.settle();
-    transport.only().refuse('INVALID_RECORD');
+    transport.only().refuse('INVALID_REQUEST');
     await runtime.settle();
     expect(events).toContainEqual(expect.objectContaining({ type: 'unheard-failures', records: 2 }));
     expect(producer.stats().unheardFailures).toBe(2);

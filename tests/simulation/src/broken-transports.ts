@@ -7,8 +7,8 @@ const transport = 'transport-kafka/src/kafka-transport.ts';
 
 const matchedByArrival = {
   file: connection,
-  find: 'if (call === undefined || call.correlationId !== correlationId) {',
-  replace: 'if (call === undefined) {',
+  find: 'call !== undefined && call.correlationId === correlationId;',
+  replace: 'call !== undefined;',
 };
 
 /** The producer is as it ships. What these transports do wrong shows in what is promised, or in what arrives at the brokers. */
@@ -81,7 +81,7 @@ export const brokenTransports: readonly BrokenProducer[] = [
     patches: [
       {
         file: connection,
-        find: 'if (this.#inFlight.length > 0 || this.#pendingWrites.length > 0) reset(tcpSocket);',
+        find: 'if (!this.isIdle) reset(tcpSocket);',
         replace: 'void tcpSocket;',
       },
     ],

@@ -139,7 +139,7 @@ describe('onRecord', () => {
     producer.enqueue(record('callback-fails'), (error) => callback.push(error?.name));
     producer.enqueue(record('nobody-hears'));
     await runtime.settle();
-    transport.only().refuse('INVALID_RECORD');
+    transport.only().refuse('INVALID_REQUEST');
     await runtime.settle();
     expect(failed.error).toBeInstanceOf(DeliveryError);
     expect(failedCall.error).toMatchObject({ code: 'SEND_BATCH' });

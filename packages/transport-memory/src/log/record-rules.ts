@@ -1,4 +1,4 @@
-import type { RecordBatchHeader } from '@sendonce/producer-core/record-batch';
+import { batchHeaderBytes, headerAt, type RecordBatchHeader } from '@sendonce/producer-core/record-batch';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { LogConfig } from '../config/cluster-configs.ts';
 import { type BatchFault, type Decompress, recordsOf } from './batch-check.ts';
@@ -12,6 +12,14 @@ export interface Destination {
   readonly partition: number;
   readonly config: LogConfig;
   readonly nowMs: number;
+}
+
+/** An injected error about records applies to all of them, so that a client does not retry the others. */
+export function namingAllRecords(errorCode: number, batch: Uint8Array): Pick<BatchFault, 'recordErrors'> {
+  if ((errorCode !== INVALID_RECORD && errorCode !== INVALID_TIMESTAMP) || batch.length < batchHeaderBytes) return {};
+  // The count is the client's claim.
+  const length = Math.min(Buffer.from(batch).readInt32BE(headerAt.recordCount), 1_000_000);
+  return { recordErrors: Array.from({ length }, (_, batchIndex) => ({ batchIndex, message: 'Injected fault' })) };
 }
 
 /** Checks a well-formed batch against its topic's configs: compaction needs keys, and timestamps have limits. */
