@@ -1,0 +1,46 @@
+import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { Dice } from '../dice.ts';
+
+/**
+ * How a service deduplicates, which also decides how it recovers from a failover: `offsets` stores them with the effects and rewinds by
+ * itself, `keys` is rewound by an operator, and `leases` keeps its keys elsewhere, so its database must lose nothing.
+ */
+export type DedupMode = 'offsets' | 'keys' | 'leases';
+
+export interface ServicePlan {
+  readonly mode: DedupMode;
+  readonly groupProtocol: 'classic' | 'consumer';
+  readonly instances: number;
+  /** The chance that a handler throws after its writes, for each message. */
+  readonly failureChance: number;
+}
+
+export interface PathPlan {
+  readonly partitions: number;
+  readonly orders: number;
+  /** The share of orders that another system sends without a key, so that their position is their key. */
+  readonly keylessShare: number;
+  /** Whether producers have an `idempotencyKey` function, which reads the record key. */
+  readonly hasKeyFunction: boolean;
+  readonly ledger: ServicePlan;
+  readonly bank: ServicePlan;
+}
+
+export function planPath(seed: number): PathPlan {
+  const runtime = createSimulatedRuntime({ seed }).fork('plan');
+  const dice = new Dice(() => runtime.random());
+  const service = (modes: readonly DedupMode[]): ServicePlan => ({
+    mode: dice.pick(modes),
+    groupProtocol: dice.pick(['classic', 'consumer'] as const),
+    instances: dice.int(1, 2),
+    failureChance: dice.pick([0.05, 0.3]),
+  });
+  return {
+    partitions: dice.int(1, 3),
+    orders: dice.int(10, 16),
+    keylessShare: dice.pick([0, 0.5, 0.8]),
+    hasKeyFunction: dice.chance(0.7),
+    ledger: service(['offsets', 'offsets', 'keys', 'leases']),
+    bank: service(['offsets', 'keys']),
+  };
+}
