@@ -2,7 +2,7 @@ import type { ProducerRecord } from '@sendonce/producer-core';
 import { type AddOptions, derivedKey, readMessages } from './model/derived-key.ts';
 import { notMigratedError } from './model/errors.ts';
 import { newRow } from './model/record.ts';
-import type { OutboxStats, RowSelector } from './model/rows.ts';
+import type { OutboxSchema, OutboxStats, RowSelector } from './model/rows.ts';
 import {
   type OutboxOptions,
   type RelayOptions,
@@ -13,15 +13,20 @@ import {
 import { type OutboxClient, queryOf } from './postgres/clients.ts';
 import { ownerOf } from './postgres/handler-transaction.ts';
 import { insertRows } from './postgres/insert.ts';
-import { schemaSql } from './postgres/migrations.ts';
 import { tableNames } from './postgres/names.ts';
+import { schemaSql } from './postgres/schema.ts';
 import { OutboxTable } from './postgres/table.ts';
 import { type OutboxRelay, Relay } from './relay/relay.ts';
 
 /** Records that commit with a Postgres transaction, and are published to Kafka afterwards. */
 export interface Outbox {
-  /** Applies the missing migrations. Any number of instances may call it at once. */
+  /**
+   * Creates the schema, applies the missing migrations and recreates dropped objects, or rejects with `OUTBOX_NOT_MIGRATED` naming them.
+   * Any number of instances may call it at once.
+   */
   ensureSchema(): Promise<void>;
+  /** Reads the schema's version and what is missing, and changes nothing. */
+  inspectSchema(): Promise<OutboxSchema>;
   /**
    * Writes records in the transaction of `client`, each with an `idempotency-key` header. They are published if it commits.
    * In a deduplication handler the default key is derived from the message, so that handling it again repeats no event.
@@ -61,6 +66,7 @@ export function createOutbox(options: OutboxOptions): Outbox {
   };
   return {
     ensureSchema: () => table.migrate(),
+    inspectSchema: () => table.inspect(),
     async add(client, given, addOptions = {}) {
       const records = [given].flat();
       const messages = readMessages(addOptions, records.length);

@@ -98,5 +98,3 @@ FOR EACH ROW WHEN (OLD.failed_at IS NOT NULL) EXECUTE FUNCTION ${release}();`,
  * they run beside it during a rolling deploy and after a rollback.
  */
 export const migrations: readonly ((names: TableNames) => string)[] = [migration1];
-
-export { schemaSql } from './schema.ts';
