@@ -84,7 +84,7 @@ describe('a handler that is careless with its client', () => {
 it('processes that start together create the schema once', async () => {
   const stores = Array.from({ length: 8 }, () => postgresStore({ pool, table: 'together.dedup' }));
   await Promise.all(stores.map((store) => store.ensureSchema()));
-  expect((await stores[0]!.inspectSchema()).missing).toEqual([]);
+  expect((await stores[0]!.inspectSchema!()).missing).toEqual([]);
   const dedup = createDeduplicator({ store: stores[0]!, namespace: 'ledger' });
   expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
 });
@@ -100,7 +100,7 @@ describe('when the database is unavailable', () => {
     await pool.query('SELECT pg_terminate_backend($1)', [rows[0].pid]);
     await ended;
     if (state !== 'idle') client.release();
-    expect((await store.withTransaction((fresh) => fresh.query('SELECT 1 AS one'))).rows).toEqual([{ one: 1 }]);
+    expect((await store.withTransaction!((fresh) => fresh.query('SELECT 1 AS one'))).rows).toEqual([{ one: 1 }]);
     await own.end();
   });
 

@@ -1,7 +1,7 @@
 import { DedupConfigError } from '../model/errors.ts';
 import { type ClientOf, PgDatabase, type PostgresClient, type PostgresPool } from './pg-database.ts';
 import { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from './pglite-database.ts';
-import { type BuiltInPostgresStore, DatabaseStore, type PostgresStoreOptions } from './store.ts';
+import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './store.ts';
 
 export type { IsolationLevel } from './database.ts';
 export {
@@ -17,7 +17,7 @@ export {
 } from './orm.ts';
 export type { ClientOf, PostgresClient, PostgresPool } from './pg-database.ts';
 export type { PGliteDatabaseLike, PGliteTransaction } from './pglite-database.ts';
-export type { BuiltInPostgresStore, PostgresStore, PostgresStoreOptions, SchemaStatus } from './store.ts';
+export type { PostgresStore, PostgresStoreOptions, SchemaStatus } from './store.ts';
 
 export interface PostgresPoolOptions {
   /**
@@ -38,7 +38,7 @@ export interface PostgresPoolOptions {
  */
 export function postgresStore<Pool extends PostgresPool>(
   options: PostgresStoreOptions & PostgresPoolOptions & { readonly pool: Pool },
-): BuiltInPostgresStore<ClientOf<Pool>> {
+): PostgresStore<ClientOf<Pool>> {
   const { pool, reservedConnections, ...rest } = options;
   if (typeof pool?.connect !== 'function') throw new DedupConfigError("pool: must be pg's Pool", ['pool']);
   // The type of `connect` says so; a generic pool can't be followed that far.
@@ -53,7 +53,7 @@ export function postgresStore<Pool extends PostgresPool>(
  */
 export function pgliteStore<Transaction extends PGliteTransaction>(
   options: PostgresStoreOptions & { readonly db: PGliteDatabaseLike<Transaction> },
-): BuiltInPostgresStore<Transaction> {
+): PostgresStore<Transaction> {
   const { db, ...rest } = options;
   if (typeof db?.transaction !== 'function') throw new DedupConfigError("db: must be PGlite's database", ['db']);
   return new DatabaseStore(new PGliteDatabase(db), rest);

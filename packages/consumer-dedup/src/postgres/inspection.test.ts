@@ -32,12 +32,10 @@ async function damaged(sql: string): Promise<void> {
 describe('ensureSchema()', () => {
   it('creates the schema, and inspectSchema() reports before and after', async () => {
     const versions = { requiredVersion: 3, latestVersion: schemaVersion };
-    expect(await open().inspectSchema()).toEqual({ ...versions, version: 0, missing: [], retentionMs: null });
+    expect(await open().inspectSchema!()).toEqual({ ...versions, version: 0, missing: [], retentionMs: null });
     await damaged('SELECT 1');
     await db.exec('SET default_transaction_read_only = on');
-    const status = await open()
-      .inspectSchema()
-      .finally(() => db.exec('RESET default_transaction_read_only'));
+    const status = await open().inspectSchema!().finally(() => db.exec('RESET default_transaction_read_only'));
     expect(status).toEqual({ ...versions, version: schemaVersion, missing: [], retentionMs: 604_800_000 });
   });
 
@@ -61,9 +59,9 @@ describe('ensureSchema()', () => {
     ],
   ])('repairs %s, and keeps the keys', async (sql, missing) => {
     await damaged(sql);
-    expect((await open().inspectSchema()).missing).toContain(missing);
+    expect((await open().inspectSchema!()).missing).toContain(missing);
     await open().ensureSchema();
-    expect(await open().inspectSchema()).toMatchObject({ version: schemaVersion, missing: [] });
+    expect(await open().inspectSchema!()).toMatchObject({ version: schemaVersion, missing: [] });
     expect([await statusOf('a'), await statusOf('b')]).toEqual(['duplicate', 'processed']);
   });
 
@@ -110,7 +108,7 @@ it('withTransaction() commits or rolls back as a whole, and needs no tables', as
   await db.exec('CREATE SCHEMA own; CREATE TABLE own.entries (name text)');
   const failure = new Error('declined');
   const pay = (name: string) =>
-    open().withTransaction(async (client) => {
+    open().withTransaction!(async (client) => {
       await client.exec(`BEGIN; INSERT INTO own.entries VALUES ('${name}'); COMMIT`);
       if (name === 'declined') throw failure;
       return name;

@@ -56,14 +56,13 @@ export interface PostgresStore<Client> extends TransactionStore<Client> {
    * held no keys, and rejects with `STORE_SETUP` if data is missing. Safe to call from many processes at once.
    */
   ensureSchema(): Promise<void>;
-}
-
-/** The store of `postgresStore` and `pgliteStore`. */
-export interface BuiltInPostgresStore<Client> extends PostgresStore<Client> {
-  /** Reports the state of the tables, and changes nothing. */
-  inspectSchema(): Promise<SchemaStatus>;
-  /** Runs `work` in a transaction like a handler's, without a key: the same `client`, guards and retries. Needs no tables. */
-  withTransaction<T>(work: (client: Client) => T | Promise<T>): Promise<T>;
+  /** Reports the state of the tables, and changes nothing. `postgresStore` and `pgliteStore` have it. */
+  inspectSchema?(): Promise<SchemaStatus>;
+  /**
+   * Runs `work` in a transaction like a handler's, without a key: the same `client`, guards and retries. Needs no tables. `postgresStore` and
+   * `pgliteStore` have it.
+   */
+  withTransaction?<T>(work: (client: Client) => T | Promise<T>): Promise<T>;
 }
 
 export interface SchemaStatus {
@@ -107,7 +106,7 @@ function epochOf(names: TableNames, epoch: number): EpochInUse {
 }
 
 /** The store on a {@link Database}, which hides the differences between PostgreSQL and PGlite. */
-export class DatabaseStore<Client> implements BuiltInPostgresStore<Client> {
+export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly kind = 'transaction';
   readonly checksOffsets = true;
   readonly #database: Database<Client>;
