@@ -181,6 +181,21 @@ it('heartbeats continue during a slow message, up to the processing limit', asyn
   expect(vi.getTimerCount()).toBe(0);
 });
 
+it('a blocked partition is logged with the code of its cause, and a consumer that has stopped is not resumed fatally', async () => {
+  vi.useFakeTimers();
+  onTestFinished(() => void vi.useRealTimers());
+  const { dedup, logged } = deduplicator();
+  const cause = Object.assign(new Error('https://user:secret@bank'), { code: 'ECONNREFUSED' });
+  const resume = vi.fn(() => {
+    throw new Error('Consumer group was not initialized');
+  });
+  const eachMessage = dedup.eachMessage(() => Promise.reject(new Error('fetch failed', { cause })));
+  await expect(eachMessage({ ...messagePayload(kafkaMessage(0, 'a')), pause: () => resume })).rejects.toThrow();
+  await vi.advanceTimersByTimeAsync(1_000);
+  expect(resume).toHaveBeenCalledOnce();
+  expect(logged).toEqual([expect.stringContaining('fetch failed (caused by ECONNREFUSED). Retrying')]);
+});
+
 it('distinguishes a poison message from a transient failure', async () => {
   const { dedup } = deduplicator();
   const parked: string[] = [];

@@ -169,12 +169,21 @@ async function withHeartbeats<T>(
     if (performance.now() > untilMs) clearInterval(timer);
     // A rebalance is signalled by an error, which KafkaJS gets again from its own heartbeat after
     // the message.
-    else payload.heartbeat?.().catch(() => undefined);
+    else void quietly(() => payload.heartbeat?.());
   }, heartbeatEveryMs);
   try {
     return await work();
   } finally {
     clearInterval(timer);
+  }
+}
+
+/** For calls from a timer, where an error would end the process. */
+async function quietly(call: () => unknown): Promise<void> {
+  try {
+    await call();
+  } catch {
+    // See the callers for why it can be ignored.
   }
 }
 
@@ -210,7 +219,8 @@ class CommitGate<M extends ConsumedMessage> {
     // An error makes KafkaJS refetch all partitions. Without the pause, this one would interrupt
     // the others again at once.
     const resume = partition.pause?.();
-    if (resume !== undefined) setTimeout(resume, block.retryInMs).unref();
+    // Resuming throws if the consumer has stopped meanwhile.
+    if (resume !== undefined) setTimeout(() => void quietly(resume), block.retryInMs).unref();
     this.#onBlocked({ ...block, at, message, outcome: outcome as Uncommittable, error: error.cause });
     throw new PartitionBlockedError(
       `${at.topic}-${at.partition} is blocked at offset ${offset}: ${reasonOf(error.cause)}`,

@@ -71,13 +71,18 @@ const maxReasonCharacters = 300;
 
 /**
  * An error's message, shortened to one line, so that untrusted text can neither forge log lines nor
- * flood the log.
+ * flood the log. Of its causes only the codes are added, since their text may contain secrets.
  */
 export function reasonOf(error: unknown): string {
   const line = textOf(error)
     .replace(/[\p{Cc}\p{Zl}\p{Zp}]+/gu, ' ')
     .trim();
-  return line.length <= maxReasonCharacters ? line : `${line.slice(0, maxReasonCharacters)}…`;
+  const short = line.length <= maxReasonCharacters ? line : `${line.slice(0, maxReasonCharacters)}…`;
+  const codes = new Set<string>();
+  for (let { cause } = loggedError(error, ''); cause !== undefined; cause = cause.cause) {
+    if (cause.code !== undefined && !short.includes(cause.code)) codes.add(cause.code);
+  }
+  return codes.size === 0 ? short : `${short} (caused by ${[...codes].join(', ')})`;
 }
 
 /** A handler can throw anything, including values that `String` rejects. */

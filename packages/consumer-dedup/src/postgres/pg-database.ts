@@ -195,7 +195,8 @@ class PgTransaction<Client extends PostgresClient> implements OpenTransaction<Cl
         if (isLeaseLost(error)) this.#onError(error);
       };
       // Any response will do, even that the transaction has failed.
-      this.#own.query('SELECT 1').then(() => onResponse(null), onResponse);
+      // A wrapped client may throw instead of rejecting.
+      (async () => this.#own.query('SELECT 1'))().then(() => onResponse(null), onResponse);
     };
     // Responses are read first: after a blocked event loop, timers run before I/O.
     this.#renewals = setInterval(() => setImmediate(renew), leaseMs / renewalsPerLease);
