@@ -4,6 +4,7 @@ import { type PostgresService, startPostgres } from '@sendonce/test-services/dat
 import pg from 'pg';
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from 'vitest';
 import { createOutbox } from '../src/index.ts';
+import { RowBuffer } from '../src/relay/row-buffer.ts';
 import { begin, eventually, inTransaction, numbers, openPool, quiet, setUp, startForwarder } from './setup.testkit.ts';
 
 let service: PostgresService;
@@ -720,6 +721,23 @@ describe('a relay', () => {
     const hooks = { onRecord: () => ({ headers: { 'idempotency-key': 'changed' } }) };
     await (await relay({ producer: await producer({ hooks }) })).flush();
     expect(cluster.records('a')[0]!.headers).toEqual({ 'idempotency-key': 'stored' });
+  });
+
+  it('reports an internal error while handling a response, and goes on', async () => {
+    const { commit, relay, sent } = await setUp(pool);
+    const { acknowledged } = RowBuffer.prototype;
+    const spy = vi.spyOn(RowBuffer.prototype, 'acknowledged').mockImplementationOnce(function (
+      this: RowBuffer,
+      ...all
+    ) {
+      acknowledged.apply(this, all);
+      throw new Error('broken');
+    });
+    onTestFinished(() => spy.mockRestore());
+    await commit(record('k', '1'), record('k', '2'));
+    const warnings: unknown[] = [];
+    await (await relay({ logger: { ...quiet, warn: (text) => warnings.push(text) } })).flush();
+    expect([sent, warnings]).toEqual([['1', '2'], [expect.stringContaining('broken')]]);
   });
 
   it('is not affected by hooks and loggers that fail', async () => {

@@ -77,7 +77,8 @@ export function codeOf(error: Error): string {
 }
 
 export function reasonOf(error: unknown): string {
-  if (!(error instanceof Error)) return 'unknown error';
+  // Under Jest, Node's own errors are not instances of Error.
+  const { message, code, name = 'unknown error' } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
   // A failed connection to a host with several addresses has a code and no message.
-  return inOneLine(error.message || String((error as { readonly code?: unknown }).code ?? error.name), 500);
+  return inOneLine(String(message || (code ?? name)), 500);
 }

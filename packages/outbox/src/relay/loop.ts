@@ -1,5 +1,6 @@
 import type { Runtime, TimerHandle } from '@sendonce/producer-core';
 import { backoffMs } from '@sendonce/producer-core/transport';
+import { observed } from '../model/hooks.ts';
 import { retryPolicy } from './row-buffer.ts';
 
 /** Repeats a step that uses the database, with backoff after errors. The step resolves to the pause before the next one, which may be infinite. */
@@ -56,7 +57,7 @@ export class Loop {
         this.error = null;
         failures = 0;
       } catch (error) {
-        this.#onError(error as Error);
+        observed(() => this.#onError(error as Error));
         this.error = error as Error;
         pauseMs = backoffMs(retryPolicy, ++failures, runtime.random());
       }

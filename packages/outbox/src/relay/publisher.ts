@@ -42,6 +42,8 @@ export class Publisher {
   #waiting = newController();
   #mustRewind = false;
   #hasMore = false;
+  /** Thrown while handling a response, where it would end the process. The next step reports it. */
+  #internalError: unknown = null;
   #onDrained: (() => void) | null = null;
 
   constructor(table: OutboxTable, lease: Lease, options: PublisherOptions, listener: PublisherListener) {
@@ -55,6 +57,9 @@ export class Publisher {
   /** Writes outcomes, reads rows and sends them. Resolves to the pause before the next step. */
   async step(): Promise<number> {
     try {
+      const internalError = this.#internalError;
+      this.#internalError = null;
+      if (internalError !== null) throw internalError;
       await this.writeOutcomes();
       if (this.#mustRewind || !this.#lease.isHeld()) this.#rewind();
       if (!this.#lease.isHeld()) return this.#lease.pollMs;
@@ -168,13 +173,17 @@ export class Publisher {
   #sent(lane: Lane, error: Error | null): void {
     const { buffer } = this;
     const { runtime } = this.#options;
-    const nowMs = runtime.monotonicMs();
-    if (error === null) {
-      this.published++;
-      buffer.acknowledged(lane, nowMs);
-    } else buffer.failed(lane, error, nowMs, runtime.random());
-    this.#dispatch(lane.topic, nowMs);
-    if (this.#hasMore && buffer.hasRoom) this.#listener.wake();
+    try {
+      const nowMs = runtime.monotonicMs();
+      if (error === null) {
+        this.published++;
+        buffer.acknowledged(lane, nowMs);
+      } else buffer.failed(lane, error, nowMs, runtime.random());
+      this.#dispatch(lane.topic, nowMs);
+      if (this.#hasMore && buffer.hasRoom) this.#listener.wake();
+    } catch (thrown) {
+      this.#internalError = thrown;
+    }
     if (buffer.sendingRows === 0) this.#onDrained?.();
   }
 }
