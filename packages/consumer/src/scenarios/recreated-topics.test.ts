@@ -110,7 +110,7 @@ describe.each<['classic' | 'consumer', TopicIds]>([
     });
   });
 
-  test('while its partition is paused, which it remains', async () => {
+  test('while the consumer is paused', async () => {
     const group = new Scenario();
     await group.play(async () => {
       await group.fill(numbers(5));
@@ -235,6 +235,22 @@ test.each([
     consumer.resume();
     await group.pause(settleMs);
     expect(group.handled).toEqual([...numbers(5), ...values]);
+  });
+});
+
+test('a paused partition stays paused in the recreated topic', async () => {
+  const group = new Scenario();
+  const partitions = [{ topic: 'payments', partition: 0 }];
+  await group.play(async () => {
+    await group.fill(numbers(5));
+    const consumer = await group.consume({ groupProtocol: 'classic', metadataMaxAgeMs: 1_000, handle: group.handle });
+    await group.until(() => group.committed() === 5);
+    consumer.pause(partitions);
+    await group.recreate();
+    await group.pause(settleMs);
+    expect([group.handled.length, group.committed()]).toEqual([5, 0]);
+    consumer.resume(partitions);
+    await group.expectNewTopicRead();
   });
 });
 

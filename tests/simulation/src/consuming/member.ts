@@ -275,7 +275,7 @@ export class Member implements RunningMember {
     }
     if (
       (event.type === 'store-behind' && !database.hasLostOffsetOf(event)) ||
-      (event.type === 'topic-recreated' && !ledger.partition(event).wasDeleted) ||
+      (event.type === 'topic-recreated' && !ledger.partition({ topic: event.topic, partition: 0 }).wasDeleted) ||
       (event.type === 'log-truncated' && !ledger.partition(event).wasTruncated)
     )
       ledger.report(
