@@ -79,6 +79,16 @@ test.each<[string, Partial<ProducerOptions>, boolean]>([
   },
 );
 
+test('an injected INVALID_RECORD fails the whole batch', async () => {
+  const scene = new SmallCluster({ topics });
+  await scene.play(async () => {
+    await using producer = await createProducer(scene.producerOptions());
+    scene.cluster.faults.answerWith(87, { api: 'produce', times: 1 });
+    const sent = indexes(2).map((index) => outcomeOf(producer.send(record(index, true))));
+    expect(await Promise.all(sent)).toEqual(['REFUSED', 'REFUSED']);
+  });
+});
+
 test('C9: a batch that may have been written is not split', async () => {
   const scene = new SmallCluster({ topics });
   await scene.play(async () => {

@@ -12,6 +12,7 @@ import type { ClusterSettings } from '../config/options.ts';
 import type { GroupCoordinator } from '../group/coordinator.ts';
 import type { GroupCoordinators } from '../group/coordinators.ts';
 import { handleGroupRequests } from '../group/handle-requests.ts';
+import { namingAllRecords } from '../log/record-rules.ts';
 import type { Controller } from '../replication/controller.ts';
 import type { BrokerProcess } from '../replication/partition-member.ts';
 import { ProducerIdAllocator } from '../replication/producer-ids.ts';
@@ -352,7 +353,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
       };
       const injected = plan === null ? undefined : injectedErrorFor(plan, topic, partition);
       if (injected?.when === 'before') {
-        settle(this.#inject(injected, { topic, partition }));
+        settle({ ...this.#inject(injected, { topic, partition }), ...namingAllRecords(injected.errorCode, batch) });
         continue;
       }
       const respond =
