@@ -57,7 +57,7 @@ export async function openDatabases(
     postgres: {
       outbox,
       probe: new Probe('Postgres', () => checkWritable(postgres)),
-      transaction: (work) => store.withTransaction(work).catch(rethrowUnknownCommit),
+      transaction: (work) => store.withTransaction!(work).catch(rethrowUnknownCommit),
     },
     redisProbe,
     store: inRedis ?? store,
