@@ -117,7 +117,9 @@ describe('add', () => {
       throw new Error('declined');
     });
     await expect(failing).rejects.toThrow('declined');
-    await expect(outbox.add(root as OutboxClient, record('outside'))).rejects.toMatchObject({ code: 'OUTBOX_NO_TRANSACTION' });
+    await expect(outbox.add(root as OutboxClient, record('outside'))).rejects.toMatchObject({
+      code: 'OUTBOX_NO_TRANSACTION',
+    });
     await transaction(async (tx) => {
       await Promise.all([outbox.add(tx, record('1')), outbox.add(tx, [record('2'), record('3')])]);
       await outbox.add(tx, record('4'));

@@ -89,6 +89,19 @@ it.each([
   expect(sent).toEqual(['1', '2', ...committed, '4']);
 });
 
+it('is inspected without a change', async () => {
+  const table = `${newTable()}.outbox`;
+  const outbox = createOutbox({ pool, table });
+  expect(await outbox.inspectSchema()).toMatchObject({
+    version: 0,
+    missing: expect.arrayContaining([`table ${table}`]),
+  });
+  await outbox.ensureSchema();
+  expect(await outbox.inspectSchema()).toEqual({ version: 1, requiredVersion: 1, latestVersion: 1, missing: [] });
+  await pool.query(`DROP SEQUENCE ${table}_commit_seq`);
+  expect(await outbox.inspectSchema()).toMatchObject({ version: 1, missing: [`sequence ${table}_commit_seq`] });
+});
+
 it('lets a running relay continue after a repair', async () => {
   const { outbox, change, commit, relay, sent } = await setUpOwned();
   await commit(record('1'), record('2'));
