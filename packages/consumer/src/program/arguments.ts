@@ -4,13 +4,15 @@ import type { CompressionName } from '@sendonce/producer-core/record-batch';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import type { ConsumerMessage } from '../model/message.ts';
 import { messageOf } from '../model/thrown.ts';
-import { type ConnectionFlags, connectionFlags } from './connection.ts';
+import { type ConnectionFlags, connectionFlags, connectionUsage } from './connection.ts';
 import { filterFlags, filterOf } from './filter.ts';
 
-export const usage = `Lists the messages in a dead-letter topic, and replays them to their original topics.
+export const usageOf = (
+  name: string,
+): string => `Lists the messages in a dead-letter topic, and replays them to their original topics.
 
-  sendonce-dead-letters list TOPIC [options]     Show the messages that are not replayed yet. Commits nothing.
-  sendonce-dead-letters replay TOPIC [options]   Replay them exactly once. Those that a filter leaves out stay.
+  ${name} list TOPIC [options]     Show the messages that are not replayed yet. Commits nothing.
+  ${name} replay TOPIC [options]   Replay them exactly once. Those that a filter leaves out stay.
 
   --json               One JSON object per line, with values and headers, instead of a table.
   --all                list: include messages that were replayed, and the copies that a filtered replay left.
@@ -28,16 +30,7 @@ Filters; a message must match all:
   --key TEXT
   --header NAME=VALUE  May be repeated.
 
-Connection; each is also read from the environment, --sasl-password as KAFKA_SASL_PASSWORD:
-  --brokers LIST       host:port, separated by commas.
-  --properties-file FILE   Java or librdkafka client properties.
-  --ssl                Use TLS. The next four imply it.
-  --ssl-ca FILE, --ssl-cert FILE, --ssl-key FILE   A PEM file, or PEM text.
-  --ssl-passphrase TEXT
-  --sasl-mechanism NAME                            plain, scram-sha-256, scram-sha-512 or oauthbearer.
-  --sasl-username NAME, --sasl-password TEXT       Prefer the environment: other users can see a command line.
-  --sasl-token TEXT                                For oauthbearer.
-  --unencrypted-credentials-to HOSTS               Hosts that may receive a password or token without TLS.
+${connectionUsage}
 
 Exit codes: 0 done, 1 failed, 2 invalid arguments, 3 some messages have no origin to replay to, 130 interrupted.`;
 

@@ -1,4 +1,5 @@
 import { ConfigError, type ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { fieldOf } from '../model/thrown.ts';
 
 /** Options for `parseArgs`. */
@@ -17,8 +18,28 @@ export const connectionFlags = {
   'unencrypted-credentials-to': { type: 'string' },
 } as const;
 
+/** Describes {@link connectionFlags} for `--help`. */
+export const connectionUsage = `Kafka; each option is also read from the environment, --sasl-password as KAFKA_SASL_PASSWORD:
+  --brokers LIST                      host:port, separated by commas.
+  --properties-file FILE              Java or librdkafka client properties.
+  --ssl                               Use TLS. The next four imply it.
+  --ssl-ca, --ssl-cert, --ssl-key     A PEM file, or PEM text.
+  --ssl-passphrase TEXT
+  --sasl-mechanism NAME               plain, scram-sha-256, scram-sha-512 or oauthbearer.
+  --sasl-username, --sasl-password    Prefer the environment: other users can see a command line.
+  --sasl-token TEXT                   For oauthbearer.
+  --unencrypted-credentials-to HOSTS  Hosts that may receive a password or token without TLS.`;
+
+/** The parsed {@link connectionFlags}. */
 export type ConnectionFlags = { readonly [Flag in keyof typeof connectionFlags]?: string | boolean | undefined };
+/** Environment variables. */
 export type Environment = Readonly<Record<string, string | undefined>>;
+
+/** How to reach Kafka. */
+export interface Connection {
+  readonly options: KafkaTransportOptions;
+  createTransport(): ProtocolTransport;
+}
 
 const flagByVariable = new Map(
   Object.keys(connectionFlags).map((name) => [
@@ -28,20 +49,20 @@ const flagByVariable = new Map(
 );
 
 /**
- * Returns a function that creates transports. Flags override the environment.
+ * Flags override the environment.
  * @throws {ConfigError} which quotes no secret.
  */
-export async function transportsOf(
+export async function connectionOf(
   flags: ConnectionFlags,
   environment: Environment,
   clientId: string,
-): Promise<() => ProtocolTransport> {
+): Promise<Connection> {
   const [{ createKafkaTransport }, { readKafkaSettings }] = await loadTransport();
   const env = { ...environment };
   for (const [variable, name] of flagByVariable) env[variable] = flags[name]?.toString() ?? env[variable];
   try {
     const options = { clientId, ...readKafkaSettings({ env }) };
-    return () => createKafkaTransport(options);
+    return { options, createTransport: () => createKafkaTransport(options) };
   } catch (error) {
     if (!(error instanceof ConfigError)) throw error;
     const message = error.message.replace(/KAFKA_[A-Z_]+/g, (variable) =>

@@ -9,12 +9,22 @@ export type Format = (messages: readonly ConsumerMessage[]) => string[];
 /** `JSON.stringify` escapes only the ASCII control characters. */
 const unprintable = /[\p{C}\p{Zl}\p{Zp}]/gu;
 
+/** JSON on one line, in which nothing can control a terminal. */
+export function jsonLine(value: object): string {
+  return JSON.stringify(value).replace(unprintable, (character) =>
+    character
+      .split('')
+      .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
+      .join(''),
+  );
+}
+
 export const jsonLines: Format = (messages) =>
   messages.map((message) => {
     const { topic, partition, offset, timestamp, key, value, headers } = message;
     const textOf = (field: string): string | null => parked(message, field) ?? null;
     const numberOf = (field: string): number | null => (textOf(field) === null ? null : Number(textOf(field)));
-    const json = JSON.stringify({
+    return jsonLine({
       topic,
       partition,
       offset: String(offset),
@@ -31,27 +41,28 @@ export const jsonLines: Format = (messages) =>
       value: bytesOf(value),
       headers: headers.map(([name, bytes]) => [name, bytesOf(bytes)]),
     });
-    return json.replace(unprintable, (character) =>
-      character
-        .split('')
-        .map((unit) => `\\u${unit.charCodeAt(0).toString(16).padStart(4, '0')}`)
-        .join(''),
-    );
   });
+
+/** Pads cells into columns. `widths` is updated, so that the next rows line up with these. */
+export function alignedRows(rows: readonly (readonly string[])[], widths: number[] = []): string[] {
+  for (const row of rows) {
+    for (const [column, cell] of row.entries()) widths[column] = Math.max(cell.length, widths[column] ?? 0);
+  }
+  return rows.map((row) =>
+    row
+      .map((cell, column) => cell.padEnd(widths[column]!))
+      .join('  ')
+      .trimEnd(),
+  );
+}
 
 /** Rows are printed as they are read, so a column may widen from one page to the next. */
 export function table(): Format {
-  let widths: number[] | undefined;
+  const widths: number[] = [];
   return (messages) => {
     const rows = messages.map(rowOf);
-    if (widths === undefined) rows.unshift('POSITION TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR'.split(' '));
-    for (const row of rows) widths = row.map((cell, column) => Math.max(cell.length, widths?.[column] ?? 0));
-    return rows.map((row) =>
-      row
-        .map((cell, column) => cell.padEnd(widths![column]!))
-        .join('  ')
-        .trimEnd(),
-    );
+    if (widths.length === 0) rows.unshift('POSITION TIME ORIGIN GROUP ATTEMPTS KEY CODE ERROR'.split(' '));
+    return alignedRows(rows, widths);
   };
 }
 

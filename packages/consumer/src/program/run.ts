@@ -3,9 +3,9 @@ import type { Writable } from 'node:stream';
 import { ConfigError, inOneLine, platformRuntime } from '@sendonce/producer-core/transport';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { within } from '../time/within.ts';
-import { type Arguments, readArguments, usage } from './arguments.ts';
+import { type Arguments, readArguments, usageOf } from './arguments.ts';
 import { list, replay, type Session } from './commands.ts';
-import { type Environment, transportsOf } from './connection.ts';
+import { connectionOf, type Environment } from './connection.ts';
 
 /** The program's surroundings. */
 export interface Surroundings {
@@ -21,7 +21,11 @@ const cleanUpMs = 3_000;
 const lineMax = 2_000;
 
 /** Runs `sendonce-dead-letters` and resolves with its exit code. After a timeout or an interrupt, connections may still be open. */
-export async function run(argv: readonly string[], surroundings: Surroundings): Promise<number> {
+export async function run(
+  argv: readonly string[],
+  surroundings: Surroundings,
+  name = 'sendonce-dead-letters',
+): Promise<number> {
   const { stdout, stderr, interrupt } = surroundings;
   // Errors are handled where they are written. Progress that nobody reads does not stop a replay.
   for (const stream of [stdout, stderr]) stream.on('error', () => {});
@@ -29,13 +33,13 @@ export async function run(argv: readonly string[], surroundings: Surroundings): 
   try {
     const args = readArguments(argv);
     if (args !== null) return await execute(args, surroundings, report);
-    await print(stdout, [usage]);
+    await print(stdout, [usageOf(name)]);
     return exitCodes.done;
   } catch (error) {
     report(interrupt.aborted ? 'Interrupted.' : `Error: ${messageOf(error)}`);
     if (interrupt.aborted) return exitCodes.interrupted;
     if (!(error instanceof ConfigError)) return exitCodes.failed;
-    report('See sendonce-dead-letters --help.');
+    report(`See ${name} --help.`);
     return exitCodes.invalid;
   }
 }
@@ -45,7 +49,7 @@ async function execute(
   { environment, stdout, interrupt }: Surroundings,
   report: Session['report'],
 ): Promise<number> {
-  const createTransport = await transportsOf(args.connection, environment, 'sendonce-dead-letters');
+  const { createTransport } = await connectionOf(args.connection, environment, 'sendonce-dead-letters');
   const stalled = new AbortController();
   const signal = AbortSignal.any([interrupt, stalled.signal]);
   signal.throwIfAborted();
@@ -90,7 +94,7 @@ async function execute(
 }
 
 /** False if the reader has closed the pipe, as `head` does. */
-function print(stdout: Writable, lines: readonly string[]): Promise<boolean> {
+export function print(stdout: Writable, lines: readonly string[]): Promise<boolean> {
   return new Promise((resolve, reject) => {
     stdout.write(`${lines.join('\n')}\n`, (error) => {
       const code = fieldOf(error, 'code');

@@ -5,9 +5,11 @@ import type { MemoryClusterOptions, TopicOptions } from '../config/options.ts';
 import type { Profile } from '../config/profile.ts';
 import { type ListenOptions, readHost } from '../wire/listen-options.ts';
 
-export const usage = `A Kafka cluster for tests, in one process. Any Kafka client can use it.
+export const usageOf = (
+  name: string,
+): string => `A Kafka cluster for tests, in one process. Any Kafka client can use it.
 
-  npx @sendonce/transport-memory --topic payments:3 --port 9092 --control 9095
+  ${name} --topic payments:3 --port 9092 --control 9095
 
   --topic NAME[:PARTITIONS]  A topic; repeat it or separate topics with commas. Clients can create more.
   --auto-create-topics       Create a missing topic, with one partition, when a client requests it.
@@ -19,6 +21,7 @@ export const usage = `A Kafka cluster for tests, in one process. Any Kafka clien
   --advertised-host NAME     Host name advertised to clients, without a port. Default: the host.
   --profile NAME             kafka-4 (default), or tutorial: the textbook protocol of brokers before Kafka 2.5.
   --seed N                   Random seed, for repeatable runs.
+  --json                     Print the addresses as one JSON object.
   --help
 `;
 
@@ -28,6 +31,7 @@ export interface Arguments {
   readonly listen: ListenOptions;
   /** The HTTP control port; undefined if disabled. */
   readonly control: number | undefined;
+  readonly isJson: boolean | undefined;
 }
 
 const options = {
@@ -41,6 +45,7 @@ const options = {
   'advertised-host': { type: 'string' },
   profile: { type: 'string' },
   seed: { type: 'string' },
+  json: { type: 'boolean' },
   help: { type: 'boolean', short: 'h' },
 } as const;
 
@@ -67,6 +72,7 @@ export function readArguments(args: readonly string[]): Arguments | null {
       advertisedHost: optional(readHost)(given['advertised-host'] || undefined, '--advertised-host'),
     },
     control: number('--control', given.control),
+    isJson: given.json,
   };
 }
 
