@@ -74,7 +74,15 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
 
   '@sendonce/client': { imports: parts },
   '@sendonce/cli': {
-    imports: [...parts, '@sendonce/transport-memory', '@sendonce/transport-memory/*', 'commander', 'pg', 'ioredis'],
+    imports: [
+      ...parts,
+      '@sendonce/transport-memory',
+      '@sendonce/transport-memory/*',
+      '@sendonce/client/tables',
+      'commander',
+      'pg',
+      'ioredis',
+    ],
   },
 
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.

@@ -1,1 +1,3 @@
-export {};
+/** The `sendonce` command. */
+
+export { run } from './program/run.ts';

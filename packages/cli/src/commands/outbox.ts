@@ -1,0 +1,93 @@
+import { locateTables } from '@sendonce/client/tables';
+import { alignedRows } from '@sendonce/consumer/program';
+import { createOutbox, type Outbox, type RowSelector } from '@sendonce/outbox';
+import { ConfigError, inOneLine } from '@sendonce/producer-core/transport';
+import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
+import { exitCodes, type Report, type Session } from '../model/session.ts';
+import { counted, durationText } from '../model/text.ts';
+
+export interface OutboxFlags extends PostgresFlags {
+  readonly topic?: string;
+  readonly force?: boolean;
+}
+
+async function withOutbox(
+  flags: OutboxFlags,
+  session: Session,
+  use: (outbox: Outbox, table: string) => Promise<Report>,
+): Promise<Report> {
+  await using pool = await openPostgres(flags, session);
+  if (pool === null) throw new ConfigError(howToSetPostgres, ['postgres']);
+  session.onProgress('Waiting for Postgres');
+  const table = flags.outboxTable ?? (await locateTables(pool)).outbox;
+  return await use(createOutbox({ pool, table }), table);
+}
+
+export function outboxStatus(flags: OutboxFlags, session: Session): Promise<Report> {
+  return withOutbox(flags, session, async (outbox, table) => {
+    const stats = await outbox.stats();
+    const { backlog, oldestAgeMs, failedRows, failed } = stats;
+    const age = backlog === 0 ? '' : `, the oldest for ${durationText(oldestAgeMs)}`;
+    const rows = failed.map(({ id, topic, key, heldBackRows, since, code, reason }) =>
+      [id, topic, key ?? '-', String(heldBackRows ?? '-'), since, code]
+        .map((cell) => inOneLine(cell, 250))
+        .concat(reason),
+    );
+    const details = [
+      '',
+      ...alignedRows([['ID', 'TOPIC', 'KEY', 'HOLDS BACK', 'SINCE', 'CODE', 'REASON'], ...rows]),
+      ...(failedRows > failed.length ? [`... and ${failedRows - failed.length} more`] : []),
+      '',
+      'Fix the cause and run "sendonce outbox retry ID", or give up the event with "sendonce outbox discard ID".',
+    ];
+    return {
+      json: { table, ...stats },
+      lines: [
+        `${table}: ${counted(backlog, 'row')} waiting${age}; ${failedRows} failed.`,
+        ...(failedRows > 0 ? details : []),
+      ],
+      exitCode: exitCodes.done,
+    };
+  });
+}
+
+export function retryRows(id: string | undefined, flags: OutboxFlags, session: Session): Promise<Report> {
+  const selector = selectorOf(id, flags.topic);
+  return withOutbox(flags, session, async (outbox) => {
+    const retried = await outbox.retry(selector);
+    return {
+      json: { retried },
+      lines: [retried === 0 ? 'No failed row matches.' : `The relay will send ${counted(retried, 'row')} again.`],
+      exitCode: retried === 0 && selector ? exitCodes.failed : exitCodes.done,
+    };
+  });
+}
+
+export function discardRows(id: string | undefined, flags: OutboxFlags, session: Session): Promise<Report> {
+  const selector = selectorOf(id, flags.topic);
+  if (selector === undefined) throw new ConfigError('Name a row by its ID, or a topic with --topic.', ['id']);
+  if (id === undefined && !flags.force)
+    throw new ConfigError('This deletes every unsent row of the topic, failed or not. Confirm with --force.', [
+      'force',
+    ]);
+  return withOutbox(flags, session, async (outbox) => {
+    // A mistyped ID would delete an event that was about to be published.
+    const isAllowed = flags.force || (await outbox.stats()).failed.some((row) => row.id === id);
+    const discarded = isAllowed ? await outbox.discard(selector) : 0;
+    const nothing = isAllowed
+      ? 'No row matches.'
+      : `Row ${id} is not listed as failed. To delete it anyway, add --force.`;
+    return {
+      json: { discarded },
+      lines: [discarded === 0 ? nothing : `Discarded ${counted(discarded, 'row')}.`],
+      exitCode: discarded === 0 ? exitCodes.failed : exitCodes.done,
+    };
+  });
+}
+
+function selectorOf(id: string | undefined, topic: string | undefined): RowSelector | undefined {
+  if (id === undefined) return topic === undefined ? undefined : { topic };
+  if (topic !== undefined) throw new ConfigError('Give an ID or --topic, not both.', ['id', 'topic']);
+  if (!/^-?\d+$/.test(id)) throw new ConfigError('ID must be a number from "sendonce outbox status".', ['id']);
+  return { id };
+}

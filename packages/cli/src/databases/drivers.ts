@@ -1,0 +1,23 @@
+import type { Environment } from '@sendonce/consumer/program';
+import { unquoted } from '@sendonce/producer-core/option-reader';
+import { ConfigError } from '@sendonce/producer-core/transport';
+
+/** A blank variable is unset. `node --env-file` takes a byte order mark for a part of the first name. */
+export function variableOf(environment: Environment, name: string): string | undefined {
+  return unquoted(environment[name] ?? '') || unquoted(environment[`\uFEFF${name}`] ?? '') || undefined;
+}
+
+/** Drivers take what is no URL for a host name. The value is not quoted, since it may hold a password. */
+export function checkUrl(url: string, scheme: RegExp, label: string, example: string): void {
+  if (!scheme.test(url)) throw new ConfigError(`${label} must be a URL such as ${example}.`, [label]);
+}
+
+/** Drivers are optional peer dependencies. */
+export async function loadDriver<T>(name: string, load: () => Promise<T>): Promise<T> {
+  try {
+    return await load();
+  } catch (cause) {
+    if (!(cause as NodeJS.ErrnoException).code?.endsWith('MODULE_NOT_FOUND')) throw cause;
+    throw new ConfigError(`This command needs the package ${name}. Install it: npm install ${name}`, [name], { cause });
+  }
+}

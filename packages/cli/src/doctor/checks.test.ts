@@ -1,0 +1,95 @@
+import { expect, test } from 'vitest';
+import { type OpenTransaction, type PostgresFacts, type TopicFacts, Unknown } from '../model/facts.ts';
+import { judgeConnection } from './connection-checks.ts';
+import { judgePostgres } from './database-checks.ts';
+import type { Finding } from './finding.ts';
+import { judgeProducers } from './producer-checks.ts';
+import { judgeTopics } from './topic-checks.ts';
+
+const statusOf = (findings: readonly Finding[], wanted: string): string =>
+  findings.flatMap(({ check, status }) => (check.endsWith(`.${wanted}`) ? [status] : [])).join();
+
+function topic(name: string, replicas: number, inSyncReplicas: number, configs: object = {}): TopicFacts {
+  const defaults = { 'min.insync.replicas': '2', 'cleanup.policy': 'delete', 'retention.ms': '1000' };
+  const partition = { topic: name, partition: 0, leader: 1, replicas: 3, inSyncReplicas: 3 };
+  return {
+    name,
+    isInternal: false,
+    partitions: [partition, { ...partition, partition: 1, replicas, inSyncReplicas }],
+    configs: new Map(Object.entries({ ...defaults, ...configs })),
+  };
+}
+
+test.for([
+  ['two replicas', [topic('a', 2, 2)], 'replication-factor', 'warning'],
+  ['a minimum above the replicas', [topic('a', 1, 1)], 'min-insync-replicas', 'failed'],
+  ['too few replicas in sync', [topic('a', 3, 1)], 'min-insync-replicas', 'failed'],
+  ['a setting that the broker hides', [topic('a', 3, 3)], 'unclean-elections', 'unknown'],
+  ['no visible topic', [], 'replication-factor', 'unknown'],
+  ['a compacted topic', [topic('a', 3, 3, { 'cleanup.policy': 'compact' })], 'retention', 'warning'],
+  ['a compacted orders-DLT', [topic('orders-DLT', 3, 3, { 'cleanup.policy': 'compact' })], 'retry-topics', 'failed'],
+  ['a compacted "retrying"', [topic('retrying', 3, 3, { 'cleanup.policy': 'compact' })], 'retry-topics', 'skipped'],
+] as const)('topics: %s', ([, topics, check, status]) => {
+  const findings = judgeTopics(topics, { retryTopics: [], deadLetterTopics: [], keyRetentionMs: 1_000 });
+  expect(statusOf(findings, check)).toBe(status);
+});
+
+test('a finding names a few topics in its message, and all of them as subjects', () => {
+  const topics = Array.from('abcdefg', (name) => topic(name, 1, 1));
+  const [finding] = judgeTopics(topics, { retryTopics: [], deadLetterTopics: [], keyRetentionMs: null });
+  expect(finding).toMatchObject({
+    message: expect.stringMatching(/^a, b, c, d, e and 2 more: /),
+    subjects: [...'abcdefg'],
+  });
+});
+
+test.for<[OpenTransaction['coordinator'], number, string]>([
+  ['tracks', 900_001, 'ok'],
+  ['omits', 0, 'failed'],
+  ['absent', 900_000, 'unknown'],
+  ['absent', 900_001, 'failed'],
+  [new Unknown('denied'), 900_001, 'unknown'],
+])('a transaction whose coordinator is %j, idle for %i ms, is %s', ([coordinator, idleMs, status]) => {
+  const transactions = [{ producerId: 1n, startOffset: 0n, idleMs, coordinator }];
+  expect(
+    statusOf(judgeProducers([{ name: 'a-0', state: { lastSequences: [], transactions } }]), 'hanging-transactions'),
+  ).toBe(status);
+});
+
+test.for([
+  [99, 0, 'ok'],
+  [999, 5, 'ok'],
+  [1_000, 5, 'warning'],
+] as const)('churn: %i producers up to sequence number %i are %s', ([count, sequence, status]) => {
+  const state = { lastSequences: Array(count).fill(sequence), transactions: [] };
+  expect(statusOf(judgeProducers([{ name: 'a-0', state }]), 'producer-churn')).toBe(status);
+});
+
+test.for([
+  ['localhost:9092,kafka.invalid:9092', false, [], 'warning'],
+  ['localhost:9092, [::1]:9092', false, [], 'skipped'],
+  ['SSL://kafka.invalid:9093', undefined, [], 'ok'],
+  ['kafka.invalid:9093', true, ['Certificates are not verified.'], 'warning'],
+] as const)('TLS to %s with ssl %s and caveats %j is %s', ([brokers, ssl, limits, status]) => {
+  expect(statusOf(judgeConnection({ options: { brokers, ssl }, limits, brokers: [] }), 'tls')).toBe(status);
+});
+
+const schema = { version: 4, requiredVersion: 3, latestVersion: 4, missing: [] };
+const withSchema = (changes: object) => ({
+  schemas: [schema, { ...schema, ...changes }].map((each) => ({ table: 'a', schema: each })),
+});
+
+test.for<[Partial<PostgresFacts>, string, string]>([
+  [{ isStandby: true }, 'connection', 'failed'],
+  [{ isStandby: true }, 'replicas', 'unknown'],
+  [{ synchronousCommit: 'local' }, 'replicas', 'warning'],
+  [withSchema({ version: 3 }), 'migrations', 'warning'],
+  [withSchema({ version: 0 }), 'migrations', 'warning'],
+  [withSchema({ version: 0, retentionMs: 1_000 }), 'migrations', 'failed'],
+  [withSchema({ version: 5 }), 'migrations', 'ok'],
+  [withSchema({ missing: ['a sequence'] }), 'migrations', 'failed'],
+])('Postgres with %j: %s is %s', ([changes, check, status]) => {
+  const settings = { version: '17', isStandby: false, fsync: 'on', synchronousCommit: 'on', keyRetentionMs: null };
+  const replicas = [{ name: 'standby', syncState: 'sync' }];
+  expect(statusOf(judgePostgres({ ...settings, replicas, schemas: [], ...changes }), check)).toBe(status);
+});

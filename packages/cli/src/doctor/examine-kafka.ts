@@ -1,0 +1,49 @@
+import type { Connection } from '@sendonce/consumer/program';
+import { metadata } from '@sendonce/kafka-protocol';
+import { Cluster } from '../kafka/cluster.ts';
+import { readProducers } from '../kafka/producers.ts';
+import { withConfigs } from '../kafka/topic-configs.ts';
+import { factOf, type ProducerFacts, Unknown } from '../model/facts.ts';
+import type { Session } from '../model/session.ts';
+import { judgeConnection, judgeFailedConnection } from './connection-checks.ts';
+import { type Finding, notConnected } from './finding.ts';
+import { judgeProducers, producerChecks } from './producer-checks.ts';
+import { judgeTopics, type TopicExpectations, topicChecks } from './topic-checks.ts';
+
+/** Without `names`, it examines every topic that this user may describe. */
+export async function examineKafka(
+  { options, createTransport }: Connection,
+  names: readonly string[],
+  expected: TopicExpectations,
+  session: Session,
+): Promise<Finding[]> {
+  const transport = createTransport();
+  await using cluster = new Cluster(transport, session);
+  try {
+    await cluster.connect();
+    const brokers = await Promise.all(
+      (await cluster.brokerIds()).map(async (id) => ({
+        name: `broker ${id}`,
+        response: await factOf(cluster.request(id, metadata, { topics: [] })),
+      })),
+    );
+    const named = new Set([...names, ...expected.retryTopics, ...expected.deadLetterTopics]);
+    // Offsets and transactions are stored in the internal topics, so those always count.
+    const others = (await cluster.topics(null)).filter(
+      ({ name, isInternal }) => !named.has(name) && (names.length === 0 || isInternal),
+    );
+    const layouts = [...(await cluster.topics([...named])), ...others];
+    const topics = await withConfigs(cluster, layouts, session);
+    const hidden = layouts.flatMap(({ name, partitions }): ProducerFacts[] =>
+      partitions instanceof Unknown ? [{ name, state: partitions }] : [],
+    );
+    const partitions = layouts.flatMap(({ partitions }) => (partitions instanceof Unknown ? [] : (partitions ?? [])));
+    return [
+      ...judgeConnection({ options, limits: transport.limits ?? [], brokers }),
+      ...judgeTopics(topics, expected),
+      ...judgeProducers([...hidden, ...(await readProducers(cluster, partitions, session))]),
+    ];
+  } catch (error) {
+    return [...judgeFailedConnection(error), ...notConnected('Kafka', [...topicChecks, ...producerChecks])];
+  }
+}

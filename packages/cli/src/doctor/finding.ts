@@ -1,0 +1,60 @@
+import { Unknown } from '../model/facts.ts';
+import { exitCodes } from '../model/session.ts';
+import { listed } from '../model/text.ts';
+
+/** `unknown`: the check could not run. `skipped`: it does not apply. */
+export type Status = 'ok' | 'warning' | 'failed' | 'unknown' | 'skipped';
+
+export interface Finding {
+  readonly check: string;
+  readonly status: Status;
+  readonly message: string;
+  readonly remedy: string | null;
+  /** Every topic, partition or table concerned. The message names only the first few. */
+  readonly subjects: readonly string[];
+}
+
+/** What a check says about one subject. */
+export type Verdict = Pick<Finding, 'status' | 'message' | 'remedy'>;
+
+const verdict =
+  (status: Status) =>
+  (message: string, remedy: string): Verdict => ({ status, message, remedy });
+export const failed = verdict('failed');
+export const warning = verdict('warning');
+export const skipped = verdict('skipped');
+export const ok = (message: string): Verdict => ({ status: 'ok', message, remedy: null });
+export const unknown = ({ reason }: Unknown, remedy: string): Verdict =>
+  verdict('unknown')(`Could not be checked: ${reason}.`, remedy);
+
+export const findingOf = (check: string, verdict: Verdict): Finding => ({ check, ...verdict, subjects: [] });
+
+/** For checks that depend on a connection that failed. */
+export function notConnected(server: string, checks: readonly string[]): Finding[] {
+  const verdict = unknown(new Unknown(`there is no connection to ${server}`), 'Fix the connection first.');
+  return checks.map((check) => findingOf(check, verdict));
+}
+
+/** One finding for each distinct verdict, or `sound` if `judge` has none. */
+export function judgeEach<T extends { readonly name: string }>(
+  check: string,
+  subjects: readonly T[],
+  judge: (subject: T) => Verdict | readonly Verdict[] | null,
+  sound: Verdict,
+): Finding[] {
+  const verdicts = subjects.flatMap((subject) =>
+    [judge(subject) ?? []].flat().map((verdict) => ({ verdict, name: subject.name })),
+  );
+  if (verdicts.length === 0) return [findingOf(check, sound)];
+  return Array.from(Map.groupBy(verdicts, ({ verdict }) => JSON.stringify(verdict)).values(), (same) => {
+    const { status, message, remedy } = same[0]!.verdict;
+    const names = same.map(({ name }) => name);
+    return { check, status, message: `${listed(names)}: ${message}`, remedy, subjects: names };
+  });
+}
+
+export function exitCodeOf(findings: readonly Finding[], isStrict: boolean): number {
+  const has = (wanted: Status): boolean => findings.some(({ status }) => status === wanted);
+  if (has('failed') || (isStrict && has('warning'))) return exitCodes.failed;
+  return has('unknown') ? exitCodes.unknown : exitCodes.done;
+}

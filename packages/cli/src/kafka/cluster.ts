@@ -1,0 +1,116 @@
+import { setTimeout as delay } from 'node:timers/promises';
+import { type Api, type Fields, type Given, metadata, type ValueOf, type VersionRange } from '@sendonce/kafka-protocol';
+import {
+  lookUpCoordinator,
+  type ProtocolRequestOptions,
+  type ProtocolTransport,
+  protocolErrorCodes,
+  protocolErrorName,
+  SendonceError,
+} from '@sendonce/producer-core/transport';
+import { type PartitionLayout, type TopicLayout, Unknown } from '../model/facts.ts';
+import type { Session } from '../model/session.ts';
+import { reasonOf } from '../model/text.ts';
+
+const retryAfterMs = 250;
+const retriableErrors = /^(COORDINATOR_|NOT_COORDINATOR|NOT_LEADER|OFFSET_NOT_AVAILABLE)/;
+
+/** @throws {SendonceError} unless `errorCode` is 0. */
+export function checkResponse(errorCode: number): void {
+  if (errorCode === protocolErrorCodes.NONE) return;
+  const code = protocolErrorName(errorCode);
+  throw new SendonceError(returned(errorCode).reason, { code, retriable: retriableErrors.test(code) });
+}
+
+export const returned = (errorCode: number): Unknown => new Unknown(`Kafka returned ${protocolErrorName(errorCode)}`);
+
+export const nameOf = ({ topic, partition }: { readonly topic: string; readonly partition: number }): string =>
+  `${topic}-${partition}`;
+
+/** The `topics` field of a request. */
+export function byTopic(partitions: readonly PartitionLayout[]): { name: string; partitionIndexes: number[] }[] {
+  return Array.from(
+    Map.groupBy(partitions, ({ topic }) => topic),
+    ([name, own]) => ({ name, partitionIndexes: own.map(({ partition }) => partition) }),
+  );
+}
+
+/** Sends requests that only read. */
+export class Cluster implements AsyncDisposable {
+  readonly #transport: ProtocolTransport;
+  readonly #session: Session;
+  readonly #options: ProtocolRequestOptions;
+
+  constructor(transport: ProtocolTransport, session: Session) {
+    this.#transport = transport;
+    this.#session = session;
+    this.#options = { timeoutMs: session.timeoutMs, connection: 'command' };
+  }
+
+  async connect(): Promise<void> {
+    this.#session.onProgress('Connecting to Kafka');
+    const timeout = AbortSignal.timeout(this.#session.timeoutMs);
+    await this.#transport.connect(timeout).catch((error: unknown) => {
+      const message = `No broker responded within ${this.#session.timeoutMs / 1_000} s.`;
+      throw timeout.aborted ? new SendonceError(message, { code: 'NO_BROKER_REACHABLE', cause: error }) : error;
+    });
+  }
+
+  async request<Q extends Fields, R extends Fields>(
+    brokerId: number | null,
+    api: Api<Q, R>,
+    body: Given<ValueOf<Q>>,
+    versions?: VersionRange,
+  ): Promise<ValueOf<R>> {
+    return (await this.#transport.request(brokerId, api, body, { ...this.#options, versions })).body;
+  }
+
+  async brokerIds(): Promise<number[]> {
+    return (await this.request(null, metadata, { topics: [] })).brokers.map(({ nodeId }) => nodeId);
+  }
+
+  /** With `null`, every topic that this user may describe. Creates none. */
+  async topics(names: readonly string[] | null): Promise<TopicLayout[]> {
+    const request = { topics: names?.map((name) => ({ name })) ?? null, allowAutoTopicCreation: false };
+    const { topics } = await this.request(null, metadata, request, { min: 4, max: metadata.versions.max });
+    const { NONE, UNKNOWN_TOPIC_OR_PARTITION, INVALID_TOPIC_EXCEPTION } = protocolErrorCodes;
+    const layouts = topics.map(({ errorCode, isInternal, partitions, ...topic }): TopicLayout => {
+      const name = topic.name ?? '';
+      const isMissing = errorCode === UNKNOWN_TOPIC_OR_PARTITION || errorCode === INVALID_TOPIC_EXCEPTION;
+      if (errorCode !== NONE) return { name, isInternal, partitions: isMissing ? null : returned(errorCode) };
+      const layout = partitions.map(({ partitionIndex, leaderId, replicaNodes, isrNodes }) => ({
+        topic: name,
+        partition: partitionIndex,
+        leader: leaderId,
+        replicas: replicaNodes.length,
+        inSyncReplicas: isrNodes.length,
+      }));
+      return { name, isInternal, partitions: layout.sort((a, b) => a.partition - b.partition) };
+    });
+    return layouts.sort((a, b) => (a.name < b.name ? -1 : 1));
+  }
+
+  async coordinatorOf(groupId: string): Promise<number> {
+    const { errorCode, nodeId } = await lookUpCoordinator(this.#transport, { key: groupId, keyType: 0 }, this.#options);
+    checkResponse(errorCode);
+    return nodeId;
+  }
+
+  /** Repeats `read` after retriable errors, until the timeout. */
+  async retried<T>(read: () => Promise<T>): Promise<T> {
+    const deadlineMs = performance.now() + this.#session.timeoutMs;
+    for (;;) {
+      try {
+        return await read();
+      } catch (error) {
+        if (!(error instanceof SendonceError && error.retriable) || performance.now() > deadlineMs) throw error;
+        this.#session.onProgress(`Retrying: ${reasonOf(error)}`);
+        await delay(retryAfterMs);
+      }
+    }
+  }
+
+  [Symbol.asyncDispose](): Promise<void> {
+    return this.#transport.close();
+  }
+}

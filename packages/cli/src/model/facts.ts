@@ -1,0 +1,86 @@
+import { isInvalidInput } from './session.ts';
+import { reasonOf } from './text.ts';
+
+/** Stands for a fact that could not be read. */
+export class Unknown {
+  readonly reason: string;
+
+  constructor(reason: string) {
+    this.reason = reason;
+  }
+}
+
+export type Fact<T> = T | Unknown;
+
+export const factOf = <T>(reading: Promise<T>): Promise<Fact<T>> =>
+  reading.catch((error: unknown) => {
+    if (isInvalidInput(error)) throw error;
+    return new Unknown(reasonOf(error));
+  });
+
+export interface PartitionLayout {
+  readonly topic: string;
+  readonly partition: number;
+  /** -1 if it has none. */
+  readonly leader: number;
+  readonly replicas: number;
+  readonly inSyncReplicas: number;
+}
+
+export interface TopicLayout {
+  readonly name: string;
+  readonly isInternal: boolean;
+  /** `null` if the topic does not exist. */
+  readonly partitions: Fact<readonly PartitionLayout[]> | null;
+}
+
+export interface TopicFacts extends TopicLayout {
+  readonly configs: Fact<ReadonlyMap<string, string | null>>;
+}
+
+export interface OpenTransaction {
+  readonly producerId: bigint;
+  readonly startOffset: bigint;
+  /** The time since its last record. */
+  readonly idleMs: number;
+  /** Whether a coordinator will end it. `absent` also if this user may not describe its transactional ID. */
+  readonly coordinator: Fact<'tracks' | 'omits' | 'absent'>;
+}
+
+export interface ProducerFacts {
+  /** `topic-partition`. */
+  readonly name: string;
+  readonly state: Fact<{
+    /** The last sequence number of each producer that the leader remembers. */
+    readonly lastSequences: readonly number[];
+    readonly transactions: readonly OpenTransaction[];
+  }>;
+}
+
+export interface SchemaFacts {
+  /** 0 if no migration is recorded. */
+  readonly version: number;
+  readonly requiredVersion: number;
+  readonly latestVersion: number;
+  readonly missing: readonly string[];
+  /** Key tables from before migration 3 record no version, and show only by this. */
+  readonly retentionMs?: number | null;
+}
+
+export interface PostgresFacts {
+  readonly version: string;
+  readonly isStandby: boolean;
+  readonly fsync: string;
+  readonly synchronousCommit: string;
+  /** `syncState` is `null` if this role may not see it. */
+  readonly replicas: Fact<readonly { readonly name: string; readonly syncState: string | null }[]>;
+  readonly schemas: readonly { readonly table: string; readonly schema: Fact<SchemaFacts> }[];
+  /** `null` if no deduplicator has used the tables. */
+  readonly keyRetentionMs: Fact<number | null>;
+}
+
+export interface RedisNodeFacts {
+  readonly name: string;
+  /** The fields of `INFO`. */
+  readonly info: Fact<ReadonlyMap<string, string>>;
+}

@@ -1,0 +1,23 @@
+import type { Environment } from '@sendonce/consumer/program';
+
+export const exitCodes = { done: 0, failed: 1, invalid: 2, unknown: 3, interrupted: 130 } as const;
+
+/** By its code, since the deduplicator has an error class of its own. */
+export const isInvalidInput = (error: unknown): boolean =>
+  error instanceof Error && 'code' in error && error.code === 'CONFIG';
+
+/** What a command works with. */
+export interface Session {
+  readonly environment: Environment;
+  /** The limit for each connection attempt and request. */
+  readonly timeoutMs: number;
+  /** Names the current step, which is shown if the command takes long. */
+  onProgress(step: string): void;
+}
+
+/** What a command found, in both formats. */
+export interface Report {
+  readonly json: object;
+  readonly lines: readonly string[];
+  readonly exitCode: number;
+}

@@ -1,0 +1,37 @@
+import { ConfigError } from '@sendonce/producer-core/transport';
+
+const unitsMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
+const namesShown = 5;
+
+export const counted = (count: number, noun: string): string => `${count} ${noun}${count === 1 ? '' : 's'}`;
+
+/** The first few of `names`. */
+export function listed(names: readonly string[]): string {
+  const more = names.length - namesShown;
+  return `${names.slice(0, namesShown).join(', ')}${more > 0 ? ` and ${more} more` : ''}`;
+}
+
+/** In its two largest units, such as `2d 12h`. */
+export function durationText(ms: number): string {
+  if (!Number.isFinite(ms)) return 'ever';
+  let restMs = ms;
+  const parts = Object.entries(unitsMs).flatMap(([unit, unitMs]) => {
+    const count = Math.floor(restMs / unitMs);
+    restMs %= unitMs;
+    return count === 0 ? [] : [`${count}${unit}`];
+  });
+  return parts.slice(0, 2).join(' ') || '0s';
+}
+
+/** @throws {ConfigError} */
+export function readDuration(given: string, flag: string): number {
+  const [, count, unit] = /^([1-9]\d*)\s*([dhms])$/.exec(given.trim().toLowerCase()) ?? [];
+  if (count === undefined) throw new ConfigError(`${flag} must be a number and a unit, such as 7d or 36h.`, [flag]);
+  return Number(count) * unitsMs[unit as keyof typeof unitsMs];
+}
+
+export function reasonOf(error: unknown): string {
+  // A failed connection to a host with several addresses has a code and no message.
+  const reason = error instanceof Error ? error.message || (error as NodeJS.ErrnoException).code : undefined;
+  return (reason ?? String(error)).replace(/\.$/, '');
+}
