@@ -7,6 +7,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { CloseDeadlines } from '../time/close-deadlines.ts';
+import { inBackground } from '../time/in-background.ts';
 import type { Committer } from './committer.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Partition } from './partition.ts';
@@ -86,6 +87,7 @@ export class AssignedPartitions {
       const partition = new Partition(each, group, this.#runtime, this.#budget, this.#onChange);
       if (this.#isPaused) partition.pause();
       this.partitions.set(partition.name, partition);
+      inBackground(this.#runtime, this.#commitStartOfNewTopic(partition));
       // A handler from before the partition was lost may still be running, and a second must not
       // overlap it.
       const before = this.#working.get(partition.name) ?? Promise.resolve();
@@ -96,6 +98,12 @@ export class AssignedPartitions {
       });
     }
     if (taken.length > 0) this.#onChange();
+  }
+
+  /** Only a commit tells a successor that the topic is new to the group, so that it does not apply `from`. That must not wait for the interval. */
+  async #commitStartOfNewTopic(partition: Partition): Promise<void> {
+    while (partition.state === 'starting') await partition.alarm.wait();
+    if (partition.initialCount === 0 && partition.committedTo < 0) await this.#committer.commit(this.list);
   }
 
   /**

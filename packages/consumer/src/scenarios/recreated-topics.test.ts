@@ -254,6 +254,18 @@ test('a paused partition stays paused in the recreated topic', async () => {
   });
 });
 
+test("with from: 'latest', the start of a recreated topic is committed at once, since a successor would skip to its end", async () => {
+  const group = new Scenario();
+  await group.play(async () => {
+    const consumer = await group.consume({ from: 'latest', commitIntervalMs: 60_000, handle: group.handle });
+    await consumer.ready();
+    await group.recreate(0, []);
+    await group.until(() => group.eventsOf('topic-recreated').length > 0);
+    await group.pause(100);
+    expect(group.committed()).toBe(0);
+  });
+});
+
 test('metadata from a broker that still has the deleted topic does not make the new one start again', async () => {
   const group = new Scenario();
   await group.play(async () => {

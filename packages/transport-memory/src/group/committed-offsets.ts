@@ -1,3 +1,4 @@
+import { zeroUuid } from '@sendonce/kafka-protocol';
 import type { PartitionName } from '../config/partition-name.ts';
 
 /** A committed offset (the next record to process) and its metadata. */
@@ -11,6 +12,11 @@ export interface CommittedOffset {
   readonly expiresMs: number | null;
   /** The topic's ID at commit time, in case it is recreated. */
   readonly topicId: string;
+}
+
+/** Offsets of a deleted topic do not apply to a recreated one. The record of a commit with a retention time has no topic ID field. */
+export function isOfTopic(offset: CommittedOffset, topicId: string | undefined): boolean {
+  return topicId !== undefined && (offset.topicId === topicId || offset.topicId === zeroUuid);
 }
 
 interface Kept extends CommittedOffset {

@@ -11,6 +11,7 @@ import type { PartitionName } from '../config/partition-name.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
+import { isOfTopic } from './committed-offsets.ts';
 import { GroupCoordinator, type GroupCoordinatorProcess } from './coordinator.ts';
 import { GroupPartition } from './group-partition.ts';
 import type { GroupShard, GroupShardSurroundings } from './group-shard.ts';
@@ -115,7 +116,8 @@ export class GroupCoordinators {
     if (shard !== null) return shard.committed(groupId, name)?.offset ?? null;
     const partition = this.partitionOf(groupId);
     const { offsets } = new GroupPartition(partition, partition.shown, this.#settings.runtime);
-    return offsets.find(groupId, name)?.offset ?? null;
+    const found = offsets.find(groupId, name);
+    return found !== undefined && isOfTopic(found, this.#controller.topicId(name.topic)) ? found.offset : null;
   }
 
   /** A cluster-wide counter replaces Kafka's UUID: a new coordinator cannot know which IDs the previous one issued. */

@@ -1,11 +1,11 @@
-import { protocolErrorCodes, zeroUuid } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { RecordEvent } from '../config/events.ts';
 import type { PartitionName } from '../config/partition-name.ts';
 import { ClassicGroup } from './classic-group.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
 import { type JoinRequest, type JoinResponse, unjoined, unsynced } from './classic-messages.ts';
-import type { CommittedOffset } from './committed-offsets.ts';
+import { type CommittedOffset, isOfTopic } from './committed-offsets.ts';
 import { type ConsumerGroup, newConsumerGroup, stateOf, subscriptionOf } from './consumer-group.ts';
 import type { HeartbeatRequest, HeartbeatResponse } from './consumer-heartbeat.ts';
 import { consumerProtocolType, maySubscribe, toConsumerGroup } from './conversion.ts';
@@ -316,13 +316,9 @@ export class GroupShard {
     this.log.append(records, (written) => done(errorCodes.map((errorCode) => errorCode || written)));
   }
 
-  /** Offsets of a deleted topic do not apply to a recreated one. */
   committed(groupId: string, name: PartitionName): CommittedOffset | undefined {
     const found = this.log.offsets.find(groupId, name);
-    const topicId = this.#surroundings.topics.idOf(name.topic);
-    if (found === undefined || topicId === undefined) return undefined;
-    // The record of a commit with a retention time has no topic ID field.
-    if (found.topicId !== topicId && found.topicId !== zeroUuid) return undefined;
+    if (found === undefined || !isOfTopic(found, this.#surroundings.topics.idOf(name.topic))) return undefined;
     return this.#hasExpired(groupId, name.topic, found) ? undefined : found;
   }
 
