@@ -57,6 +57,10 @@ test('a batch is not sent to another cluster that took over the broker’s addre
   await expect(send('first')).rejects.toMatchObject({ code: 'CLUSTER_CHANGED', sent: 'no', retriable: true });
   expect(broker.seen.filter(({ apiKey }) => apiKey === produce.key)).toEqual([]);
 
+  // Nor is metadata taken from a connection that may still lead to the first cluster.
+  await transport.metadata([]);
+  expect(broker.seen.at(-1)!.connection).not.toBe(broker.seen[0]!.connection);
+
   // The refused connection is not kept.
   clusterId = 'first';
   await transport.metadata([]);

@@ -49,6 +49,7 @@ export class KafkaTransport implements ProtocolTransport {
   readonly #produceContext: ProduceContext;
   readonly #brokerLinks = new BrokerLinks((address, connection) => this.#createLink(address, connection));
   readonly #controlLinks: ControlLinks;
+  #doubtedClusterId: string | undefined;
   #isClosed = false;
 
   constructor(options: ResolvedOptions) {
@@ -178,8 +179,20 @@ export class KafkaTransport implements ProtocolTransport {
   ): Promise<T> {
     return new Promise((resolve, reject) => {
       this.#assertOpen();
-      this.#brokerLinks.to(brokerId, connection).submit(new ApiCall(spec, resolve, reject), timeoutMs);
+      const fail = (error: Error): void => {
+        if (error instanceof TransportError && error.code === 'CLUSTER_CHANGED') this.#doubtCluster(spec.clusterId);
+        reject(error);
+      };
+      this.#brokerLinks.to(brokerId, connection).submit(new ApiCall(spec, resolve, fail), timeoutMs);
     });
+  }
+
+  /** The metadata connection may still lead to the former cluster. Dropped only once, so that retries cannot starve it. */
+  #doubtCluster(clusterId: string | undefined): void {
+    if (clusterId !== this.clusterId || clusterId === this.#doubtedClusterId) return;
+    this.#doubtedClusterId = clusterId;
+    const why = 'The connection was closed: a broker belongs to another cluster.';
+    this.#controlLinks.forgetAll(new TransportError(why, { sent: 'no', code: 'CONNECTION_LOST' }));
   }
 
   async #sendToAnyBroker<Q extends Fields, R extends Fields, T>(
