@@ -113,7 +113,7 @@ beforeAll(async () => {
 afterAll(() => rmSync(folder, { recursive: true, force: true }), 600_000);
 
 describe('before the first release', () => {
-  const [readmeExample] = examplesOf(readFileSync(join(repositoryRoot, 'README.md'), 'utf8'));
+  const [clientExample] = examplesOf(readFileSync(join(repositoryRoot, 'packages/client/README.md'), 'utf8'));
   const others = [
     `jest@${tools.jest}`,
     '@opentelemetry/api',
@@ -126,16 +126,21 @@ describe('before the first release', () => {
 
   async function installAndUse(name: string, install: readonly string[], scope: string): Promise<string> {
     const where = join(folder, name);
+    const client = scope === 'sendonce' ? scope : '@sendonce/client';
     const put = (file: string, text: string): string => {
-      writeFileSync(join(where, file), text.replaceAll('@sendonce/', `${scope}/`));
+      writeFileSync(
+        join(where, file),
+        text.replaceAll("'@sendonce/client'", `'${client}'`).replaceAll('@sendonce/', `${scope}/`),
+      );
       return file;
     };
     mkdirSync(where);
     put('package.json', '{}');
     await run(install[0]!, [...install.slice(1), ...others], where);
-    expect(await run(process.execPath, [put('try.ts', readmeExample!.code)], where)).toContain('booked payment-2');
+    expect(await run(process.execPath, [put('try.ts', clientExample!.code)], where)).toContain('order-1');
     const names = entryPoints.filter((each) => scope === '@sendonce' || each !== '@sendonce/kafkajs');
-    await run(process.execPath, [put('all.mjs', loadsOneCopy(names))], where);
+    await run(process.execPath, [put('all.mjs', loadsOneCopy([client, ...names]))], where);
+    expect(await run(join(where, 'node_modules/.bin/sendonce'), ['--help'], where)).toContain('doctor');
     expect(await run(join(where, 'node_modules/.bin/transport-memory'), ['--help'], where)).toContain('--topic');
     expect(await run(join(where, 'node_modules/.bin/sendonce-dead-letters'), ['-h'], where)).toContain('--dry-run');
     await runJest(where, scope);
@@ -144,18 +149,25 @@ describe('before the first release', () => {
 
   it('one command in a fresh clone builds tarballs that install under npm and pnpm', async () => {
     await run('npm', ['run', 'tarballs'], copy);
-    const tarballs = readdirSync(join(copy, 'tarballs')).map((name) => join(copy, 'tarballs', name));
+    const all = readdirSync(join(copy, 'tarballs')).map((name) => join(copy, 'tarballs', name));
+    const whole = all.find((file) => /sendonce-[\d.]+\.tgz$/.test(file))!;
+    const tarballs = all.filter((file) => file !== whole);
     expect(tarballs).toHaveLength(published.length);
     await installAndUse('npm', ['npm', 'install', ...tarballs], '@sendonce');
     const pnpm = ['npx', '--yes', 'pnpm@12.30.1', 'add', '--ignore-scripts'];
     await installAndUse('pnpm', [...pnpm, ...tarballs], '@sendonce');
+    await installAndUse('npm-whole', ['npm', 'install', whole], 'sendonce');
+    await installAndUse('pnpm-whole', [...pnpm, whole], 'sendonce');
   }, 900_000);
 
-  it('an install from git gives sendonce/producer-core and the others, with their types', async () => {
+  it('an install from git gives the client, sendonce/producer-core and the others, with their types', async () => {
     const compiler = [`typescript@${tools.typescript}`, `@types/node@${tools['@types/node']}`];
     const where = await installAndUse('git', ['npm', 'install', `git+${pathToFileURL(copy)}`, ...compiler], 'sendonce');
     renameSync(join(where, 'try.ts'), join(where, 'try.mts'));
-    writeFileSync(join(where, 'try.cts'), "export { createProducer } from 'sendonce/producer-core';");
+    writeFileSync(
+      join(where, 'try.cts'),
+      "export { createClient } from 'sendonce'; export { createProducer } from 'sendonce/producer-core';",
+    );
     const tsc = ['node_modules/typescript/bin/tsc', '--noEmit', '--strict', '--target', 'es2024', '--types', 'node'];
     await run(process.execPath, [...tsc, '--module', 'nodenext', 'try.mts'], where);
     await run(process.execPath, [...tsc, '--module', 'node16', 'try.cts'], where);
@@ -165,11 +177,13 @@ describe('before the first release', () => {
 describe('the release', () => {
   it('has versions, changelogs, and a lock file that fits them', async () => {
     if (!existsSync(join(copy, 'node_modules'))) await run('npm', ['ci'], copy);
+    const bumps = published.map(({ manifest }) => `"${manifest.name}": patch\n`).join('');
+    writeFileSync(join(copy, '.changeset/rehearsal.md'), `---\n${bumps}---\n\nRehearsal.\n`);
     await run('npm', ['run', 'version-packages'], copy);
     await run('npm', ['ci'], copy);
-    for (const { folder } of published) {
+    for (const { folder, manifest } of published) {
       const { version } = JSON.parse(readFileSync(join(copy, folder, 'package.json'), 'utf8')) as Manifest;
-      expect(version, folder).not.toBe('0.0.0');
+      expect(version, folder).not.toBe(manifest.version);
       expect(readFileSync(join(copy, folder, 'CHANGELOG.md'), 'utf8')).toContain(`## ${version}`);
     }
   }, 600_000);
@@ -215,7 +229,7 @@ describe('the packages in an empty project', () => {
   const pages = ['README.md', ...published.map(({ folder }) => `${folder}/README.md`)];
   const examples = pages.flatMap((page) =>
     examplesOf(readFileSync(join(repositoryRoot, page), 'utf8'))
-      .filter(({ runs }) => runs)
+      .filter(({ runs }) => runs === 'alone')
       .map(({ code, line }) => [`${page}:${line}`, code] as const),
   );
   const [, example] = examples.find(([place]) => place.startsWith('packages/producer-core/'))!;

@@ -10,5 +10,7 @@ if (!existsSync('node_modules/.bin/turbo')) run('npm ci --include=dev');
 execSync('npm run prepare', { stdio: 'inherit' });
 rmSync('tarballs', { recursive: true, force: true });
 mkdirSync('tarballs');
-run('npm pack --workspace packages --include-workspace-root --ignore-scripts --loglevel=error --pack-destination tarballs');
+run(
+  'npm pack --workspace packages --include-workspace-root --ignore-scripts --loglevel=error --pack-destination tarballs',
+);
 for (const file of readdirSync('tarballs')) console.log(resolve('tarballs', file));
