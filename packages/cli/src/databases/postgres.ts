@@ -52,7 +52,7 @@ async function inspectKeys(pool: Pool, table: string): Promise<SchemaStatus> {
   const store = postgresStore({ pool, table });
   const { rowCount } = await pool.query(selectUnreadable, [table.includes('.') ? table : `public.${table}`]);
   if (rowCount !== 0) throw new Error('this role may not read the tables');
-  return store.inspectSchema();
+  return store.inspectSchema!();
 }
 
 /** Rejects if it cannot connect. */
