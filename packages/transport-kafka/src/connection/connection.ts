@@ -207,6 +207,15 @@ export class Connection {
   readonly #flush = (): void => {
     this.#isFlushScheduled = false;
     if (this.#closedWith) return;
+    try {
+      this.#write();
+    } catch (error) {
+      // The socket may be the application's, and nobody above this callback would catch its error.
+      this.close(this.#lost(error as Error));
+    }
+  };
+
+  #write(): void {
     const { socket } = this.#options.opened;
     const { pieces } = this.#target;
     const last = pieces.pop()!;
@@ -217,7 +226,7 @@ export class Connection {
     this.#newPendingWrites = 0;
     if (pieces.length > 0) socket.uncork();
     pieces.length = 0;
-  };
+  }
 
   /**
    * An acks=0 call completes once the operating system has its bytes; only then may the caller reuse the batch's
@@ -234,8 +243,8 @@ export class Connection {
 
   #onData(chunk: Buffer): void {
     if (this.#closedWith) return;
-    this.#noteProgress(chunk.length);
     try {
+      this.#noteProgress(chunk.length);
       this.#frames.push(chunk);
     } catch (error) {
       this.close(this.#malformed(error as Error));
