@@ -11,7 +11,10 @@ import { reset } from './connection/reset.ts';
 export type SocketFactory = (address: {
   readonly host: string;
   readonly port: number;
-  /** As in kafkajs, the `ssl` option: it may also be `true`, and is undefined without TLS. */
+  /**
+   * As in kafkajs, the `ssl` option: it may also be `true`, and is undefined without TLS. A factory whose TLS socket has
+   * no server name is called again, with the broker's host name as `servername`.
+   */
   readonly ssl: ConnectionOptions;
   readonly onConnect: () => void;
 }) => Socket;
@@ -30,7 +33,8 @@ const readBufferBytes = 64 * 1024;
 const keepAliveDelayMs = 60_000;
 
 /**
- * Connects, and adds TLS if it is configured and a `socketFactory` has not. Rejects with the socket's error or the signal's reason, leaving nothing open.
+ * Connects, and adds TLS if it is configured and a `socketFactory` has not. Rejects with the socket's error or the
+ * signal's reason, leaving nothing open.
  */
 export async function dial(address: BrokerAddress, options: DialOptions, signal: AbortSignal): Promise<Dialled> {
   signal.throwIfAborted();
@@ -61,9 +65,8 @@ function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOpti
   const base = { host, port, noDelay: true, keepAlive: true, keepAliveInitialDelay: keepAliveDelayMs };
   if (socketFactory || ssl) {
     const socket = socketFactory
-      ? callFactory(socketFactory, { host, port, onConnect }, ssl)
+      ? socketFrom(socketFactory, { host, port, onConnect }, ssl)
       : connectTcp(base, onConnect);
-    if (typeof socket?.setNoDelay !== 'function') throw new Error('`socketFactory` must return a socket');
     socket.setNoDelay(true);
     return { socket, tcpSocket: socket, onData: (listener) => socket.on('data', listener) };
   }
@@ -90,12 +93,29 @@ function openTcp({ host, port }: BrokerAddress, { socketFactory, ssl }: DialOpti
   };
 }
 
+type Target = Omit<Parameters<SocketFactory>[0], 'ssl'>;
+
+/**
+ * Hosted services route by the server name, which `tls.connect` does not send by default, and through a tunnel the
+ * certificate must match it too. It is passed only if missing, since it could replace one that the factory has chosen.
+ */
+function socketFrom(factory: SocketFactory, target: Target, ssl: DialOptions['ssl']): Socket {
+  const socket = callFactory(factory, target, ssl);
+  if (typeof socket?.setNoDelay !== 'function') throw new Error('`socketFactory` must return a socket');
+  if (!ssl || isIP(target.host) || !lacksServerName(socket)) return socket;
+  const options = ssl === true ? {} : ssl;
+  if (options.servername !== undefined) return socket;
+  socket.on('error', () => {}).destroy();
+  return factory({ ...target, ssl: { ...options, servername: target.host } });
+}
+
+/** Before the handshake only the undocumented handle knows the name. */
+function lacksServerName(socket: Socket): boolean {
+  return isTlsSocket(socket) && !(socket as { _handle?: { getServername?(): unknown } })._handle?.getServername?.();
+}
+
 /** The factory gets `ssl` exactly as in kafkajs, since it may add checks of its own, such as a certificate pin. */
-function callFactory(
-  factory: SocketFactory,
-  target: Omit<Parameters<SocketFactory>[0], 'ssl'>,
-  ssl: DialOptions['ssl'],
-): Socket {
+function callFactory(factory: SocketFactory, target: Target, ssl: DialOptions['ssl']): Socket {
   try {
     return factory({ ...target, ssl: (ssl || undefined) as ConnectionOptions });
   } catch (error) {

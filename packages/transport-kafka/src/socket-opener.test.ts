@@ -1,16 +1,16 @@
 import { execFileSync } from 'node:child_process';
 import { once } from 'node:events';
-import { connect, type Socket } from 'node:net';
-import { type ConnectionOptions, connect as connectTls } from 'node:tls';
+import { type AddressInfo, connect, type Socket } from 'node:net';
+import { type ConnectionOptions, connect as connectTls, createServer, type TLSSocket } from 'node:tls';
 import { createMemoryCluster, type ListenOptions } from '@sendonce/transport-memory';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import type { ConnectionOpener } from './connection/connection-opener.ts';
-import type { SocketFactory } from './dial.ts';
+import { dial, type SocketFactory } from './dial.ts';
 import { createKafkaTransport } from './kafka-transport.ts';
 import type { KafkaTransportOptions } from './options.ts';
 
 const request =
-  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout - -days 2 -subj /CN=localhost -addext subjectAltName=IP:127.0.0.1';
+  'req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -keyout - -days 2 -subj /CN=localhost -addext subjectAltName=IP:127.0.0.1,DNS:*.kafka.test';
 /** A private key and its self-signed certificate. */
 const createPem = (): string => execFileSync('openssl', request.split(' '), { encoding: 'utf8', stdio: 'pipe' });
 const pem = createPem();
@@ -122,6 +122,32 @@ describe('a socketFactory with TLS settings of its own', () => {
     );
   });
 
+  test.each<[string, ConnectionOptions, ConnectionOptions, string]>([
+    ['the broker’s by default', {}, {}, 'broker.kafka.test'],
+    ['the factory’s', { servername: 'factory.kafka.test' }, {}, 'factory.kafka.test'],
+    ['that of `ssl`', {}, { servername: 'ssl.kafka.test' }, 'ssl.kafka.test'],
+  ])('the server name through a tunnel is %s', async (_, own, given, expected) => {
+    const server = createServer(tls).listen(0, '127.0.0.1');
+    onTestFinished(() => void server.close());
+    await once(server, 'listening');
+    const socketFactory: SocketFactory = ({ port, ssl, onConnect }) =>
+      connectTls({ socket: connect(port, '127.0.0.1'), ...own, ...ssl }, onConnect);
+    const accepted = new Promise<TLSSocket>((resolve) => server.once('secureConnection', resolve));
+    const address = { host: 'broker.kafka.test', port: (server.address() as AddressInfo).port };
+    const options = { ssl: { ca: pem, ...given }, socketFactory, connectionTimeoutMs: 10_000 };
+    const { socket } = await dial(address, options, new AbortController().signal);
+    onTestFinished(() => void socket.destroy());
+    expect((await accepted).on('error', () => {}).servername).toBe(expected);
+  });
+
+  test('one that accepts an unverified certificate causes a warning', async () => {
+    const warnings = watchWarnings();
+    await countBrokers({ tls }, { ssl: true, socketFactory: factoryWith({ rejectUnauthorized: false }) });
+    expect(warnings.mock.calls).toEqual([
+      [expect.stringContaining('socketFactory'), expect.objectContaining({ code: 'SENDONCE_WEAK_GUARANTEES' })],
+    ]);
+  });
+
   test('one that assigns to the options gets an object for `ssl: true`', async () => {
     const socketFactory: SocketFactory = ({ host, port, ssl, onConnect }) => {
       ssl.ca = pem;
@@ -154,4 +180,14 @@ describe('a connectionOpener without tcpSocket', () => {
       [expect.any(String), expect.objectContaining({ code: 'SENDONCE_TLS_SOCKET' })],
     ]);
   });
+});
+
+test('a factory’s socket that throws on a write fails the request, not the process', async () => {
+  const socketFactory: SocketFactory = ({ host, port, onConnect }) =>
+    Object.assign(connect({ host, port }, onConnect), {
+      write: (): never => {
+        throw new Error('the tunnel is closed');
+      },
+    });
+  await expect(countBrokers({}, { socketFactory })).rejects.toThrow('the tunnel is closed');
 });

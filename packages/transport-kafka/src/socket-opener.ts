@@ -12,7 +12,7 @@ import { logIn } from './sasl/log-in.ts';
 import { authenticateBy, mechanismName, showsCredentials } from './sasl/mechanisms.ts';
 import type { SaslOptions, SaslPlugIn } from './sasl/sasl-options.ts';
 import type { TextGuard } from './text-guard.ts';
-import { currentSsl, type SslOption } from './tls-options.ts';
+import { currentSsl, type SslOption, verificationCheck } from './tls-options.ts';
 
 /** The options of one connection. */
 interface OpenOptions extends DialOptions {
@@ -25,12 +25,15 @@ export type SocketOpenerOptions = Omit<OpenOptions, 'ssl'> & { readonly ssl: Ssl
 
 /** Opens connections with Node's TCP and TLS, and authenticates if `sasl` is set. */
 export function socketOpener(options: SocketOpenerOptions, texts: TextGuard): ConnectionOpener {
+  const checkVerified = verificationCheck(options.ssl);
   return {
     open: async (address, signal) => {
       let ssl: DialOptions['ssl'] = true;
       try {
         ssl = await currentSsl(options.ssl, signal);
-        return await open(address, { ...options, ssl }, texts, signal);
+        const opened = await open(address, { ...options, ssl }, texts, signal);
+        checkVerified(opened.socket);
+        return opened;
       } catch (thrown) {
         signal.throwIfAborted();
         if (thrown instanceof TransportError) throw thrown;

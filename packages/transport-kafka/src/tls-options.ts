@@ -1,4 +1,5 @@
-import type { ConnectionOptions } from 'node:tls';
+import type { Socket } from 'node:net';
+import type { ConnectionOptions, TLSSocket } from 'node:tls';
 import { flagFromText, tlsFromText, unquoted } from '@sendonce/producer-core/option-reader';
 import { ConfigError } from '@sendonce/producer-core/transport';
 
@@ -29,21 +30,24 @@ const isOptions = (given: unknown): given is ConnectionOptions =>
 
 /** A function stands for TLS, so no result of it turns TLS off. */
 function checkedProvider(provide: () => unknown): TlsProvider {
-  let hasWarned = false;
   return async () => {
     const given = await provide();
     if (given === true) return given;
     if (!isOptions(given)) throw new Error('it must return true, or an object with options of tls.connect');
-    const options = tlsFromText(given);
-    // The transport's `limits` were reported before the first call.
-    if (options.rejectUnauthorized === false && !hasWarned) {
-      hasWarned = true;
-      process.emitWarning(unverifiedBy('ssl.rejectUnauthorized is false'), {
-        type: 'SendonceWarning',
-        code: 'SENDONCE_WEAK_GUARANTEES',
-      });
-    }
-    return options;
+    return tlsFromText(given);
+  };
+}
+
+/** Returns a check that warns, once, of an unverified connection that `tlsLimits` could not foresee. */
+export function verificationCheck(ssl: SslOption): (socket: Socket) => void {
+  let isReported = ssl !== false && unverifyingSetting(ssl) !== null;
+  return (socket) => {
+    if (isReported || !(socket as Partial<TLSSocket>).authorizationError) return;
+    isReported = true;
+    process.emitWarning(unverifiedBy('The `ssl` function or the `socketFactory` accepted an untrusted certificate'), {
+      type: 'SendonceWarning',
+      code: 'SENDONCE_WEAK_GUARANTEES',
+    });
   };
 }
 
@@ -63,14 +67,19 @@ export async function currentSsl(ssl: SslOption, signal: AbortSignal): Promise<b
 const unverifiedBy = (setting: string): string =>
   `${setting}: certificates are not verified, so anyone on the network path can impersonate the cluster.`;
 
+function unverifyingSetting(ssl: SslOption): string | null {
+  const { rejectUnauthorized } = typeof ssl === 'object' ? ssl : {};
+  if (rejectUnauthorized === false) return 'ssl.rejectUnauthorized is false';
+  const isOffForAll = !rejectUnauthorized && process.env.NODE_TLS_REJECT_UNAUTHORIZED === '0';
+  return isOffForAll ? 'NODE_TLS_REJECT_UNAUTHORIZED is 0' : null;
+}
+
 /** What the settings give up of the broker's verification. */
 export function tlsLimits(ssl: SslOption): string[] {
   if (!ssl) return [];
-  const { rejectUnauthorized, checkServerIdentity } = typeof ssl === 'object' ? ssl : {};
-  if (rejectUnauthorized === false) return [unverifiedBy('ssl.rejectUnauthorized is false')];
-  if (!rejectUnauthorized && process.env.NODE_TLS_REJECT_UNAUTHORIZED === '0')
-    return [unverifiedBy('NODE_TLS_REJECT_UNAUTHORIZED is 0')];
-  if (checkServerIdentity === undefined) return [];
+  const setting = unverifyingSetting(ssl);
+  if (setting !== null) return [unverifiedBy(setting)];
+  if (typeof ssl !== 'object' || ssl.checkServerIdentity === undefined) return [];
   return [
     'ssl.checkServerIdentity replaces hostname verification: anyone with a certificate that it accepts can impersonate the cluster.',
   ];
