@@ -5,6 +5,7 @@ import {
   type FieldReader,
   fail,
   flag,
+  flagFromText,
   limit,
   longestTimerMs,
   number,
@@ -141,12 +142,20 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
   };
 }
 
-/** Unlike the transport, kafkajs does not read text as a flag: `'false'` turns off neither TLS nor the verification. */
+/** The text `'false'` means false, as everywhere in sendonce. Other text means true, as in kafkajs. */
 function readSsl(ssl: KafkaConfig['ssl']): KafkaTransportOptions['ssl'] {
   if (!ssl) return undefined;
-  if (typeof ssl === 'string') return true;
-  if (typeof ssl !== 'object') return ssl;
-  return typeof ssl.rejectUnauthorized === 'string' ? { ...ssl, rejectUnauthorized: true } : ssl;
+  const given: unknown = typeof ssl === 'object' ? ssl.rejectUnauthorized : ssl;
+  if (typeof given !== 'string') return ssl;
+  const isOn = flagFromText(given) !== false;
+  if (!isOn) {
+    const option = typeof ssl === 'object' ? 'ssl.rejectUnauthorized' : 'ssl';
+    process.emitWarning(
+      `${option} is text, which the producer reads as false, but kafkajs's consumer and admin client as true. Pass a boolean.`,
+      { type: 'SendonceWarning', code: 'SENDONCE_WEAK_GUARANTEES' },
+    );
+  }
+  return typeof ssl === 'object' ? { ...ssl, rejectUnauthorized: isOn } : isOn;
 }
 
 function readRetry(retry: RetryOptions) {

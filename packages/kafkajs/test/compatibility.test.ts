@@ -349,7 +349,7 @@ describe.each<[string, Library]>([
       expect(await (await connect({}, client({ ssl: { ca: [pem] } }))).send(message('a'))).toHaveLength(1);
       const attempt = (config: object) =>
         connect({}, client({ retry: { retries: 0 }, ...(config as Partial<KafkaConfig>) }));
-      for (const ssl of [true, 'false', { rejectUnauthorized: 'false' }])
+      for (const ssl of [true, 'true', 'required', { rejectUnauthorized: 'true' }])
         await expect(attempt({ ssl })).rejects.toThrow('self-signed certificate');
 
       const given = new Set<unknown>();

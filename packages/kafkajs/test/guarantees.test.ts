@@ -241,6 +241,15 @@ describe('nothing is ignored silently', () => {
     });
   });
 
+  test('the text "false" turns TLS off, with a warning that kafkajs reads it as true', async () => {
+    const { connect, client } = await start();
+    const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
+    onTestFinished(() => warn.mockRestore());
+    const producer = await connect({}, client({ ssl: 'false' as unknown as boolean, retry: { retries: 0 } }));
+    expect(await producer.send(message('a'))).toHaveLength(1);
+    expect(warn.mock.calls).toEqual([[expect.stringContaining('Pass a boolean'), expect.anything()]]);
+  });
+
   test('an option without effect is reported once', async () => {
     const { connect } = await start();
     const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
