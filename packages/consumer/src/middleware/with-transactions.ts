@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { forwarded, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { isUnknownCommitOfConsumer, noteCommitFailure } from '../failure/unknown-commit.ts';
 import { Waits } from '../failure/waits.ts';
@@ -130,7 +130,7 @@ class InTransactions {
     if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
     await this.#runFor(context, async (tx) => {
       context.signal.throwIfAborted();
-      await tx.send(record);
+      await tx.send(forwarded(record));
       tx.consumed(context.group, [message]);
     });
     noteCommitted(context, message);

@@ -90,3 +90,22 @@ for (const [name, options] of Object.entries(interfering)) {
     });
   });
 }
+
+test.each(Object.entries(interfering))('H3: a custom policy’s move bypasses %s', async (_, options) => {
+  const group = createGroup();
+  await group.play(async () => {
+    await group.send(['v'], 2, { key: 'k' });
+    await using producer = await createProducer({ ...optionsFor(group, options), transactionalId: 'ledger-1' });
+    const consumer = await group.consume({
+      transactions: producer,
+      handle: fail,
+      async onFailure({ message: { key, value }, move }) {
+        await move!({ topic: 'dlq', key, value, headers: [['origin', 'sender']] });
+        return { outcome: 'parked' };
+      },
+    });
+    await group.until(() => group.committed(2) === 1);
+    await consumer.close();
+    expectUnchanged(group, 'dlq', partitionForKey('k', 4));
+  }, 60_000);
+});
