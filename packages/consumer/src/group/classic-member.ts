@@ -1,4 +1,11 @@
-import { heartbeat, joinGroup, leaveGroup, protocolErrorCodes, syncGroup } from '@sendonce/kafka-protocol';
+import {
+  describeGroups,
+  heartbeat,
+  joinGroup,
+  leaveGroup,
+  protocolErrorCodes,
+  syncGroup,
+} from '@sendonce/kafka-protocol';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, keepOwners, protocolNames } from './assignment.ts';
 import type { Coordinator } from './coordinator.ts';
@@ -17,7 +24,7 @@ import {
   decodeSubscription,
   encodeAssignment,
   encodeSubscription,
-  isOwnSubscription,
+  mayBeEager,
 } from './member-messages.ts';
 
 /**
@@ -74,6 +81,8 @@ export class ClassicMember implements GroupMember {
   #hasDeferred = false;
   /** See {@link Assignment.isMixed}. */
   #isMixed = false;
+  /** When the group was last described, all its members were cooperative. */
+  #areAllCooperative = false;
   /** The topics of its last JoinGroup. */
   #subscribed: readonly string[] = [];
 
@@ -109,11 +118,11 @@ export class ClassicMember implements GroupMember {
   }
 
   /**
-   * Whether partitions are kept during a rebalance. Among other clients, any rebalance can change the vote to an eager protocol, whose leader
-   * reassigns them at once. So there they are revoked first, as Java does if it offers both kinds.
+   * Whether partitions are kept during a rebalance. Among clients that prefer an eager protocol, any rebalance can change the vote to it, and
+   * its leader reassigns them at once. So there they are revoked first, as Java does if it offers both kinds.
    */
   get keepsPartitions(): boolean {
-    return isCooperative(this.#protocol) && !this.#isMixed;
+    return isCooperative(this.#protocol) && (!this.#isMixed || this.#areAllCooperative);
   }
 
   /** The partition counts behind the current assignment; empty unless this member is the leader. */
@@ -156,6 +165,8 @@ export class ClassicMember implements GroupMember {
     const topics = this.#subscribed;
     const assignment = decodeAssignment(body.assignment);
     this.#isMixed = assignment.isMixed;
+    if (!this.#isMixed) this.#areAllCooperative = false;
+    else if (isCooperative(this.#protocol)) void this.#describeMembers();
     if (turnsEager && !includesAll(assignment.partitions, owned))
       loseAll('the group switched to an eager rebalance protocol, led by another client.');
     const isOutdated = this.#mayInherit && !isComputedFor(topics, assignment);
@@ -239,6 +250,18 @@ export class ClassicMember implements GroupMember {
     return joined;
   }
 
+  /** Only the leader is sent the subscriptions. During a rebalance the coordinator shows none, and the last result stands. */
+  async #describeMembers(): Promise<void> {
+    try {
+      const { body } = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });
+      const { groupState, members } = body.groups[0]!;
+      if (groupState === 'Stable')
+        this.#areAllCooperative = !members.some(({ memberMetadata }) => mayBeEager(memberMetadata));
+    } catch {
+      this.#areAllCooperative = false;
+    }
+  }
+
   /** Computes every member's assignment, as the group leader. */
   async #assign(
     protocol: string,
@@ -254,10 +277,8 @@ export class ClassicMember implements GroupMember {
     const assigned = this.#hasDeferred
       ? keepOwners(subscribers, this.#assignedCounts)
       : assignPartitions(protocol, subscribers, this.#assignedCounts);
-    // A client that reports owned partitions is cooperative. If any other is left when this leader goes, it may lead an eager rebalance.
-    const isMixed =
-      isCooperative(protocol) &&
-      members.some(({ metadata }, index) => subscribers[index]!.owned.length === 0 && !isOwnSubscription(metadata));
+    // If such a client is left when this leader goes, it may lead an eager rebalance.
+    const isMixed = isCooperative(protocol) && members.some(({ metadata }) => mayBeEager(metadata));
     return subscribers.map(({ memberId, topics, owned }, index) => {
       const partitions = assigned.get(memberId)!;
       // What it revokes is assigned only when it rejoins. If it stops before that, its successor has to.

@@ -37,11 +37,12 @@ export function decodeSubscription(memberId: string, bytes: Uint8Array): Subscri
   return { memberId, topics, owned: sanitizedPartitions(ownedPartitions), generation: generationId };
 }
 
-/** Whether it has the form that `encodeSubscription` gives it in every release. */
-export function isOwnSubscription(bytes: Uint8Array): boolean {
-  return (
-    versionOf(bytes) === subscriptionVersion && consumerSubscription.decode(bytes).userData?.length === generationBytes
-  );
+/** Whether it is from another client that may prefer an eager protocol. One that reports owned partitions is cooperative. */
+export function mayBeEager(subscription: Uint8Array): boolean {
+  const { userData, ownedPartitions } = consumerSubscription.decode(subscription);
+  // The form that `encodeSubscription` gives it in every release.
+  const isOwn = versionOf(subscription) === subscriptionVersion && userData?.length === generationBytes;
+  return !isOwn && ownedPartitions.every(({ partitions }) => partitions.length === 0);
 }
 
 function versionOf(bytes: Uint8Array): number {

@@ -1,3 +1,4 @@
+import { consumerSubscription } from '@sendonce/kafka-protocol';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import kafkajs, { Kafka, logLevel } from 'kafkajs';
@@ -38,7 +39,7 @@ async function start() {
         });
       }
     },
-    transport: () => createKafkaTransport({ brokers: address.brokers }),
+    transport: (clientId?: string) => createKafkaTransport({ brokers: address.brokers, clientId }),
     committed: () => [0, 1, 2, 3].map((partition) => cluster.committedOffset('ledger', 'payments', partition)),
     [Symbol.asyncDispose]: async () => {
       await producer.disconnect();
@@ -197,3 +198,54 @@ test.each(['theirs', 'ours'])(
   },
   60_000,
 );
+
+test('H5: members keep their partitions under another client that is cooperative', async () => {
+  await using running = await start();
+  const { kafka, transport } = running;
+  const name = 'cooperative-sticky';
+  const ownedPartitions = [{ topic: 'payments', partitions: [0] }];
+  const metadata = consumerSubscription.encode(3, { topics: ['payments'], ownedPartitions });
+  const theirs = kafka.consumer({
+    groupId: 'ledger',
+    maxWaitTimeInMs: 20,
+    heartbeatInterval: 50,
+    partitionAssigners: [
+      () => ({
+        name,
+        version: 3,
+        protocol: () => ({ name, metadata }),
+        // Member IDs begin with the client ID. The last member gets nothing, so no partition moves.
+        assign: async ({ members }) =>
+          members.map(({ memberId }) => ({
+            memberId,
+            memberAssignment: kafkajs.AssignerProtocol.MemberAssignment.encode({
+              version: 3,
+              assignment: {
+                payments: memberId.startsWith('kafkajs') ? [0] : memberId.startsWith('first') ? [1, 2, 3] : [],
+              },
+              userData: Buffer.alloc(0),
+            }),
+          })),
+      }),
+    ],
+  });
+  await theirs.subscribe({ topic: 'payments' });
+  await theirs.run({ eachMessage: async () => {} });
+  const events: string[] = [];
+  const startOurs = async (clientId: string): Promise<Consumer> => {
+    const consumer = await createConsumer({
+      transport: transport(clientId),
+      groupId: 'ledger',
+      topics: ['payments'],
+      heartbeatIntervalMs: 50,
+      hooks: { onEvent: ({ type }) => void events.push(type) },
+      handle() {},
+    });
+    await consumer.ready();
+    return consumer;
+  };
+  const ours = [await startOurs('first'), await startOurs('second')];
+  const changes = events.filter((type) => type.startsWith('partitions-'));
+  await Promise.all([...ours.map((each) => each.close()), theirs.disconnect()]);
+  expect(changes).toEqual(['partitions-assigned']);
+}, 60_000);
