@@ -111,6 +111,15 @@ describe('context in record headers', () => {
     expect(all.spans.started).toBe(before + 1);
   });
 
+  test('untraced work has no parent span, and starts no trace', async () => {
+    const { telemetry, tracerProvider } = await bench();
+    const probe = () => [trace.getActiveSpan(), tracerProvider.getTracer('pg').startSpan('query').isRecording()];
+    expect(await inSpan(tracerProvider, 'start-up', async () => telemetry.untraced?.(probe))).toEqual([
+      undefined,
+      false,
+    ]);
+  });
+
   test('a valid context that the caller put in is kept, and the span links to it', async () => {
     const all = await bench();
     const record = { ...payment, headers: { traceparent: supplied } };

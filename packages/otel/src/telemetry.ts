@@ -1,4 +1,4 @@
-import type { MeterProvider, TracerProvider } from '@opentelemetry/api';
+import { context, type MeterProvider, ROOT_CONTEXT, type TracerProvider } from '@opentelemetry/api';
 import type { DedupHooks } from '@sendonce/consumer-dedup';
 import type { ProducerHooks } from '@sendonce/producer-core';
 import { warnOfApiCopies } from './api-copies.ts';
@@ -22,6 +22,7 @@ import { ProducerSpans } from './producer/producer-spans.ts';
 import { TransactionSpans } from './producer/transaction-spans.ts';
 import { HeaderPropagation } from './propagation.ts';
 import { ProviderLookup } from './providers.ts';
+import { withoutTracing } from './suppression.ts';
 import { instrumentationName, packageVersion } from './version.ts';
 
 /** The configuration that NodeSDK and `registerInstrumentations` set. It has no effect here. */
@@ -45,6 +46,8 @@ export interface Telemetry {
   readonly dedupHooks: DedupHooks;
   /** For `createOutbox({ hooks })`. */
   readonly outboxHooks: OutboxTelemetry;
+  /** Runs background work, such as a health probe, so that instrumentations start no trace for it. */
+  readonly untraced?: <T>(work: () => T) => T;
   /** Spans that were started and not ended yet. */
   readonly openSpans: number;
 
@@ -148,6 +151,7 @@ export function assembleTelemetry(telemetryOptions: TelemetryOptions): Telemetry
       isEnabled: () => isEnabled,
     }),
     outboxHooks: outboxes.hooks,
+    untraced: (work) => context.with(withoutTracing(ROOT_CONTEXT), work),
     get openSpans() {
       return producerSpans.open + transactions.open + processSpans.open;
     },
