@@ -396,6 +396,12 @@ describe('SendonceModule', () => {
     expect(producer.state).toBe('closed');
   });
 
+  test('a handler can await app.close(), and its message is committed', async () => {
+    const { app, cluster } = await start([controller(async (): Promise<void> => await app.close())]);
+    await app.get(Producer).send({ topic: 'orders', value: 'o-1' });
+    await vi.waitFor(() => expect(cluster.committedOffset('shop', 'orders', 0)).toBe(1), { timeout: 10_000 });
+  });
+
   // Nest 10 has no async options.
   test.runIf('resolveAsyncOptions' in NestMicroservice.prototype)('provides the producer to the strategy', async () => {
     const cluster = createMemoryCluster({ topics: { orders: {}, dlq: {} } });
