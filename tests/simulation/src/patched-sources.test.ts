@@ -5,6 +5,7 @@ import { brokenProducers } from './broken-producers.ts';
 import { brokenTransports } from './broken-transports.ts';
 import { brokenConsumers } from './consuming/broken-consumers.ts';
 import { type Patch, patchSource } from './patched-sources.ts';
+import { brokenPaths } from './path/broken-paths.ts';
 import { brokenTransactions } from './transactions/broken-transactions.ts';
 
 const repositoryRoot = join(import.meta.dirname, '../../..');
@@ -16,7 +17,7 @@ function sourceOf({ file }: Patch): string {
 }
 
 // Whether the simulation notices each of them is seen by `npm run test:long`; whoever changes a line they patch hears of it here.
-test.each([...brokenProducers, ...brokenTransports, ...brokenTransactions, ...brokenConsumers])(
+test.each([...brokenProducers, ...brokenTransports, ...brokenTransactions, ...brokenConsumers, ...brokenPaths])(
   'the patches fit of: $name',
   ({ name, patches, ...more }) => {
     const patched = new Map<string, string>();
