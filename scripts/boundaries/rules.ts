@@ -94,6 +94,9 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
     imports: [
       '@sendonce/consumer',
       '@sendonce/consumer-dedup',
+      '@sendonce/consumer-dedup/postgres',
+      '@sendonce/outbox',
+      '@electric-sql/pglite',
       '@sendonce/kafka-protocol',
       '@sendonce/producer-core',
       '@sendonce/producer-core/*',
