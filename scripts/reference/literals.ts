@@ -5,17 +5,20 @@ import type { Cells, Inventory } from './tables.ts';
 
 /** Codes travel through helpers and constants, so every upper-case string counts as one, except these and Kafka's error names. */
 const notCodes = new Set([
-  ...['ABORT', 'BEGIN', 'COMMIT', 'NULL', 'ROLLBACK', 'SDUP1', 'SET'],
+  ...['ABORT', 'BEGIN', 'COMMIT', 'NULL', 'OB001', 'ROLLBACK', 'SDUP1', 'SELECT', 'SET'],
   ...['COUNT', 'EVAL', 'INFO', 'MATCH', 'PING'],
   ...['AAAAAAAAAAAAAAAAAAAAAA', 'JSON', 'OFF', 'PLAIN', 'SASL', 'SIGINT', 'SIGTERM', 'TLS'],
 ]);
+
+/** Full of variable names and column headings: there, only the value of a `code` property counts. */
+const explicitOnly = /^packages\/(cli|transport-kafka\/src\/settings)\//;
 
 const calleeOf = (node: Node | null): string =>
   node?.type === 'CallExpression' && node.callee.type === 'MemberExpression'
     ? (nameOf(node.callee.property) ?? '')
     : '';
 
-function isCode(text: string, parent: Node | null): boolean {
+function isCode(text: string, parent: Node | null, path: string): boolean {
   if (!/^[A-Z]{2}[A-Z\d_]+$/.test(text)) return false;
   if (parent?.type === 'Property' && nameOf(parent.key) === 'code') return true;
   if (parent?.type === 'AssignmentPattern' && nameOf(parent.left) === 'code') return true;
@@ -23,7 +26,7 @@ function isCode(text: string, parent: Node | null): boolean {
     parent?.type === 'BinaryExpression' ||
     parent?.type === 'SwitchCase' ||
     /^(includes|startsWith)$/.test(calleeOf(parent));
-  return !isCompared && !notCodes.has(text) && !(text in protocolErrorCodes);
+  return !explicitOnly.test(path) && !isCompared && !notCodes.has(text) && !(text in protocolErrorCodes);
 }
 
 /** An entry of the `options` of `parseArgs`: `port: { type: 'string' }`. */
@@ -45,7 +48,7 @@ export function literalsOf(files: readonly ParsedFile[]): Inventory {
       const text = stringOf(node);
       if (text === undefined) return;
       if (/^create\w*(Counter|Gauge|Histogram)$/.test(calleeOf(parent))) add('uncatalogued-metrics', text);
-      else if (isCode(text, parent)) add(text.startsWith('SENDONCE_') ? 'warnings' : 'codes', text);
+      else if (isCode(text, parent, file.path)) add(text.startsWith('SENDONCE_') ? 'warnings' : 'codes', text);
     });
   }
   return inventory;

@@ -86,7 +86,7 @@ export const counters = {
   batchSplits: counter(
     'sendonce.producer.batch.splits',
     'split',
-    'Batches split in two because the broker rejected them as too large. Java: batch-split-total.',
+    'Batches split because the broker rejected them as too large or for invalid records. Java: batch-split-total.',
     topic,
   ),
   bufferRejected: counter(
