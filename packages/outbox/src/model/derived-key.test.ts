@@ -1,3 +1,4 @@
+import { AsyncLocalStorage } from 'node:async_hooks';
 import { PGlite, type Transaction } from '@electric-sql/pglite';
 import { type ConsumedMessage, createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
@@ -181,6 +182,20 @@ it('in the deduplication transaction, a record with a generated ID keeps its key
   const add = (id: string) =>
     service('transaction').single(message('a'), (client) => outbox.add(client, { ...record(id), key: id }));
   expect(await add('17')).toEqual(await add('49'));
+});
+
+it('an application-wide object that follows the async context gets the key of each message', async () => {
+  const current = new AsyncLocalStorage<OutboxClient>();
+  const shared: OutboxClient = { query: (sql, values) => (current.getStore() as Transaction).query(sql, values) };
+  const { single } = service('transaction');
+  for (const id of ['a', 'b']) {
+    const [beside, ...inside] = await single(message(id), async (client) => {
+      await current.run(elsewhere, () => outbox.add(shared, record('1')));
+      await current.run(client, () => Promise.all(['2', '3'].map((value) => outbox.add(shared, record(value)))));
+    });
+    expect(isRandom(beside!)).toBe(true);
+    expect(inside).toEqual(await single(message(id), (client) => outbox.add(client, [record('2'), record('3')])));
+  }
 });
 
 it('beside the deduplication transaction, a key is derived only for a named message', async () => {

@@ -3,16 +3,22 @@ import type { OutboxClient, Query } from './clients.ts';
 
 type Owner = HandlerCall | undefined;
 
-/** Calls with one client await the same promise, so they keep their order. */
-const probed = new WeakMap<OutboxClient, Promise<Owner>>();
+/**
+ * Concurrent calls with one client await the same probe, so they keep their order. Its result is not kept, or shared between handlers:
+ * an application-wide client may follow the async context into another transaction.
+ */
+const pending = new WeakMap<OutboxClient, { readonly caller: Owner; readonly probing: Promise<Owner> }>();
 
 /** The handler call in whose deduplication transaction `client` writes, if any. */
 export function ownerOf(client: OutboxClient, query: Query, namesMessage: boolean): Owner | Promise<Owner> {
-  const known = handlerCalls.ofClient(client) ?? probed.get(client);
+  const known = handlerCalls.ofClient(client);
+  if (known !== undefined) return known;
+  const caller = handlerCalls.current();
+  const earlier = pending.get(client);
+  if (earlier !== undefined && earlier.caller === caller) return earlier.probing;
   // On any other connection the probe costs a round trip, which ordinary transactions must not pay.
-  if (known !== undefined || !(handlerCalls.current()?.hasTransaction ?? namesMessage)) return known;
-  const probing = handlerCalls.probe((sql) => query(sql, []));
-  probed.set(client, probing);
-  probing.catch(() => probed.delete(client));
+  if (!(caller?.hasTransaction ?? namesMessage)) return undefined;
+  const probing = handlerCalls.probe((sql) => query(sql, [])).finally(() => pending.delete(client));
+  pending.set(client, { caller, probing });
   return probing;
 }
