@@ -113,8 +113,11 @@ describe('D6: a store that does not respond', () => {
     expect(outcome).toMatchObject({ status: 'failed', reason: 'handler', error });
   });
 
-  it('while the lease is renewed aborts the handler’s signal when the lease has ended', async () => {
-    const store = storeWith({ renew: () => Promise.reject(new Error('away')) });
+  it.each([
+    ['an error', () => Promise.reject(new Error('away'))],
+    ['a malformed response', async () => undefined as never],
+  ])('while the lease is renewed aborts the handler’s signal when the lease has ended: %s', async (_, renew) => {
+    const store = storeWith({ renew });
     const dedup = createDeduplicator({ store, namespace: 'n', leaseMs: 100 });
     const outcome = await dedup.process(messageOf('a'), async (_, { signal }) => {
       await new Promise((resolve) => signal.addEventListener('abort', resolve, { once: true }));

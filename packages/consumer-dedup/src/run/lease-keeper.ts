@@ -62,7 +62,9 @@ export class LeaseKeeper {
 
   #schedule(): NodeJS.Timeout {
     const untilEndMs = Math.max(0, this.#heldUntilMs - performance.now());
-    const timer = setTimeoutAfterIo(Math.min(this.#leaseMs / renewalsPerLease, untilEndMs), () => void this.#renew());
+    // A renewal that fails, for whatever reason, is repeated until the lease expires.
+    const renew = (): void => void this.#renew().catch(() => {});
+    const timer = setTimeoutAfterIo(Math.min(this.#leaseMs / renewalsPerLease, untilEndMs), renew);
     // The handler keeps the process alive, or nothing should.
     return timer.unref();
   }
@@ -71,14 +73,9 @@ export class LeaseKeeper {
     if (this.#state !== 'keeping') return;
     const sentMs = performance.now();
     if (sentMs >= this.#heldUntilMs) return this.#lose(this.#leases.filter(this.#isUnhandled));
-    const renewed = this.#calls.renew(this.#leases).then(
-      (responses) => this.#onResponse(responses, sentMs),
-      // Unreachable: retried until the lease expires.
-      () => undefined,
-    );
     // The next renewal does not wait for a response that may never come.
     this.#timer = this.#schedule();
-    await renewed;
+    this.#onResponse(await this.#calls.renew(this.#leases), sentMs);
   }
 
   #onResponse(responses: readonly boolean[], sentMs: number): void {
