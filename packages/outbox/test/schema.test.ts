@@ -50,6 +50,20 @@ it('creates the schema of its table, also while other tables are created in it',
   for (const outbox of outboxes) expect((await outbox.stats()).backlog).toBe(0);
 });
 
+it('says what to do if its role may not create the schema', async () => {
+  const role = newTable();
+  await pool.query(`CREATE ROLE ${role}`);
+  const restricted = openPool(service.url, { options: `-c role=${role}` });
+  onTestFinished(() => restricted.end());
+  const outbox = createOutbox({ pool: restricted, table: `${role}.outbox` });
+  await expect(outbox.ensureSchema()).rejects.toMatchObject({
+    code: 'OUTBOX_NOT_MIGRATED',
+    message: expect.stringContaining(`CREATE SCHEMA "${role}" AUTHORIZATION ${role}`),
+  });
+  await pool.query(`CREATE SCHEMA "${role}" AUTHORIZATION ${role}`);
+  await outbox.ensureSchema();
+});
+
 it('creates and repairs a schema of its own on PGlite', async () => {
   const db = await PGlite.create();
   onTestFinished(() => db.close());

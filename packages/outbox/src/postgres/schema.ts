@@ -154,7 +154,11 @@ PERFORM pg_catalog.set_config('search_path', 'pg_catalog, pg_temp', true);
 PERFORM pg_advisory_xact_lock(hashtextextended('${versions}', 0));
 -- CREATE SCHEMA IF NOT EXISTS needs a privilege even if it exists, and fails if another session creates it meanwhile.
 IF ${lookUp(names).schema} IS NULL THEN
-  BEGIN CREATE SCHEMA ${schema}; EXCEPTION WHEN duplicate_schema OR unique_violation THEN NULL; END;
+  BEGIN CREATE SCHEMA ${schema};
+  EXCEPTION WHEN duplicate_schema OR unique_violation THEN NULL;
+  WHEN insufficient_privilege THEN
+    RAISE 'The schema of the outbox does not exist, and this role may not create it. Have an administrator run: CREATE SCHEMA ${schema} AUTHORIZATION %', quote_ident(current_user) USING ERRCODE = '${incompleteSchemaState}';
+  END;
 END IF;
 ${repairSql(names)}
 IF ${lookUp(names).relation(versions)} IS NULL THEN
