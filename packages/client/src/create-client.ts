@@ -44,11 +44,12 @@ export async function createClient<
 async function startClient(settings: Settings): Promise<Client> {
   const { logger, telemetry, relay: relayOptions = {} } = settings;
   const log = logTo(logger);
-  const databases = await openDatabases(settings, {
+  const outboxDefaults = {
     hooks: telemetry?.outboxHooks,
     idempotencyKey: settings.producer?.idempotencyKey,
     maxRecordBytes: settings.producer?.maxRequestSize,
-  });
+  };
+  const databases = await openDatabases(settings, outboxDefaults, log);
   const { postgres, redisProbe } = databases;
   const producer = await startProducer(settings, log);
   let relay: OutboxRelay | null = null;

@@ -3,7 +3,8 @@ import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
 import { createOutbox, type Outbox, type OutboxOptions } from '@sendonce/outbox';
 import { SendonceError } from '@sendonce/producer-core';
-import { mergedHooks } from '../model/hooks.ts';
+import { mergedOutboxHooks } from '../model/hooks.ts';
+import type { Log } from '../model/log.ts';
 import { isPool, type Postgres, selectRow } from './postgres.ts';
 import { Probe, probeTimeoutMs } from './probe.ts';
 import { locateTables } from './tables.ts';
@@ -34,12 +35,21 @@ export interface Databases {
 export async function openDatabases(
   { postgres, redis, migrate, outbox: outboxOptions, store: storeOptions }: DatabaseSettings,
   outboxDefaults: Pick<OutboxOptions, 'hooks' | 'idempotencyKey' | 'maxRecordBytes'>,
+  log: Log,
 ): Promise<Databases> {
   const inRedis = redis && redisStore({ ...(storeOptions as object), client: redis });
   const redisProbe = redis ? new Probe('Redis', async () => redis.call('PING')) : null;
   if (postgres === undefined) return { postgres: null, redisProbe, store: inRedis ?? null };
 
   const tables = await locateTables(postgres);
+  const unused = [
+    outboxOptions?.table === undefined && tables.inBothSchemas.outbox && 'sendonce_outbox',
+    !inRedis && storeOptions?.table === undefined && tables.inBothSchemas.keys && 'sendonce_dedup',
+  ];
+  for (const name of unused.filter(Boolean)) {
+    const message = `${name} exists in the schemas sendonce and public. The client uses the first: it neither publishes the rows in public nor knows the keys there. Drop what is unused, or choose with the options outbox.table and store.table.`;
+    log(message, { code: 'SENDONCE_UNUSED_TABLES' });
+  }
   const keys = inRedis ? {} : { ...storeOptions, table: storeOptions?.table ?? tables.keys };
   const store = isPool(postgres) ? postgresStore({ ...keys, pool: postgres }) : pgliteStore({ ...keys, db: postgres });
   const outbox = createOutbox({
@@ -47,7 +57,7 @@ export async function openDatabases(
     ...outboxOptions,
     ...(isPool(postgres) ? { pool: postgres } : { db: postgres }),
     table: outboxOptions?.table ?? tables.outbox,
-    hooks: mergedHooks(outboxDefaults.hooks, outboxOptions?.hooks),
+    hooks: mergedOutboxHooks(outboxDefaults.hooks, outboxOptions?.hooks),
   });
   if (migrate) {
     await outbox.ensureSchema();

@@ -6,12 +6,17 @@ import { type Postgres, selectRow } from './postgres.ts';
 export interface ClientTables {
   readonly outbox: string;
   readonly keys: string;
+  /** Whether `public` has the tables as well, where they are not used. */
+  readonly inBothSchemas: { readonly outbox: boolean; readonly keys: boolean };
 }
 
-/** Where both schemas have the table, the client's own is in use: it would not have been created beside the other. */
-const schemaOf = (table: string): string =>
-  `(SELECT coalesce(max(nspname::text), 'sendonce') FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
-    WHERE relname = '${table}' AND nspname IN ('public', 'sendonce'))`;
+/** The schemas that have a table of this name, a regular expression: `public`, `sendonce`, both with a comma, or none. */
+const schemasOf = (table: string): string =>
+  `(SELECT coalesce(string_agg(DISTINCT nspname::text, ','), '') FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = relnamespace
+    WHERE relname ~ '^${table}$' AND nspname IN ('public', 'sendonce'))`;
+
+/** Where both have the table, the client's own is in use: it would not have been created beside the other. */
+const schemaIn = (schemas: string): string => (schemas === 'public' ? 'public' : 'sendonce');
 
 /**
  * Finds a client's tables. They are in the schema `sendonce`, because `drizzle-kit push` and `prisma db push` drop unknown tables from
@@ -19,10 +24,14 @@ const schemaOf = (table: string): string =>
  * @throws {SendonceError} `POSTGRES_UNAVAILABLE`
  */
 export async function locateTables(postgres: Postgres): Promise<ClientTables> {
-  const sql = `SELECT ${schemaOf('sendonce_outbox')} AS outbox, ${schemaOf('sendonce_dedup_state')} AS keys`;
+  const sql = `SELECT ${schemasOf('sendonce_outbox')} AS outbox, ${schemasOf('sendonce_dedup_(state|keys_[0-2])')} AS keys`;
   try {
     const { outbox, keys } = await selectRow(postgres, sql, 30_000);
-    return { outbox: `${outbox}.sendonce_outbox`, keys: `${keys}.sendonce_dedup` };
+    return {
+      outbox: `${schemaIn(outbox!)}.sendonce_outbox`,
+      keys: `${schemaIn(keys!)}.sendonce_dedup`,
+      inBothSchemas: { outbox: outbox!.includes(','), keys: keys!.includes(',') },
+    };
   } catch (cause) {
     throw new SendonceError(
       `Cannot query Postgres: ${reasonOf(cause)}. Check that it is running, and the pool's settings (PGHOST, PGUSER, PGPASSWORD, PGDATABASE).`,

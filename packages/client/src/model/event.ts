@@ -1,5 +1,6 @@
 import { ConfigError, type ProducerRecord, type RecordBytes } from '@sendonce/producer-core';
 import { checkFields, fail } from '@sendonce/producer-core/option-reader';
+import { headerPairs } from '@sendonce/producer-core/record-batch';
 import { checkRecord, withIdempotencyKey } from '@sendonce/producer-core/transport';
 
 /** An event to publish: a Kafka record whose value may also be an object. */
@@ -32,7 +33,9 @@ export function recordsOf(events: OutgoingEvents): ProducerRecord[] {
     if (idempotencyKey === undefined) return record;
     if (typeof idempotencyKey !== 'string' || idempotencyKey.trim() === '')
       fail('idempotencyKey', 'text that is not blank', idempotencyKey);
-    return withIdempotencyKey(record, () => idempotencyKey);
+    // Headers that were copied from the message being handled have that message's key.
+    const headers = headerPairs(record.headers).filter(([name]) => name.toLowerCase() !== 'idempotency-key');
+    return withIdempotencyKey({ ...record, headers }, () => idempotencyKey);
   });
 }
 

@@ -47,6 +47,17 @@ describe('an event', () => {
   const circular = {};
   circular.self = circular;
 
+  it('has its idempotencyKey, not that of headers copied from another message', async () => {
+    const { sendonce, kafka } = await start();
+    const headers = { 'Idempotency-Key': 'order', tenant: 't' };
+    await sendonce.publish(
+      ['a', 'b'].map((id) => ({ topic: 'orders', key: 'k', value: 1, headers, idempotencyKey: id })),
+    );
+    expect(kafka.records('orders').map((record) => record.headers)).toEqual(
+      ['a', 'b'].map((id) => ({ tenant: 't', 'idempotency-key': id })),
+    );
+  });
+
   it.each([
     ['text', 'a "b"', 'a "b"'],
     ['bytes', Buffer.from('ab'), 'ab'],
@@ -109,6 +120,7 @@ it.each([
   [{ postgres: 'postgres://user:hunter2@db/app' }, "must be pg's Pool"],
   [{ redis: 'redis://:hunter2@cache' }, 'callBuffer'],
   [{ kafka: 'user:hunter2@broker' }, 'must be an object'],
+  [{ store: 'redis://:hunter2@cache' }, 'must be an object'],
   [{ telemetry: true }, 'createTelemetry'],
   [{ relay: {} }, 'no effect without postgres'],
   [{ producer: { transactionalId: 'a' } }, 'producer.transactionalId'],

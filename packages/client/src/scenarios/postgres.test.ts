@@ -164,6 +164,24 @@ describe('the whole path', () => {
   });
 });
 
+it("stores the headers of the application's onAdd and of the telemetry's, also from a class", async () => {
+  class Adding {
+    #name;
+    constructor(name) {
+      this.#name = name;
+    }
+    onAdd({ headers }) {
+      return [...headers, [this.#name, 'x']];
+    }
+  }
+  const onAdd = (record) => new Adding('trace').onAdd(record);
+  const telemetry = { producerHooks: {}, consumerHooks: {}, dedupHooks: {}, outboxHooks: { onAdd } };
+  const { sendonce, kafka } = await start({ postgres, telemetry, outbox: { hooks: new Adding('tenant') } });
+  await sendonce.publish(order('a'));
+  await sendonce.idle();
+  expect(Object.keys(kafka.records('orders')[0].headers).sort()).toEqual(['idempotency-key', 'tenant', 'trace']);
+});
+
 describe('a transaction', () => {
   const insert = (client) => client.query("INSERT INTO orders VALUES ('a', 1)");
 
@@ -242,6 +260,24 @@ describe('the tables', () => {
       ['public'],
       ['public'],
     ]);
+  });
+
+  it('in public are not abandoned with their keys when one of them is dropped', async () => {
+    const store = pgliteStore({ db: postgres });
+    await store.ensureSchema();
+    await createDeduplicator({ store, namespace: 'n' }).process(
+      { topic: 't', headers: { 'idempotency-key': 'a' } },
+      () => {},
+    );
+    await postgres.exec('DROP TABLE sendonce_dedup_state CASCADE');
+    await expect(start({ postgres })).rejects.toMatchObject({ code: 'STORE_SETUP' });
+  });
+
+  it('in both schemas are reported, since those in public are not used', async () => {
+    await (await start({ postgres })).sendonce.close();
+    await createOutbox({ db: postgres }).ensureSchema();
+    expect((await start({ postgres })).warnings()).toEqual(['SENDONCE_UNUSED_TABLES']);
+    expect((await start({ postgres, outbox: { table: 'sendonce.sendonce_outbox' } })).warnings()).toEqual([]);
   });
 
   it('are not created with migrate: false, and their absence is reported', async () => {

@@ -117,7 +117,8 @@ export interface Settings {
 /** Each part validates its own options. This refuses those that the client must set itself. */
 export function partOptions<T>(...reserved: readonly string[]): FieldReader<T | undefined> {
   return optional((given, field) => {
-    if (!isPlainObject(given)) return fail(field, 'an object of options', given);
+    // The value is not echoed: it may be a URL with a password.
+    if (!isPlainObject(given)) throw new ConfigError(`${field} must be an object of options.`, [field]);
     const name = reserved.find((each) => given[each] !== undefined);
     if (name === undefined) return given as T;
     throw new ConfigError(`${field}.${name} cannot be set on a client. Remove it, or create that part yourself.`, [
