@@ -33,11 +33,11 @@ import type { MessageDeduplicator } from './model/deduplicator.ts';
 import { type DelayTopic, delayTopics } from './model/delay-topic.ts';
 import { type FailurePolicy, type Redactor, retryForever } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
+import type { MarkedOffsets } from './model/marked-offsets.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 import type { AttemptPreview } from './model/watch.ts';
 import type { ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
-import type { MarkedOffsets } from './work/marked-offsets.ts';
 
 /** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. */
 export interface ConsumerOptions<

@@ -2,11 +2,11 @@ import { ConfigError } from '@sendonce/producer-core/transport';
 import { loggedReasonOf } from '../failure/reason.ts';
 import type { Redactor } from '../model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageContext } from '../model/handler.ts';
+import { MarkedOffsets } from '../model/marked-offsets.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { changedContext, partitionOf } from '../work/context.ts';
-import { MarkedOffsets } from '../work/marked-offsets.ts';
 
 const ignored: BatchMarks['markDone'] = () => Promise.resolve();
 

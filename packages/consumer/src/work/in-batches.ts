@@ -1,11 +1,11 @@
 import type { BatchHandler, MessageContext } from '../model/handler.ts';
+import type { MarkedOffsets } from '../model/marked-offsets.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
 import { contextOf } from './context.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
-import type { MarkedOffsets } from './marked-offsets.ts';
 
 /** Delivers messages in batches, in log order. */
 export class InBatches implements Handling {

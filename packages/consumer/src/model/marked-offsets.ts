@@ -1,4 +1,4 @@
-import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { nameOf, type TopicPartition } from './topic-partition.ts';
 
 /** The offsets that `markDone` was called for, in the batch that each partition is handling. A partition never has two workers at once. */
 export class MarkedOffsets {
