@@ -1,5 +1,5 @@
 import { execFileSync } from 'node:child_process';
-import { repositoryRoot } from '../workspaces.ts';
+import { readManifest, repositoryRoot } from '../workspaces.ts';
 import { versionFiles } from './version-files.ts';
 
 /**
@@ -9,5 +9,7 @@ import { versionFiles } from './version-files.ts';
 const run = (program: string, ...args: string[]) =>
   execFileSync(program, args, { cwd: repositoryRoot, stdio: 'inherit' });
 run('changeset', 'version');
+// The root is no workspace, so Changesets does not know it.
+run('npm', 'pkg', 'set', `version=${readManifest('packages/client').version}`);
 for (const { update } of versionFiles()) update();
 run('npm', 'install', '--package-lock-only', '--ignore-scripts');

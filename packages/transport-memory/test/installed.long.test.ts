@@ -37,6 +37,7 @@ async function run(program: string, args: readonly string[], more: NodeJS.Proces
 }
 const runNode = (file: string, ...args: string[]) => run(process.execPath, [join('node_modules', file), ...args]);
 
+const { version } = JSON.parse(readFileSync(join(import.meta.dirname, '../package.json'), 'utf8'));
 const ours = ['kafka-protocol', 'producer-core', 'transport-memory'];
 
 beforeAll(async () => {
@@ -46,7 +47,7 @@ beforeAll(async () => {
   }
   const manifest = { name: 'project', private: true, type: 'module', jest: { testEnvironment: 'node' } };
   writeFileSync(join(project, 'package.json'), JSON.stringify(manifest));
-  const packed = ours.map((name) => `./sendonce-${name}-0.0.0.tgz`);
+  const packed = ours.map((name) => `./sendonce-${name}-${version}.tgz`);
   await run('npm', ['install', '--no-audit', '--no-fund', ...packed, ...tools]);
 }, 300_000);
 afterAll(() => rmSync(project, { recursive: true, force: true }));
@@ -64,7 +65,7 @@ it('npx starts the broker, and Ctrl-C ends it', async () => {
 
 it('batches in every compression are stored, though each package sees only what it depends on itself', async () => {
   const strict = mkdtempSync(join(tmpdir(), 'sendonce-strict-'));
-  const packed = ours.map((name) => join(project, `sendonce-${name}-0.0.0.tgz`));
+  const packed = ours.map((name) => join(project, `sendonce-${name}-${version}.tgz`));
   writeFileSync(join(strict, 'package.json'), '{ "private": true, "type": "module" }');
   await run('npm', ['install', '--no-audit', '--no-fund', '--install-strategy=linked', ...packed], {}, strict);
   writeFileSync(
