@@ -89,6 +89,21 @@ it('processes that start together create the schema once', async () => {
   expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
 });
 
+it('withTransaction does not wait for handlers that hold all their connections', async () => {
+  const own = new pg.Pool({ connectionString: service.url, max: 2 });
+  const store = postgresStore({ pool: own });
+  const [entered, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const handling = createDeduplicator({ store, namespace: uniqueName('slots') }).process(messageOf('a'), () => {
+    entered.resolve();
+    return released.promise;
+  });
+  await entered.promise;
+  expect(await store.withTransaction!(() => 'committed')).toBe('committed');
+  released.resolve();
+  await handling;
+  await own.end();
+});
+
 describe('when the database is unavailable', () => {
   it.each(['idle', 'checked out'])('a connection that is dropped while %s does not end the process', async (state) => {
     const own = new pg.Pool({ connectionString: service.url });

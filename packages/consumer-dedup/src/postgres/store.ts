@@ -235,7 +235,9 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     let level = this.#isolationLevel;
     for (let attempt = 1, staleEpochs = 0; ; ) {
       try {
-        return await this.#database.withPoolSlot(() => this.#next(settings, claims, attempt, level).run(work));
+        const run = (): Promise<T> => this.#next(settings, claims, attempt, level).run(work);
+        // The slots are for handlers. A request's transaction must not wait behind those, which has no timeout.
+        return await (claims ? this.#database.withPoolSlot(run) : run());
       } catch (error) {
         if (error instanceof StaleEpoch) {
           this.#moveTo(error.epoch);

@@ -19,7 +19,7 @@ export const usageOf = (
   --control N                Port of the HTTP API for fault injection and events (loopback only); 0 picks a free port.
   --host ADDRESS             Address to listen on. Default 127.0.0.1 (local connections only).
   --advertised-host NAME     Host name advertised to clients, without a port. Default: the host.
-  --profile NAME             kafka-4 (default), or tutorial: the textbook protocol of brokers before Kafka 2.5.
+  --profile NAME             kafka-4 (default), redpanda, or tutorial: the textbook protocol of brokers before Kafka 2.5.
   --seed N                   Random seed, for repeatable runs.
   --json                     Print the addresses as one JSON object.
   --help
