@@ -108,7 +108,7 @@ function bothArrived(): () => Promise<void> {
   };
 }
 
-describe('add', () => {
+describe('O1: add', () => {
   it.each(Object.keys(libraries))('commits and rolls back with a transaction of %s, and needs one', async (name) => {
     const { outbox, relay, sent, backlog } = await setUp(pool);
     const { root, transaction } = libraries[name]!();

@@ -24,7 +24,7 @@ const record = (key: string | null, value: string, topic = 'a'): ProducerRecord 
 const tooLarge = (key: string | null): ProducerRecord => record(key, 'x'.repeat(5_000));
 const smallTopics = { topics: { a: { maxMessageBytes: 4_000 }, b: {} } };
 
-describe('order', () => {
+describe('O3: order', () => {
   const immediate = 'SET CONSTRAINTS ALL IMMEDIATE';
 
   it.each([
@@ -577,7 +577,7 @@ describe('a relay', () => {
     expect(most).toBeLessThan(45_100);
   });
 
-  it('loses nothing while Kafka is down', async () => {
+  it('O2: loses nothing while Kafka is down', async () => {
     const { fill, relay, sent, backlog, cluster, producer } = await setUp(pool, { brokers: 1 });
     const running = await relay({
       producer: await producer({ maxBlockMs: 100, requestTimeoutMs: 2_000, deliveryTimeoutMs: 3_000 }),

@@ -17,5 +17,10 @@ it('the example in the README runs as it says, and is the file in examples/', as
 
 it('the test in the manual is the file in examples/, which runs with the others', () => {
   const page = readFileSync(join(import.meta.dirname, '../../../docs/test-broker.md'), 'utf8');
-  expect(page).toContain(`\`\`\`ts\n${readFileSync(new URL('lost-reply.test.ts', import.meta.url), 'utf8')}\`\`\``);
+  // The manual imports from the package `sendonce`.
+  const example = readFileSync(new URL('lost-reply.test.ts', import.meta.url), 'utf8').replace(
+    '@sendonce/',
+    'sendonce/',
+  );
+  expect(page).toContain(`\`\`\`ts\n${example}\`\`\``);
 });

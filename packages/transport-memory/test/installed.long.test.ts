@@ -92,7 +92,8 @@ console.log(brokers[0]);`,
 
 it("the page's test runs in Jest and in Mocha too", async () => {
   const [, test] = /```ts\n(import assert[\s\S]*?)```/.exec(page)!;
-  writeFileSync(join(project, 'shop.test.js'), stripTypeScriptTypes(test!.replace(/^.*from 'vitest';\n/m, '')));
+  const forThisPackage = test!.replace(/^.*from 'vitest';\n/m, '').replace("'sendonce/", "'@sendonce/");
+  writeFileSync(join(project, 'shop.test.js'), stripTypeScriptTypes(forThisPackage));
   const jest = [join(project, 'node_modules/jest/bin/jest.js'), 'shop'];
   expect(await run(process.execPath, ['--experimental-vm-modules', ...jest])).toContain('1 passed');
   expect(await runNode('mocha/bin/mocha.js', '--timeout', '10000', 'shop.test.js')).toContain('1 passing');

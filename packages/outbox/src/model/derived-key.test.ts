@@ -70,7 +70,7 @@ function service(kind: keyof typeof stores, options: object = {}) {
 describe.each(['transaction', 'lease'] as const)('the default key in a handler with a %s store', (kind) => {
   const addOne = (client: OutboxClient) => outbox.add(client, record('1'));
 
-  it('is the same in a repeat, and differs for each record of the message', async () => {
+  it('O4: is the same in a repeat, and differs for each record of the message', async () => {
     const add = async (client: OutboxClient): Promise<void> => {
       await outbox.add(client, [record('1'), record('1')]);
       await Promise.all([addOne(client), createOutbox({ db, hooks }).add(client, record('1', 'audit'))]);
@@ -169,7 +169,7 @@ describe.each(['transaction', 'lease'] as const)('the default key in a handler w
     expect(both).toEqual(await single(message('a'), (client) => outbox.add(client, [record('1'), record('1')])));
   });
 
-  it('keeps its derivation, since records of earlier releases are in topics', async () => {
+  it('O4: keeps its derivation, since records of earlier releases are in topics', async () => {
     const pinned = {
       transaction: '7e9a8da8-622f-87cb-87d6-04ad18246cca',
       lease: 'b4917e8b-7a53-8728-84fd-1ca6a3b0716b',
