@@ -35,7 +35,7 @@ export interface ConsumerHealth {
   /** Names the quota while a broker throttles the consumer; otherwise `null`. */
   readonly throttled: string | null;
   /** Ongoing errors and stalls, oldest first. Other partitions may still be working. */
-  readonly blocked: readonly BlockedPlace[];
+  readonly blocked: readonly BlockedSource[];
   /**
    * The latest past incident per source, newest first: messages deleted before they were handled,
    * lost partitions, a blocked event loop.
@@ -53,16 +53,19 @@ export interface Standstill {
 }
 
 /** An ongoing error or stall, and its source. */
-export interface BlockedPlace {
+export interface BlockedSource {
   /** The error source, such as `partition payments-3`, `the group` or `the cluster`. */
   readonly name: string;
   readonly since: string;
   readonly reason: string;
 }
 
+/** @deprecated Use {@link BlockedSource}. */
+export type BlockedPlace = BlockedSource;
+
 /** A problem that is over. */
 export interface Incident {
-  /** As in {@link BlockedPlace}, or `the event loop`. */
+  /** As in {@link BlockedSource}, or `the event loop`. */
   readonly name: string;
   readonly at: string;
   readonly reason: string;

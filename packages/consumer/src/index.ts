@@ -1,9 +1,27 @@
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
 export { originalPositionOf } from './failure/dead-letter-record.ts';
-export { type DelayThenParkOptions, delayThenPark } from './failure/delay-then-park.ts';
+export {
+  type DelayThenParkOptions,
+  delayThenPark,
+  type RetryTopicsThenDeadLetterOptions,
+  retryTopicsThenDeadLetter,
+} from './failure/delay-then-park.ts';
 export type { RedactOptions } from './failure/reason.ts';
-export { type RetryThenParkOptions, retryThenPark } from './failure/retry-then-park.ts';
-export type { BlockedPlace, ConsumerHealth, ConsumerState, Incident, PartitionHealth, Standstill } from './health.ts';
+export {
+  type RetryThenDeadLetterOptions,
+  type RetryThenParkOptions,
+  retryThenDeadLetter,
+  retryThenPark,
+} from './failure/retry-then-park.ts';
+export type {
+  BlockedPlace,
+  BlockedSource,
+  ConsumerHealth,
+  ConsumerState,
+  Incident,
+  PartitionHealth,
+  Standstill,
+} from './health.ts';
 export { combineConsumerHooks } from './hooks/combine-hooks.ts';
 export type { ConsumerHooks, ConsumerInfo, ConsumerWatch } from './hooks/hooks.ts';
 export type {
@@ -21,10 +39,12 @@ export type {
   LogPosition,
   MessageDeduplicator,
   ReadPlace,
+  ReadPosition,
 } from './model/deduplicator.ts';
-export type { DelayTopic } from './model/delay-topic.ts';
+export type { DelayTopic, RetryTopic } from './model/delay-topic.ts';
 export {
   type Failure,
+  type FailureAction,
   type FailurePolicy,
   type Redactor,
   type RetryBackoff,
@@ -33,7 +53,7 @@ export {
 } from './model/failure-policy.ts';
 export type { BatchHandler, BatchMarks, GroupMetadata, MessageContext, MessageHandler } from './model/handler.ts';
 export { type ConsumerMessage, MessageHeaders } from './model/message.ts';
-export type { MovedRecord, ParkingProducer } from './model/moved-record.ts';
+export type { DeadLetterProducer, MovedRecord, ParkingProducer } from './model/moved-record.ts';
 export type { TopicPartition } from './model/topic-partition.ts';
 export type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 export { UnprocessableError, type UnprocessableErrorOptions } from './model/unprocessable-error.ts';
@@ -46,8 +66,10 @@ export type { StartPosition } from './partition/start-offsets.ts';
 export type { StandstillCause } from './progress/standstill.ts';
 export { type MessagesOfOptions, messagesOf } from './tools/messages-of.ts';
 export {
+  type ReplayDeadLettersOptions,
   type ReturnedCounts,
   type ReturningProducer,
   type ReturnParkedOptions,
+  replayDeadLetters,
   returnParked,
 } from './tools/return-parked.ts';

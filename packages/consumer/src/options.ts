@@ -30,8 +30,8 @@ import { HookCaller } from './hooks/hook-caller.ts';
 import type { ConsumerHooks } from './hooks/hooks.ts';
 import type { DecodeFunction, Decoder } from './model/decoder.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
-import { type DelayTopic, delayTopics } from './model/delay-topic.ts';
-import { type FailurePolicy, type Redactor, retryForever } from './model/failure-policy.ts';
+import { delayTopics, type RetryTopic } from './model/delay-topic.ts';
+import { type FailureAction, type FailurePolicy, type Redactor, retryForever } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import type { MarkedOffsets } from './model/marked-offsets.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
@@ -106,11 +106,11 @@ export interface ConsumerOptions<
    */
   readonly transactions?: TransactionRunner<Transaction> | undefined;
   /**
-   * Decides what happens when a handler throws (rule H3). Use `retryThenPark` for a dead-letter
-   * topic, or `delayThenPark` for retry topics.
+   * Decides what happens when a handler throws (rule H3). Use `retryThenDeadLetter` for a dead-letter
+   * topic, or `retryTopicsThenDeadLetter` for retry topics.
    * @defaultValue {@link retryForever}, which blocks the partition and reports it
    */
-  readonly onFailure?: FailurePolicy | undefined;
+  readonly onFailure?: FailurePolicy<FailureAction> | undefined;
   /**
    * Where a group starts on a topic for which it has no committed offsets (`auto.offset.reset`).
    * Partitions that are added later, and a topic that is created after the consumer started, are
@@ -119,12 +119,12 @@ export interface ConsumerOptions<
    */
   readonly from?: StartPosition | undefined;
   /**
-   * What to do when retention has removed unhandled records, or the log was truncated. `'go-on'`
-   * continues with the oldest record, or rewinds to where the logs diverge; `'block'` stops the
-   * partition until `seek()`. Both are reported.
-   * @defaultValue `'go-on'`
+   * What to do when retention has removed unhandled records, or the log was truncated. `'continue'`
+   * resumes at the oldest record, or rewinds to where the logs diverge; `'block'` stops the
+   * partition until `seek()`. Both are reported. `'go-on'` is a deprecated name for `'continue'`.
+   * @defaultValue `'continue'`
    */
-  readonly onRemovedMessages?: 'go-on' | 'block' | undefined;
+  readonly onRemovedMessages?: 'continue' | 'block' | 'go-on' | undefined;
   /**
    * `isolation.level`. `'read_committed'` waits for open transactions and skips aborted ones.
    * @defaultValue `'read_committed'`
@@ -267,7 +267,7 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> 
   readonly mayHideDeadLetters: boolean;
   readonly redact: Redactor | undefined;
   /** The failure policy's retry topics, which `topics` includes. */
-  readonly delays: readonly DelayTopic[];
+  readonly delays: readonly RetryTopic[];
 }
 
 interface GivenOptions
@@ -357,9 +357,13 @@ const readers: FieldReaders<GivenOptions> = {
       return given as TransactionRunner | undefined;
     return fail(field, 'a producer with a transactionalId, or a pool of them', given);
   },
-  onFailure: withDefault(retryForever, callback('(failure) => verdict')),
+  onFailure: withDefault<FailurePolicy<FailureAction>>(retryForever, callback('(failure) => ({ outcome })')),
   from: startPosition,
-  onRemovedMessages: oneOf(['go-on', 'block'], 'go-on'),
+  onRemovedMessages: (given, field) =>
+    oneOf(['continue', 'block'], 'continue')(
+      typeof given === 'string' ? given.replace(/go-on/i, 'continue') : given,
+      field,
+    ),
   isolation: oneOf(['read_committed', 'read_uncommitted'], 'read_committed'),
   groupInstanceId: optional(text),
   groupProtocol: oneOf(['auto', 'classic', 'consumer'], 'auto'),

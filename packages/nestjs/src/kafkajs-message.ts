@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { type ConsumerMessage, type DelayTopic, originalPositionOf } from '@sendonce/consumer';
+import { type ConsumerMessage, originalPositionOf, type RetryTopic } from '@sendonce/consumer';
 
 type Headers = Record<string, Buffer | null | (Buffer | null)[]>;
 
@@ -14,7 +14,7 @@ function headersOf({ headers }: ConsumerMessage<unknown>): Headers {
 /** The message in the form that Nest's parser expects from kafkajs. One from a retry topic has its original position. */
 export function asKafkajsMessage(
   message: ConsumerMessage<unknown>,
-  delays: readonly DelayTopic[] = [],
+  delays: readonly RetryTopic[] = [],
 ): {
   readonly topic: string;
   readonly partition: number;

@@ -6,7 +6,7 @@ import type { ProducerRecord, RecordMetadata } from './record.ts';
 import type { ProducerState, ProducerStats } from './stats/stats.ts';
 
 /**
- * An idempotent Kafka producer: each record is written once and in order, or fails with an error whose `fate` (delivery status)
+ * An idempotent Kafka producer: each record is written once and in order, or fails with an error whose `deliveryStatus`
  * says whether it may have been written.
  *
  * `createProducer` returns one that lasts for a single producer session; `createProducerPool` returns one that lasts for the life
@@ -25,7 +25,7 @@ export abstract class Producer implements AsyncDisposable {
    * buffers can be reused immediately.
    *
    * Rejects with `ConfigError` (invalid record), `BufferFullError`, `ProducerClosedError`, or `DeliveryError` or a subclass,
-   * whose `fate` says whether the record may have been written.
+   * whose `deliveryStatus` says whether the record may have been written.
    */
   abstract send(record: ProducerRecord, options?: SendOptions): Promise<RecordMetadata>;
 

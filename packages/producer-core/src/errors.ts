@@ -1,14 +1,17 @@
 import { protocolErrorName } from '@sendonce/kafka-protocol';
 
 /**
- * The delivery status ("fate") of a record or batch. `unknown` means that a request was sent and no response shows whether it was
+ * The delivery status of a record or batch. `unknown` means that a request was sent and no response shows whether it was
  * written.
  */
-export type Fate = 'stored' | 'not-stored' | 'unknown';
+export type DeliveryStatus = 'stored' | 'not-stored' | 'unknown';
+
+/** @deprecated Use {@link DeliveryStatus}. */
+export type Fate = DeliveryStatus;
 
 export interface SendonceErrorOptions extends ErrorOptions {
   readonly code: string;
-  /** Whether retrying later may succeed. It does not mean that a retry cannot create a duplicate: check `fate` for that. */
+  /** Whether retrying later may succeed. It does not mean that a retry cannot create a duplicate: check `deliveryStatus` for that. */
   readonly retriable?: boolean | undefined;
 }
 
@@ -37,11 +40,13 @@ export class ConfigError extends SendonceError {
   }
 }
 
-export interface DeliveryErrorOptions extends ErrorOptions {
+export interface DeliveryDetails extends ErrorOptions {
   readonly code?: string | undefined;
   readonly retriable?: boolean | undefined;
-  /** The delivery status. A failed record is never `stored`. */
-  readonly fate: Exclude<Fate, 'stored'>;
+  /** A failed record is never `stored`. */
+  readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>;
+  /** @deprecated Use `deliveryStatus`. */
+  readonly fate?: Exclude<DeliveryStatus, 'stored'> | undefined;
   /** The number of produce requests that included the record. */
   readonly attempts: number;
   readonly topic: string;
@@ -49,23 +54,40 @@ export interface DeliveryErrorOptions extends ErrorOptions {
   readonly partition: number;
 }
 
+export type DeliveryErrorOptions =
+  | DeliveryDetails
+  | (Omit<DeliveryDetails, 'deliveryStatus' | 'fate'> & {
+      readonly deliveryStatus?: undefined;
+      /** @deprecated Use `deliveryStatus`. */
+      readonly fate: Exclude<DeliveryStatus, 'stored'>;
+    });
+
 /**
- * A record was not acknowledged. `fate`, its delivery status, is `not-stored` if it was definitely not written, and `unknown`
+ * A record was not acknowledged. `deliveryStatus` is `not-stored` if it was definitely not written, and `unknown`
  * otherwise.
  */
 export class DeliveryError extends SendonceError {
   override readonly name: string = 'DeliveryError';
-  readonly fate: Exclude<Fate, 'stored'>;
+  /** @deprecated Use `deliveryStatus`. */
+  readonly fate: Exclude<DeliveryStatus, 'stored'>;
   readonly attempts: number;
   readonly topic: string;
   readonly partition: number;
 
-  constructor(message: string, { code = 'DELIVERY', fate, attempts, topic, partition, ...rest }: DeliveryErrorOptions) {
+  constructor(
+    message: string,
+    { code = 'DELIVERY', deliveryStatus, fate, attempts, topic, partition, ...rest }: DeliveryErrorOptions,
+  ) {
     super(message, { code, ...rest });
-    this.fate = fate;
+    this.fate = deliveryStatus ?? fate;
     this.attempts = attempts;
     this.topic = topic;
     this.partition = partition;
+  }
+
+  // An accessor, so that it cannot contradict `fate` in an error that released code copies or changes.
+  get deliveryStatus(): Exclude<DeliveryStatus, 'stored'> {
+    return this.fate;
   }
 }
 

@@ -16,16 +16,19 @@ export interface ProducerHealth {
    * The ten oldest error sources that have had failures or no response for at least five seconds while records wait for them.
    * Other partitions may still work.
    */
-  readonly blocked: readonly BlockedPlace[];
+  readonly blocked: readonly BlockedSource[];
 }
 
-/** An error source ("place"): a partition, or the whole cluster, that is currently unavailable. */
-export interface BlockedPlace {
+/** An error source: a partition, or the whole cluster, that is currently unavailable. */
+export interface BlockedSource {
   /** `partition payments-3`, or `the cluster`. */
   readonly name: string;
   readonly since: string;
   readonly reason: string;
 }
+
+/** @deprecated Use {@link BlockedSource}. */
+export type BlockedPlace = BlockedSource;
 
 const blockedShown = 10;
 

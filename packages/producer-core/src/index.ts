@@ -8,6 +8,7 @@ export {
   BufferFullError,
   ConfigError,
   DeliveryError,
+  type DeliveryStatus,
   DeliveryTimeoutError,
   type Fate,
   ProducerClosedError,
@@ -22,7 +23,7 @@ export {
 } from './errors.ts';
 export { forwarded } from './forwarded.ts';
 export type { Guarantees } from './guarantees.ts';
-export type { BlockedPlace, ProducerHealth } from './health.ts';
+export type { BlockedPlace, BlockedSource, ProducerHealth } from './health.ts';
 export { channelHooks, type RecordMessage } from './hooks/channel-hooks.ts';
 export { combineHooks } from './hooks/combine-hooks.ts';
 export type {

@@ -319,7 +319,7 @@ function notSent(
   more: { readonly code: string; readonly retriable?: boolean; readonly cause?: unknown },
 ): DeliveryError {
   return new DeliveryError(`${problem} Nothing was sent.`, {
-    fate: 'not-stored',
+    deliveryStatus: 'not-stored',
     attempts: 0,
     topic,
     partition,

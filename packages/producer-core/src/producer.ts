@@ -252,6 +252,7 @@ export class SessionProducer extends Producer {
     const { producerId } = this.#identity.current;
     return {
       ...counters,
+      responses: { ...answers },
       answers: { ...answers },
       state: this.#state,
       producerId: producerId < 0n ? null : String(producerId),
@@ -263,6 +264,7 @@ export class SessionProducer extends Producer {
       requestsInFlight: this.#sender.requestsInFlight,
       deadlines: this.#deadlines.size,
       hookFailures: this.#observer.hookFailures,
+      unhandledFailures: this.#observer.unheardFailures,
       unheardFailures: this.#observer.unheardFailures,
     };
   }
@@ -404,7 +406,7 @@ export class SessionProducer extends Producer {
           (topic, partition) =>
             new DeliveryError('The producer was closed before the record could be sent. The record was not written.', {
               code: 'PRODUCER_CLOSED',
-              fate: 'not-stored',
+              deliveryStatus: 'not-stored',
               attempts: 0,
               topic,
               partition,
@@ -440,7 +442,7 @@ export class SessionProducer extends Producer {
         (topic, partition) =>
           new ProducerFencedError(error.message, {
             code,
-            fate: 'not-stored',
+            deliveryStatus: 'not-stored',
             attempts: 0,
             topic,
             partition,

@@ -5,9 +5,9 @@ import {
   type PartitionResult,
   type ProduceRequest,
   type ProducerIdentity,
-  type ProtocolAnswer,
   ProtocolError,
   type ProtocolRequestOptions,
+  type ProtocolResponse,
   type ProtocolTransport,
   protocolErrorCodes,
   TransportError,
@@ -134,7 +134,7 @@ export class KafkaTransport implements ProtocolTransport {
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
     { timeoutMs, connection, ...options }: ProtocolRequestOptions,
-  ): Promise<ProtocolAnswer<R>> {
+  ): Promise<ProtocolResponse<R>> {
     const spec = anyRequest(api, body, options);
     const response =
       brokerId === null

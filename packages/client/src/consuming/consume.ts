@@ -3,9 +3,9 @@ import {
   type ConsumerMessage,
   combineConsumerHooks,
   createConsumer,
-  delayThenPark,
   type FailurePolicy,
-  retryThenPark,
+  retryThenDeadLetter,
+  retryTopicsThenDeadLetter,
 } from '@sendonce/consumer';
 import { createDeduplicator, type DedupHooks, type Deduplicator, type DedupStore } from '@sendonce/consumer-dedup';
 import type { Producer } from '@sendonce/producer-core';
@@ -48,8 +48,8 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
   const retryTopics = retryTopicsOf(options.groupId, retryDelaysMs);
   const policyFor = (topic: string): FailurePolicy =>
     retryTopics.length > 0
-      ? delayThenPark({ producer, topic, delays: retryTopics })
-      : retryThenPark({ producer, topic, attempts });
+      ? retryTopicsThenDeadLetter({ producer, topic, delays: retryTopics })
+      : retryThenDeadLetter({ producer, topic, attempts });
   const onFailure = deadLetterTopic === undefined ? options.onFailure : policyFor(deadLetterTopic);
   // What the consumer would refuse, such as a generator, reaches it unwrapped.
   const withPublish = <Given>(handler: ((given: Given, context: never) => unknown) | undefined) =>

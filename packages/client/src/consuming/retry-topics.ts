@@ -1,4 +1,4 @@
-import type { DelayTopic } from '@sendonce/consumer';
+import type { RetryTopic } from '@sendonce/consumer';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import type { Topics } from '../kafka/topics.ts';
@@ -10,11 +10,11 @@ const weekMs = 604_800_000;
 /** Numbered, so that a changed delay strands no message. */
 const nameOf = (groupId: string, index: number): string => `${groupId}.retry-${index + 1}`;
 
-export function retryTopicsOf(groupId: string, delaysMs: readonly number[]): readonly DelayTopic[] {
+export function retryTopicsOf(groupId: string, delaysMs: readonly number[]): readonly RetryTopic[] {
   return delaysMs.map((afterMs, index) => ({ topic: nameOf(groupId, index), afterMs }));
 }
 
-export function topicsFor(retryTopics: readonly DelayTopic[]): Topics {
+export function topicsFor(retryTopics: readonly RetryTopic[]): Topics {
   return Object.fromEntries(
     retryTopics.map(({ topic, afterMs }) => [
       topic,

@@ -1,5 +1,5 @@
 import type { LogPosition } from '../model/deduplicator.ts';
-import type { DelayTopic } from '../model/delay-topic.ts';
+import type { RetryTopic } from '../model/delay-topic.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
@@ -43,7 +43,7 @@ export interface TopicState {
  */
 export function originalPositionOf(
   message: ConsumerMessage<unknown>,
-  delays: readonly DelayTopic[],
+  delays: readonly RetryTopic[],
 ): Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'timestamp'> {
   if (!delays.some(({ topic }) => topic === message.topic)) return message;
   const origin = originIn(message, delayedPrefix);

@@ -6,34 +6,37 @@ import {
   withMethods,
 } from '@sendonce/producer-core/option-reader';
 import { ConfigError } from '@sendonce/producer-core/transport';
-import { type DelayTopic, delayTopics } from '../model/delay-topic.ts';
+import { delayTopics, type RetryTopic } from '../model/delay-topic.ts';
 import type { FailurePolicy } from '../model/failure-policy.ts';
-import type { ParkingProducer } from '../model/moved-record.ts';
+import type { DeadLetterProducer } from '../model/moved-record.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { moveTo } from './move.ts';
 import { type RedactOptions, redactor } from './reason.ts';
 
-export interface DelayThenParkOptions extends RedactOptions {
+export interface RetryTopicsThenDeadLetterOptions extends RedactOptions {
   /**
    * The retry topics for a message's first failure, its second, and so on: `[{ topic:
    * 'payments.retry-10s', afterMs: 10_000 }]`. They must exist, retain messages for longer than
    * `afterMs`, and be used by this group only. The consumer subscribes to them.
    */
-  readonly delays: readonly DelayTopic[];
+  readonly delays: readonly RetryTopic[];
   /**
    * Writes to the retry and dead-letter topics. Use an idempotent producer, so that each message is
    * written once.
    */
-  readonly producer: ParkingProducer;
+  readonly producer: DeadLetterProducer;
   /** The dead-letter topic, for messages that also fail after the last delay. It must exist. */
   readonly topic: string;
 }
 
-const readers: FieldReaders<Resolved<Omit<DelayThenParkOptions, 'redact'>> & RedactOptions> = {
+/** @deprecated Use {@link RetryTopicsThenDeadLetterOptions}. */
+export type DelayThenParkOptions = RetryTopicsThenDeadLetterOptions;
+
+const readers: FieldReaders<Resolved<Omit<RetryTopicsThenDeadLetterOptions, 'redact'>> & RedactOptions> = {
   delays: (given, field) => {
     const delays = delayTopics(given, field);
     if (delays.length > 0) return delays;
-    throw new ConfigError(`${field} is empty. List at least one retry topic, or use retryThenPark.`, [field]);
+    throw new ConfigError(`${field} is empty. List at least one retry topic, or use retryThenDeadLetter.`, [field]);
   },
   producer: withMethods('send'),
   topic: text,
@@ -41,14 +44,14 @@ const readers: FieldReaders<Resolved<Omit<DelayThenParkOptions, 'redact'>> & Red
 };
 
 /**
- * A failure policy with retry topics ("delay") and a dead-letter topic ("park"). A failed message
+ * A failure policy with retry topics and a dead-letter topic. A failed message
  * goes to each retry topic in turn and then to the dead-letter topic; an {@link UnprocessableError}
  * sends it there at once. Its partition continues as soon as the write is acknowledged, so later
  * messages overtake it: use this when throughput matters more than order.
  * @throws {ConfigError} for invalid options.
  */
-export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
-  const { delays, producer, topic, redact } = readOptions('delayThenPark', options, readers);
+export function retryTopicsThenDeadLetter(options: RetryTopicsThenDeadLetterOptions): FailurePolicy {
+  const { delays, producer, topic, redact } = readOptions('retryTopicsThenDeadLetter', options, readers);
   if (delays.some((delay) => delay.topic === topic)) {
     throw new ConfigError(
       `Options topic and delays both name "${topic}", so dead-lettered messages would be retried. Use a separate dead-letter topic.`,
@@ -59,7 +62,7 @@ export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
     const delay = failure.error instanceof UnprocessableError ? undefined : delays[failure.attempt - 1];
     if (delay !== undefined && !failure.delays.some((read) => read.topic === delay.topic)) {
       throw new ConfigError(
-        `The consumer is not subscribed to retry topic "${delay.topic}". Copy the delays property of the delayThenPark policy to the function passed as onFailure.`,
+        `The consumer is not subscribed to retry topic "${delay.topic}". Copy the delays property of the retryTopicsThenDeadLetter policy to the function passed as onFailure.`,
         ['onFailure'],
       );
     }
@@ -68,3 +71,6 @@ export function delayThenPark(options: DelayThenParkOptions): FailurePolicy {
   };
   return Object.assign(policy, { delays, deadLetterTopic: topic, redact });
 }
+
+/** @deprecated Use {@link retryTopicsThenDeadLetter}. */
+export const delayThenPark: typeof retryTopicsThenDeadLetter = retryTopicsThenDeadLetter;

@@ -1,5 +1,5 @@
 import { type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
-import type { FailurePolicy } from '../model/failure-policy.ts';
+import type { FailureAction, FailurePolicy } from '../model/failure-policy.ts';
 
 /** The topic does not exist, or its name is invalid. */
 export const missingTopicCodes: readonly number[] = [
@@ -10,7 +10,7 @@ export const missingTopicCodes: readonly number[] = [
 /** A warning for each of a policy's topics that does not exist. Never rejects: the first write reports what this cannot find out. */
 export async function missingTopicWarnings(
   transport: ProtocolTransport,
-  { deadLetterTopic, delays = [] }: FailurePolicy,
+  { deadLetterTopic, delays = [] }: FailurePolicy<FailureAction>,
 ): Promise<{ readonly topic: string; readonly warning: string }[]> {
   const topics = [...delays.map(({ topic }) => topic), ...(deadLetterTopic === undefined ? [] : [deadLetterTopic])];
   if (topics.length === 0) return [];

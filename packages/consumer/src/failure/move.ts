@@ -1,6 +1,6 @@
 import { forwarded, SendonceError } from '@sendonce/producer-core/transport';
 import type { Failure, Redactor } from '../model/failure-policy.ts';
-import type { MovedRecord, ParkingProducer } from '../model/moved-record.ts';
+import type { DeadLetterProducer, MovedRecord } from '../model/moved-record.ts';
 import { causesOf, fieldOf } from '../model/thrown.ts';
 import { movedRecords } from './dead-letter-record.ts';
 import { reasonsOf } from './reason.ts';
@@ -16,7 +16,7 @@ const headerOverheadBytes = 10;
 export async function moveTo(
   topic: string,
   failure: Failure,
-  producer: ParkingProducer,
+  producer: DeadLetterProducer,
   redact: Redactor | undefined,
 ): Promise<void> {
   const records = movedRecords(topic, failure, await reasonsOf(failure.error, redact)).map(forwarded);
@@ -36,7 +36,7 @@ export async function moveTo(
   );
 }
 
-/** The `type` is KafkaJS's, whose producer may be behind a {@link ParkingProducer}. */
+/** The `type` is KafkaJS's, whose producer may be behind a {@link DeadLetterProducer}. */
 export function isTooLarge(thrown: unknown): boolean {
   return [thrown, ...causesOf(thrown)].some(
     (error) => fieldOf(error, 'code') === 'RECORD_TOO_LARGE' || fieldOf(error, 'type') === 'MESSAGE_TOO_LARGE',

@@ -1,4 +1,4 @@
-import type { Verdict } from '../model/failure-policy.ts';
+import type { FailureAction } from '../model/failure-policy.ts';
 import { fieldOf } from '../model/thrown.ts';
 
 const isDuration = (value: unknown): value is number => typeof value === 'number' && value >= 0;
@@ -7,9 +7,10 @@ const isDuration = (value: unknown): value is number => typeof value === 'number
  * Validates what a failure policy returned; `null` if it is invalid. Only an explicit outcome lets
  * a partition move past a record.
  */
-export function readVerdict(returned: unknown): Verdict | null {
+export function readVerdict(returned: unknown): FailureAction | null {
   const outcome = fieldOf(returned, 'outcome');
-  if (outcome === 'parked' || outcome === 'skipped') return { outcome };
+  if (outcome === 'parked') return { outcome: 'dead-lettered' };
+  if (outcome === 'dead-lettered' || outcome === 'skipped') return { outcome };
   const afterMs = fieldOf(returned, 'afterMs');
   // The record is in the retry topic already, and `afterMs` is only reported.
   if (outcome === 'delayed') return { outcome, afterMs: isDuration(afterMs) ? afterMs : 0 };

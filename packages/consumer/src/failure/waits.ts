@@ -1,5 +1,5 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
-import type { Failure, FailurePolicy, Verdict } from '../model/failure-policy.ts';
+import type { Failure, FailureAction, FailurePolicy } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { backoffMs } from '../time/backoff.ts';
 
@@ -50,7 +50,7 @@ export class Waits {
     return this.#waits.get(first)?.attempt === attempt ? null : this.triesOf(first, attempt);
   }
 
-  judge(failure: Failure, onFailure: FailurePolicy): Verdict | Promise<Verdict> {
+  judge(failure: Failure, onFailure: FailurePolicy<FailureAction>): FailureAction | Promise<FailureAction> {
     const { message, error, attempt } = failure;
     const wait = this.#waits.get(message);
     if (wait === undefined) return onFailure(failure);

@@ -1,8 +1,8 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import {
   lookUpCoordinator,
-  type ProtocolAnswer,
   type ProtocolRequestOptions,
+  type ProtocolResponse,
   type ProtocolTransport,
   protocolErrorCodes,
   type Runtime,
@@ -48,7 +48,7 @@ export class Coordinator {
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
     options: Partial<ProtocolRequestOptions> = {},
-  ): Promise<ProtocolAnswer<R>> {
+  ): Promise<ProtocolResponse<R>> {
     const finding = this.#find();
     try {
       const brokerId = await finding;

@@ -1,8 +1,8 @@
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { delayedFrom, delayedPrefix } from '../failure/dead-letter-record.ts';
 import { Waits } from '../failure/waits.ts';
-import type { DedupOutcome, MessageDeduplicator, ReadPlace } from '../model/deduplicator.ts';
-import type { DelayTopic } from '../model/delay-topic.ts';
+import type { DedupOutcome, MessageDeduplicator, ReadPosition } from '../model/deduplicator.ts';
+import type { RetryTopic } from '../model/delay-topic.ts';
 import type { BatchHandler, MessageContext, MessageHandler } from '../model/handler.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
@@ -40,11 +40,11 @@ class Deduplication {
   readonly waits: Waits;
   readonly #dedup: MessageDeduplicator<object, object>;
   readonly #guard: OffsetGuard | null;
-  readonly #delayedFrom: NonNullable<ReadPlace['originalPosition']>;
+  readonly #delayedFrom: NonNullable<ReadPosition['originalPosition']>;
   readonly #groupId: string;
   readonly #observer: Observer;
   readonly #storeWatch: StoreWatch;
-  readonly #delays: readonly DelayTopic[];
+  readonly #delays: readonly RetryTopic[];
   /**
    * Finished messages of failed batches, which need no second lookup when the batch is bisected.
    */
@@ -138,7 +138,7 @@ class Deduplication {
   #guarded(
     messages: readonly ConsumerMessage[],
     context: MessageContext,
-    process: (at: ReadPlace) => Promise<readonly DedupOutcome[]>,
+    process: (at: ReadPosition) => Promise<readonly DedupOutcome[]>,
   ): Promise<readonly DedupOutcome[]> {
     const partition = partitionOf(context)!;
     const at = this.#placeOf(partition);
@@ -149,7 +149,7 @@ class Deduplication {
     return changedContext(context, { attempt: this.waits.triesOf(message, context.attempt) });
   }
 
-  #placeOf({ topic, partition, topicId, reading }: Partition): ReadPlace {
+  #placeOf({ topic, partition, topicId, reading }: Partition): ReadPosition {
     const isDelayed = this.#delays.some((delay) => delay.topic === topic);
     const originalTopic = isDelayed ? { header: `${delayedPrefix}topic` } : undefined;
     const reader = reading === null ? undefined : readerOf(reading, this.#groupId);

@@ -29,7 +29,7 @@ export interface LogPosition extends TopicPartition {
 }
 
 /** The partition from which messages were read. */
-export interface ReadPlace extends TopicPartition {
+export interface ReadPosition extends TopicPartition {
   /**
    * The topic ID, if the cluster has IDs. It distinguishes a recreated topic, and offsets are
    * scoped to it.
@@ -52,6 +52,9 @@ export interface ReadPlace extends TopicPartition {
    */
   readonly expectedOffset?: bigint | undefined;
 }
+
+/** @deprecated Use {@link ReadPosition}. */
+export type ReadPlace = ReadPosition;
 
 /** A partition's next offset, as stored in the same database transaction as its effects. */
 export interface EffectOffset extends TopicPartition {
@@ -79,7 +82,7 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
   process(
     message: ConsumerMessage,
     handler: (message: ConsumerMessage, claim: Claim) => unknown,
-    at: ReadPlace,
+    at: ReadPosition,
   ): Promise<DedupOutcome>;
   /**
    * `handler` gets the messages that were not processed before. Returns one outcome per message, in
@@ -88,7 +91,7 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
   processBatch(
     messages: readonly ConsumerMessage[],
     handler: (messages: readonly ConsumerMessage[], claim: BatchClaim) => void,
-    options: { readonly at: ReadPlace },
+    options: { readonly at: ReadPosition },
   ): Promise<readonly DedupOutcome[]>;
   /** Whether it stores each partition's next offset in the transaction of the effects. Then it must have `offsets`. */
   readonly commitsOffsets?: boolean | undefined;

@@ -2,15 +2,18 @@ import { arrayOf, checkFields, duration, type FieldReader, text } from '@sendonc
 import { ConfigError } from '@sendonce/producer-core/transport';
 
 /** A retry topic: failed messages wait in it until their next attempt. */
-export interface DelayTopic {
+export interface RetryTopic {
   readonly topic: string;
   /** How long a message waits, from the time it was written. */
   readonly afterMs: number;
 }
 
-const delayTopic: FieldReader<DelayTopic> = (given, field) => {
+/** @deprecated Use {@link RetryTopic}. */
+export type DelayTopic = RetryTopic;
+
+const delayTopic: FieldReader<RetryTopic> = (given, field) => {
   checkFields(field, given, ['topic', 'afterMs']);
-  const { topic, afterMs } = given as Partial<DelayTopic>;
+  const { topic, afterMs } = given as Partial<RetryTopic>;
   return {
     topic: text(topic, `${field}.topic`),
     afterMs: duration(undefined, { minMs: 1 })(afterMs, `${field}.afterMs`),
@@ -18,7 +21,7 @@ const delayTopic: FieldReader<DelayTopic> = (given, field) => {
 };
 
 /** Each delay needs its own topic, so that a topic's messages become due in log order. */
-export const delayTopics: FieldReader<readonly DelayTopic[]> = (given, field) => {
+export const delayTopics: FieldReader<readonly RetryTopic[]> = (given, field) => {
   const delays = arrayOf('retry topics with their delays', delayTopic)(given, field);
   const twice = delays.find(({ topic }, index) => delays.findIndex((each) => each.topic === topic) < index);
   if (twice === undefined) return delays;

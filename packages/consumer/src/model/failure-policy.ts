@@ -1,4 +1,4 @@
-import type { DelayTopic } from './delay-topic.ts';
+import type { RetryTopic } from './delay-topic.ts';
 import type { MessageContext } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
@@ -17,7 +17,7 @@ export interface Failure {
   /** The id of the message's topic, where the cluster has ids. A position key includes it. */
   readonly topicId?: string | undefined;
   /** The retry topics that the consumer subscribes to. */
-  readonly delays: readonly DelayTopic[];
+  readonly delays: readonly RetryTopic[];
   /**
    * Set with the `transactions` option: atomically writes a record and commits the message's
    * offset.
@@ -44,34 +44,42 @@ export interface RetryBackoff {
 }
 
 /**
- * The failure action: what a {@link FailurePolicy} decides for a failed message.
+ * What a {@link FailurePolicy} decides for a failed message.
  * - `retry`: retry in place, blocking the partition to preserve order. Without `afterMs`, the
  *   backoff doubles from `retryBackoffMs` (100) to `retryBackoffMaxMs` (30,000), with ±20% jitter.
  * - `delayed`: the policy has written it to a retry topic, from which it returns after `afterMs`.
  *   The partition continues.
- * - `parked`: the policy has written it to a dead-letter topic. The partition continues.
+ * - `dead-lettered`: the policy has written it to a dead-letter topic. The partition continues.
+ *   The built-in policies return the older spelling, `parked`, which their wrappers compare with.
  * - `skipped`: drop it permanently.
  *
- * Return `delayed` and `parked` only after the write is acknowledged.
+ * Return `delayed` and `dead-lettered` only after the write is acknowledged.
  */
-export type Verdict =
+export type FailureAction =
   | ({ readonly outcome: 'retry'; readonly afterMs?: number | undefined } & RetryBackoff)
   | { readonly outcome: 'delayed'; readonly afterMs: number }
+  | { readonly outcome: 'dead-lettered' }
   | { readonly outcome: 'parked' }
   | { readonly outcome: 'skipped' };
 
+/** @deprecated Use {@link FailureAction}. */
+export type Verdict = Exclude<FailureAction, { readonly outcome: 'dead-lettered' }>;
+
 /**
  * Decides what happens to a failed message (rule H3). If it throws or rejects, the partition stays
- * blocked and it is called again. If it returns anything but a {@link Verdict}, the message is
+ * blocked and it is called again. If it returns anything but a {@link FailureAction}, the message is
  * retried and the mistake is reported as `INVALID_VERDICT`.
+ *
+ * Declare your own as `FailurePolicy<FailureAction>`. The default lacks `dead-lettered`, so that an
+ * exhaustive switch over an existing policy's outcomes keeps compiling.
  */
-export interface FailurePolicy {
-  (failure: Failure): Verdict | Promise<Verdict>;
+export interface FailurePolicy<Action extends FailureAction = Verdict> {
+  (failure: Failure): Action | Promise<Action>;
   /**
    * The retry topics that it writes to, in attempt order. The consumer subscribes to them and
    * handles each message when it is due.
    */
-  readonly delays?: readonly DelayTopic[] | undefined;
+  readonly delays?: readonly RetryTopic[] | undefined;
   /** The dead-letter topic that it writes to. The consumer warns at its start if that does not exist, and no pattern matches it. */
   readonly deadLetterTopic?: string | undefined;
   /** The consumer applies it to the errors of messages that it quotes in logs and in `health()`. */

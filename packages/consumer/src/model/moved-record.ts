@@ -1,4 +1,4 @@
-/** A record for a retry or dead-letter topic, or for a redrive. */
+/** A record for a retry or dead-letter topic, or for a replay. */
 export interface MovedRecord {
   readonly topic: string;
   /** If absent, the key's hash chooses. */
@@ -9,7 +9,10 @@ export interface MovedRecord {
 }
 
 /** The part of a producer that writes to retry and dead-letter topics. */
-export interface ParkingProducer {
+export interface DeadLetterProducer {
   /** `signal` ends a wait for a missing topic, which would otherwise hold up a shutdown. */
   send(record: MovedRecord, options?: { readonly signal?: AbortSignal | undefined }): Promise<unknown>;
 }
+
+/** @deprecated Use {@link DeadLetterProducer}. */
+export type ParkingProducer = DeadLetterProducer;

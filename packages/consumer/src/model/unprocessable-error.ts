@@ -11,7 +11,7 @@ export interface UnprocessableErrorOptions extends ErrorOptions {
 
 /**
  * A non-retriable error for a poison message, such as invalid JSON. If a handler throws it,
- * `retryThenPark` and `delayThenPark` dead-letter the message at once.
+ * `retryThenDeadLetter` and `retryTopicsThenDeadLetter` dead-letter the message at once.
  */
 export class UnprocessableError extends SendonceError {
   override readonly name = 'UnprocessableError';

@@ -89,17 +89,27 @@ export type ConsumerEvent =
   | { readonly type: 'cluster-changed'; readonly from: string; readonly to: string }
   /**
    * An ongoing error, emitted when it starts and every minute while it lasts; `trouble-ended`
-   * follows when it is resolved. `place` is its source, such as `partition payments-3`, `the group`
+   * follows when it is resolved. `source` is for example `partition payments-3`, `the group`
    * or `the cluster`.
    */
   | {
       readonly type: 'trouble';
+      /** Always set by the consumer. Not enumerable, so a copy of the event has only `place`. */
+      readonly source?: string;
+      /** @deprecated Use `source`. */
       readonly place: string;
       readonly reason: string;
       readonly lastsMs: number;
       readonly error: unknown;
     }
-  | { readonly type: 'trouble-ended'; readonly place: string; readonly lastedMs: number };
+  | {
+      readonly type: 'trouble-ended';
+      /** As in `trouble`. */
+      readonly source?: string;
+      /** @deprecated Use `source`. */
+      readonly place: string;
+      readonly lastedMs: number;
+    };
 
 export interface EventHooks {
   onEvent?: ((event: ConsumerEvent) => void) | undefined;

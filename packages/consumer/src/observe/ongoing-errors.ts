@@ -3,10 +3,15 @@ import { messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';
+import type { ConsumerEvent } from './events.ts';
 import type { Observer } from './observer.ts';
 
 /** An ongoing error is reported again at this interval. */
 const repeatAfterMs = 60_000;
+
+/** Not enumerable, so that events still equal what released programs compare them with. */
+const withSource = (event: ConsumerEvent & { readonly place: string }): ConsumerEvent =>
+  Object.defineProperty(event, 'source', { value: event.place });
 
 /** A source that has failed since its last success. */
 export interface OngoingError {
@@ -87,7 +92,7 @@ export class OngoingErrors {
     this.#known.delete(place);
     if (known.reportedAtMs === null) return;
     const lastedMs = this.#runtime.monotonicMs() - known.sinceMs;
-    this.#observer.event({ type: 'trouble-ended', place, lastedMs });
+    this.#observer.event(withSource({ type: 'trouble-ended', place, lastedMs }));
     const when = `(${place}) after ${inSeconds(lastedMs)}`;
     const line =
       outcome === undefined ? `Consumer recovered ${when}.` : `Consumer stopped retrying ${when}: ${outcome}`;
@@ -136,7 +141,7 @@ export class OngoingErrors {
     const nowMs = this.#runtime.monotonicMs();
     if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
     ongoing.reportedAtMs = nowMs;
-    this.#observer.event({ type: 'trouble', place, reason, lastsMs: nowMs - sinceMs, error });
+    this.#observer.event(withSource({ type: 'trouble', place, reason, lastsMs: nowMs - sinceMs, error }));
     const duration = nowMs > sinceMs ? `, ongoing for ${inSeconds(nowMs - sinceMs)}` : '';
     const details = { ...this.#detailsOf(place), ...(offset !== undefined && { offset }), err: error };
     this.#observer.warn(`Consumer error (${place}${duration}): ${reason}`, 'SENDONCE_CONSUMER_TROUBLE', details);

@@ -1,6 +1,6 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { DedupGroupWatch, MessageDeduplicator } from '../model/deduplicator.ts';
-import type { DelayTopic } from '../model/delay-topic.ts';
+import type { RetryTopic } from '../model/delay-topic.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { within } from '../time/within.ts';
@@ -15,7 +15,7 @@ const namespacePlace = 'the deduplication namespace';
 export interface NamespaceWatchOptions {
   readonly groupId: string;
   readonly topics: readonly string[];
-  readonly delays: readonly DelayTopic[];
+  readonly delays: readonly RetryTopic[];
   readonly dedup: MessageDeduplicator<object, object> | undefined;
   readonly runtime: Runtime;
 }

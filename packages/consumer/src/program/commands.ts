@@ -5,7 +5,7 @@ import { missingTopicCodes } from '../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import { readWithoutGroup } from '../tools/read-without-group.ts';
-import { type ReturnedCounts, returnParked } from '../tools/return-parked.ts';
+import { type ReturnedCounts, replayDeadLetters } from '../tools/return-parked.ts';
 import type { Arguments } from './arguments.ts';
 import { jsonLines, table } from './format.ts';
 
@@ -111,7 +111,7 @@ export async function replay(args: Arguments, session: Session): Promise<Returne
     const redrive = { producer, topic, groupId, select, onProgress, logger, signal };
     const counts = found.isAtEnd
       ? found.counts
-      : await returnParked({ ...redrive, transport: session.createTransport() });
+      : await replayDeadLetters({ ...redrive, transport: session.createTransport() });
     await session.print([isJson ? JSON.stringify(counts) : summaryOf('Replayed', counts)]);
     return counts;
   } catch (error) {

@@ -345,7 +345,7 @@ test('H1, C15: a wrapped policy writes to no unsubscribed retry topic, and inval
     await group.until(() => group.committed() === 1);
     const both = group.consume({ topics: ['payments', delays[0]!.topic], onFailure: policy, handle: broken });
     await expect(both).rejects.toThrow('retry topic');
-    await expect(policyOf(group, { delays: [] })).rejects.toThrow('retryThenPark');
+    await expect(policyOf(group, { delays: [] })).rejects.toThrow('retryThenDeadLetter');
     await expect(policyOf(group, { delays: [delays[0]!, delays[0]!] })).rejects.toThrow('twice');
     await expect(policyOf(group, { topic: delays[0]!.topic })).rejects.toThrow('would be retried');
   });

@@ -16,7 +16,7 @@ import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
 import { missingTopicCodes } from '../failure/missing-topics.ts';
 import { isTooLarge } from '../failure/move.ts';
-import type { Failure, Verdict } from '../model/failure-policy.ts';
+import type { Failure, FailureAction } from '../model/failure-policy.ts';
 import { guarded } from '../model/guarded.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
@@ -30,7 +30,7 @@ import { readWithoutGroup } from './read-without-group.ts';
 import { hasReached } from './reading-to-end.ts';
 import { runningHealth } from './running-health.ts';
 
-/** The part of a transactional producer that `returnParked` uses. */
+/** The part of a transactional producer that `replayDeadLetters` uses. */
 export interface ReturningProducer {
   transaction(
     work: (tx: {
@@ -40,17 +40,17 @@ export interface ReturningProducer {
   ): Promise<unknown>;
 }
 
-/** Options of `returnParked`. */
-export interface ReturnParkedOptions extends Pick<ConsumerOptions, 'transport' | 'logger' | 'runtime'> {
+/** Options of `replayDeadLetters`. */
+export interface ReplayDeadLettersOptions extends Pick<ConsumerOptions, 'transport' | 'logger' | 'runtime'> {
   /**
-   * Redrives the messages in transactions. Use the same `transactionalId` for every run. It is not
+   * Replays the messages in transactions. Use the same `transactionalId` for every run. It is not
    * closed.
    */
   readonly producer: ReturningProducer;
   /** The dead-letter topic. */
   readonly topic: string;
   /**
-   * Chooses the messages to redrive, for example by their `parked-error-code` header. The others
+   * Chooses the messages to replay, for example by their `parked-error-code` header. The others
    * stay in the dead-letter topic and are offered again in the next run. May be called twice for a
    * message.
    * @defaultValue all messages
@@ -67,7 +67,10 @@ export interface ReturnParkedOptions extends Pick<ConsumerOptions, 'transport' |
   readonly signal?: AbortSignal | undefined;
 }
 
-/** The result of a redrive. */
+/** @deprecated Use {@link ReplayDeadLettersOptions}. */
+export type ReturnParkedOptions = ReplayDeadLettersOptions;
+
+/** The result of a replay. */
 export interface ReturnedCounts {
   /** Messages written back to their original topics. */
   readonly returned: number;
@@ -77,15 +80,15 @@ export interface ReturnedCounts {
   readonly withoutOrigin: number;
 }
 
-type Given = Omit<Resolved<ReturnParkedOptions>, 'groupId' | 'logger' | 'signal'> &
-  Pick<ReturnParkedOptions, 'groupId' | 'logger' | 'signal'>;
+type Given = Omit<Resolved<ReplayDeadLettersOptions>, 'groupId' | 'logger' | 'signal'> &
+  Pick<ReplayDeadLettersOptions, 'groupId' | 'logger' | 'signal'>;
 
 const readers: FieldReaders<Given> = {
   transport: withMethods('connect', 'close', 'metadata', 'request'),
   producer: (given, field) => {
     if (typeof (given as Partial<ReturningProducer> | undefined)?.transaction === 'function')
       return given as ReturningProducer;
-    const advice = 'Use createProducer({ transport, transactionalId }); otherwise messages could be redriven twice.';
+    const advice = 'Use createProducer({ transport, transactionalId }); otherwise messages could be replayed twice.';
     throw new ConfigError(`${field} must be transactional. ${advice}`, [field]);
   },
   topic: text,
@@ -104,7 +107,7 @@ const attempts = 3;
 const sessionTimeoutMs = 10_000;
 
 /**
- * Redrives a dead-letter topic: writes its messages back to their original topics and partitions,
+ * Replays a dead-letter topic: writes its messages back to their original topics and partitions,
  * in order, with their keys, values and headers, plus the headers `returned-times` and
  * `sendonce-positions`. Stops at the end offsets that it found at the start; the next run continues
  * there. Writes nothing to a topic in which no message names an origin, since that is no dead-letter topic.
@@ -113,12 +116,12 @@ const sessionTimeoutMs = 10_000;
  * message once, even after a crash. Connects and closes `transport`.
  * @throws {ConfigError} for invalid options.
  * @throws {SendonceError} `TOPIC_UNKNOWN` if the topic does not exist, or `NOT_RETURNED` if a
- * message is rejected; earlier messages have then been redriven.
+ * message is rejected; earlier messages have then been replayed.
  * @throws {TransactionError} with the outcome `unknown` if a commit got no response. The next run
  * resolves it and continues.
  */
-export async function returnParked(options: ReturnParkedOptions): Promise<ReturnedCounts> {
-  const given = readOptions<Given>('returnParked', options, readers);
+export async function replayDeadLetters(options: ReplayDeadLettersOptions): Promise<ReturnedCounts> {
+  const given = readOptions<Given>('replayDeadLetters', options, readers);
   const { transport, topic, signal } = given;
   signal?.throwIfAborted();
   try {
@@ -136,6 +139,9 @@ export async function returnParked(options: ReturnParkedOptions): Promise<Return
     await transport.close();
   }
 }
+
+/** @deprecated Use {@link replayDeadLetters}. */
+export const returnParked: typeof replayDeadLetters = replayDeadLetters;
 
 /** The current end offset of each partition. */
 async function endsOf(transport: ProtocolTransport, topic: string): Promise<ReadonlyMap<string, number>> {
@@ -219,11 +225,11 @@ class Redrive {
   }
 
   /** The consumer bisects a failed batch to isolate the failing message. */
-  #judge({ message, error, attempt }: Failure): Verdict {
+  #judge({ message, error, attempt }: Failure): FailureAction {
     if (isTooLarge(error)) this.#tooLarge.add(message);
     const isPassing = error instanceof SendonceError && error.retriable;
     if (isPassing || attempt < attempts) return { outcome: 'retry' };
-    const what = `Cannot redrive the message at offset ${message.offset} of ${nameOf(message)}: ${textOf(error)}`;
+    const what = `Cannot replay the message at offset ${message.offset} of ${nameOf(message)}: ${textOf(error)}`;
     const advice = 'Fix the cause, or exclude the message with select or a filter.';
     const refusal = new SendonceError(`${what} ${advice}`, { code: 'NOT_RETURNED', cause: error });
     this.stop(outcomeOf(error) === undefined ? refusal : error);

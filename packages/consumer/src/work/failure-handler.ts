@@ -2,8 +2,8 @@ import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import { readVerdict } from '../failure/read-verdict.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
-import type { DelayTopic } from '../model/delay-topic.ts';
-import type { Failure, FailurePolicy, Redactor, Verdict } from '../model/failure-policy.ts';
+import type { RetryTopic } from '../model/delay-topic.ts';
+import type { Failure, FailureAction, FailurePolicy, Redactor } from '../model/failure-policy.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { printed } from '../model/thrown.ts';
@@ -18,8 +18,8 @@ import { contextOf } from './context.ts';
 
 export interface FailureHandlerDependencies {
   readonly groupId: string;
-  readonly delays: readonly DelayTopic[];
-  readonly onFailure: FailurePolicy;
+  readonly delays: readonly RetryTopic[];
+  readonly onFailure: FailurePolicy<FailureAction>;
   readonly redact: Redactor | undefined;
   /** Whether the option `transactions` is set. */
   readonly runsTransactions: boolean;
@@ -130,8 +130,8 @@ export class FailureHandler {
           observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
           return true;
         }
-        const type = verdict.outcome === 'parked' ? 'message-parked' : 'message-skipped';
-        const action = verdict.outcome === 'parked' ? 'dead-lettered' : 'skipped';
+        const type = verdict.outcome === 'dead-lettered' ? 'message-parked' : 'message-skipped';
+        const action = verdict.outcome === 'dead-lettered' ? 'dead-lettered' : 'skipped';
         observer.event({ type, topic, partition, offset, attempts: attempt, error });
         unhandled.report(message, action, error, reason);
         return true;
@@ -195,10 +195,10 @@ export class FailureHandler {
 
   /** A producer retries for a minute or two before it reports a missing or unavailable topic. */
   async #reportIfSlow(
-    verdict: Verdict | Promise<Verdict>,
+    verdict: FailureAction | Promise<FailureAction>,
     { message, error }: Failure,
     reason: string,
-  ): Promise<Verdict> {
+  ): Promise<FailureAction> {
     const { runtime } = this.#dependencies;
     const timer = runtime.schedule(slowVerdictMs, () => {
       // A revoked partition's errors are left to its next owner.
@@ -231,5 +231,5 @@ export class FailureHandler {
 }
 
 function invalidVerdictText(returned: unknown): string {
-  return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is not a valid Verdict. Return { outcome: 'retry' }, optionally with afterMs as a number, or { outcome: 'parked' } or { outcome: 'skipped' }.`;
+  return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is not a valid FailureAction. Return { outcome: 'retry' }, optionally with afterMs as a number, or { outcome: 'dead-lettered' } or { outcome: 'skipped' }.`;
 }

@@ -73,7 +73,7 @@ export function newRow(
   if (bytes > maxRecordBytes) {
     throw new RecordTooLargeError(
       `The record takes ${bytes} bytes with its batch header, more than maxRecordBytes (${maxRecordBytes}). Add a smaller record, or raise maxRecordBytes together with the producer's maxRequestSize and the topic's max.message.bytes.`,
-      { fate: 'not-stored', attempts: 0, topic, partition: partition ?? -1 },
+      { deliveryStatus: 'not-stored', attempts: 0, topic, partition: partition ?? -1 },
     );
   }
   return { topic, key: base64(key), value: base64(value), headers: encodeHeaders(headers), partition, timestamp };

@@ -7,7 +7,7 @@ import type { TopicState } from './topic-state.ts';
 export function noPartitionError(topic: TopicState, partition: number): DeliveryError {
   return new DeliveryError(
     `Topic ${topic.name} has partitions 0 to ${topic.partitions.length - 1}, so there is no partition ${partition}. Nothing was sent.`,
-    { code: 'UNKNOWN_PARTITION', fate: 'not-stored', attempts: 0, topic: topic.name, partition },
+    { code: 'UNKNOWN_PARTITION', deliveryStatus: 'not-stored', attempts: 0, topic: topic.name, partition },
   );
 }
 
@@ -20,7 +20,7 @@ export function recordTooLargeError(
   return new RecordTooLargeError(
     `The record takes ${neededBytes} bytes with its batch header, more than maxRequestSize (${maxRequestSize}). ` +
       'Send smaller records, or raise maxRequestSize together with the topic’s max.message.bytes.',
-    { fate: 'not-stored', attempts: 0, topic, partition },
+    { deliveryStatus: 'not-stored', attempts: 0, topic, partition },
   );
 }
 
@@ -36,7 +36,7 @@ export function metadataTimeoutError(
   return new DeliveryError(problem, {
     code: isMissing ? 'UNKNOWN_TOPIC' : 'METADATA_TIMEOUT',
     retriable: true,
-    fate: 'not-stored',
+    deliveryStatus: 'not-stored',
     attempts: 0,
     topic,
     partition,

@@ -1,5 +1,5 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
-import { AuthorizationError, DeliveryError, type DeliveryErrorOptions, SendonceError } from '../errors.ts';
+import { AuthorizationError, type DeliveryDetails, DeliveryError, SendonceError } from '../errors.ts';
 import type { MetadataListener } from '../metadata/metadata-refresher.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -245,15 +245,16 @@ export class TopicDirectory implements MetadataListener {
 
   #giveUp(topic: TopicState, errorCode: string, problem: string, cause?: Error): void {
     topic.unknownResponses = 0;
-    const error = (options: DeliveryErrorOptions): DeliveryError => {
-      const known = options.fate === 'not-stored' ? 'The record was not written.' : 'The record may have been written.';
+    const error = (options: DeliveryDetails): DeliveryError => {
+      const known =
+        options.deliveryStatus === 'not-stored' ? 'The record was not written.' : 'The record may have been written.';
       const message = `Cannot write to topic ${topic.name}. ${problem} ${known}`;
       const all = { ...options, code: errorCode, ...(cause === undefined ? {} : { cause }) };
       return errorCode === 'AUTHORIZATION' ? new AuthorizationError(message, all) : new DeliveryError(message, all);
     };
     for (const partition of topic.allPartitions()) partition.unknownTopicResponses = 0;
     this.#accumulator.failWaiting(topic, (partition) =>
-      error({ fate: 'not-stored', attempts: 0, topic: topic.name, partition }),
+      error({ deliveryStatus: 'not-stored', attempts: 0, topic: topic.name, partition }),
     );
     this.#sender.failTopic(topic.allPartitions(), (batch) => error(detailsOf(batch, null)));
     this.#accumulator.forget(topic);

@@ -1,4 +1,4 @@
-import type { Fate, TransactionOutcome } from '../errors.ts';
+import type { DeliveryStatus, TransactionOutcome } from '../errors.ts';
 import type { Guarantees } from '../guarantees.ts';
 import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record.ts';
 import type { ProducerStats } from '../stats/stats.ts';
@@ -72,8 +72,10 @@ export interface AttemptOutcome {
 }
 
 export interface BatchOutcome {
-  /** The delivery status. */
-  readonly fate: Fate;
+  /** Always set by the producer. Not enumerable, so a copy of the outcome has only `fate`. */
+  readonly deliveryStatus?: DeliveryStatus;
+  /** @deprecated Use `deliveryStatus`. */
+  readonly fate: DeliveryStatus;
   readonly attempts: number;
   readonly createdAtMs: number;
   readonly settledAtMs: number;
@@ -172,7 +174,7 @@ export type ProducerEvent =
     }
   /** The broker rejected a batch as too large or for invalid records, and it was split in two. */
   | { readonly type: 'batch-split'; readonly topic: string; readonly partition: number; readonly recordCount: number }
-  /** Unhandled ("unheard") failures: records sent by `enqueue` without a callback have failed. */
+  /** Unhandled failures: records sent by `enqueue` without a callback have failed. */
   | {
       readonly type: 'unheard-failures';
       readonly topic: string;

@@ -1,4 +1,4 @@
-import type { Fate } from '../errors.ts';
+import type { DeliveryStatus } from '../errors.ts';
 import type { AttemptInfo, BatchInfo } from '../hooks/hooks.ts';
 import type { RecordBatchWriter } from '../record-batch/index.ts';
 import { Deadline } from '../time/deadline.ts';
@@ -146,7 +146,7 @@ export class ProducerBatch extends Deadline {
   }
 
   /** The delivery status: `not-stored` only if no attempt can have written it. */
-  get fate(): Fate {
+  get fate(): DeliveryStatus {
     if (this.knownStored) return 'stored';
     return this.inDoubtAttempts > 0 || this.attempt !== null || this.mayBeInFormerTopic ? 'unknown' : 'not-stored';
   }

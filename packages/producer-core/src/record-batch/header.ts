@@ -157,12 +157,15 @@ export function writeBatchHeader(batch: Buffer, size: number, finished: Finished
   batch.set(scratch);
 }
 
-/** The producer ID, epoch and base sequence number (the batch's "numbers"), assigned when it is first sent (rule C2). */
-export interface BatchNumbers {
+/** The producer ID, epoch and base sequence number, assigned when it is first sent (rule C2). */
+export interface BatchSequence {
   readonly producerId: bigint;
   readonly epoch: number;
   readonly baseSequence: number;
 }
+
+/** @deprecated Use {@link BatchSequence}. */
+export type BatchNumbers = BatchSequence;
 
 /** Writes a batch's CRC32C into its header: over everything that follows the CRC, up to `size`. */
 export function writeBatchCrc(batch: Buffer, size: number): void {
@@ -178,7 +181,7 @@ export function markTransactional(batch: Buffer): void {
  * Writes producer ID, epoch and base sequence into a finished batch of `size` bytes, then its CRC32C (rule C2). Nothing else
  * changes.
  */
-export function stampBatch(batch: Buffer, size: number, numbers: BatchNumbers): void {
+export function stampBatch(batch: Buffer, size: number, numbers: BatchSequence): void {
   writeBigInt64(batch, headerAt.producerId, numbers.producerId);
   batch.writeInt16BE(numbers.epoch, headerAt.producerEpoch);
   batch.writeInt32BE(numbers.baseSequence, headerAt.baseSequence);

@@ -4,6 +4,7 @@ export { compressBatch } from './compress.ts';
 export { crc32c } from './crc32c.ts';
 export {
   type BatchNumbers,
+  type BatchSequence,
   batchHeaderBytes,
   batchLengthOverheadBytes,
   headerAt,

@@ -1,8 +1,8 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   AuthorizationError,
+  type DeliveryDetails,
   DeliveryError,
-  type DeliveryErrorOptions,
   DeliveryTimeoutError,
   ProducerFencedError,
   ProtocolError,
@@ -23,10 +23,10 @@ function topicPartitionOf({ partition }: ProducerBatch): string {
 }
 
 /** The fields common to all errors of a batch. An attempt in flight counts. */
-export function detailsOf(batch: ProducerBatch, cause: Error | null = batch.lastError): DeliveryErrorOptions {
+export function detailsOf(batch: ProducerBatch, cause: Error | null = batch.lastError): DeliveryDetails {
   const { fate } = batch;
   return {
-    fate: fate === 'not-stored' ? 'not-stored' : 'unknown',
+    deliveryStatus: fate === 'not-stored' ? 'not-stored' : 'unknown',
     attempts: batch.attempts + (batch.attempt === null ? 0 : 1),
     topic: batch.partition.topic.name,
     partition: batch.partition.index,
@@ -34,8 +34,8 @@ export function detailsOf(batch: ProducerBatch, cause: Error | null = batch.last
   };
 }
 
-function deliveryAdvice({ fate }: DeliveryErrorOptions): string {
-  return fate === 'not-stored'
+function deliveryAdvice({ deliveryStatus }: DeliveryDetails): string {
+  return deliveryStatus === 'not-stored'
     ? 'The record was not written; it is safe to resend.'
     : 'The record may have been written; check before resending, or deduplicate by a business key in the consumer.';
 }
@@ -141,7 +141,7 @@ export function overtakenError(batch: ProducerBatch): DeliveryError {
 export function compressionError(batch: ProducerBatch, codec: string, cause: unknown): DeliveryError {
   return new DeliveryError(`Codec ${codec} failed to compress a batch. The batch was not sent.`, {
     code: 'COMPRESSION_FAILED',
-    fate: 'not-stored',
+    deliveryStatus: 'not-stored',
     attempts: batch.attempts,
     topic: batch.partition.topic.name,
     partition: batch.partition.index,
@@ -159,10 +159,10 @@ export function droppedError(
   place: { readonly topic: string; readonly partition: number },
   cause: Error,
 ): DeliveryError {
-  return abortedError({ ...place, fate: 'not-stored', attempts: 0, cause }, cause);
+  return abortedError({ ...place, deliveryStatus: 'not-stored', attempts: 0, cause }, cause);
 }
 
-function abortedError(details: DeliveryErrorOptions, cause: Error): DeliveryError {
+function abortedError(details: DeliveryDetails, cause: Error): DeliveryError {
   const message = `The record’s transaction was aborted, so read_committed consumers will not see it: ${cause.message}`;
   return new DeliveryError(message, { ...details, code: 'TRANSACTION_ABORTED' });
 }

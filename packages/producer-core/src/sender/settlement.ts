@@ -1,4 +1,4 @@
-import type { DeliveryError, Fate } from '../errors.ts';
+import type { DeliveryError, DeliveryStatus } from '../errors.ts';
 import type { BatchOutcome } from '../hooks/hooks.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -58,9 +58,9 @@ export class Settlement {
   /** Completes a failed batch. */
   failed(batch: ProducerBatch, error: DeliveryError): void {
     const { observer, stats, deferred, transaction } = this.#ports;
-    if (error.fate === 'unknown') stats.recordsUnknown += batch.recordCount;
+    if (error.deliveryStatus === 'unknown') stats.recordsUnknown += batch.recordCount;
     else stats.recordsNotStored += batch.recordCount;
-    const outcome = this.#outcomeOf(batch, error.fate, -1n, error);
+    const outcome = this.#outcomeOf(batch, error.deliveryStatus, -1n, error);
     deferred.add(() => {
       if (outcome !== null) observer.batchSettled(batch, outcome);
       const unheard = batch.recordCount - batch.callers.notifyFailed(error, observer.callbackFailed);
@@ -76,11 +76,13 @@ export class Settlement {
     this.#ports.flushes.leave(batch.flushGroup);
   }
 
-  #outcomeOf(batch: ProducerBatch, fate: Fate, baseOffset: bigint, error: Error | null): BatchOutcome | null {
+  #outcomeOf(batch: ProducerBatch, fate: DeliveryStatus, baseOffset: bigint, error: Error | null): BatchOutcome | null {
     const { observer, options } = this.#ports;
     this.#deadlines.remove(batch);
     if (!observer.watchesBatches) return null;
     const { attempts, createdAtMs } = batch;
-    return { fate, attempts, createdAtMs, settledAtMs: options.runtime.monotonicMs(), baseOffset, error };
+    const outcome = { fate, attempts, createdAtMs, settledAtMs: options.runtime.monotonicMs(), baseOffset, error };
+    // Not enumerable, so that outcomes still equal what released programs compare them with.
+    return Object.defineProperty(outcome, 'deliveryStatus', { value: fate });
   }
 }

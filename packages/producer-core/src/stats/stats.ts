@@ -38,10 +38,14 @@ export interface ProducerStats {
   readonly resolutions: number;
   readonly epochBumps: number;
   readonly dataLossSuspected: number;
-  /** Produce responses ("answers"), per batch, by the action that the producer took (rule C11). */
+  /** Produce responses, per batch, by the action that the producer took (rule C11). Only a test double may omit it. */
+  readonly responses?: Readonly<Record<ReplyRow['action'], number>>;
+  /** @deprecated Use `responses`. */
   readonly answers: Readonly<Record<ReplyRow['action'], number>>;
   readonly hookFailures: number;
-  /** Unhandled ("unheard") failures: records that failed without a callback or promise to report to. */
+  /** Records that failed without a callback or promise to report to. Only a test double may omit it. */
+  readonly unhandledFailures?: number;
+  /** @deprecated Use `unhandledFailures`. */
   readonly unheardFailures: number;
 
   /** Records accepted but not yet acknowledged or failed. */
@@ -60,11 +64,13 @@ export function statsBeforeStart(): ProducerStats {
   const { answers, ...counters } = new SenderStats();
   return {
     ...counters,
+    responses: answers,
     answers,
     state: 'initializing',
     producerId: null,
     recordsRefused: 0,
     hookFailures: 0,
+    unhandledFailures: 0,
     unheardFailures: 0,
     pendingRecords: 0,
     waitingRecords: 0,

@@ -27,6 +27,7 @@ export type {
   ProduceTransaction,
   ProtocolAnswer,
   ProtocolRequestOptions,
+  ProtocolResponse,
   ProtocolTransport,
   TopicMetadata,
   Transport,

@@ -196,12 +196,15 @@ export interface ProtocolRequestOptions {
   readonly onProgress?: (() => void) | undefined;
 }
 
-/** A decoded response ("answer"). */
-export interface ProtocolAnswer<R extends Fields> {
+/** A decoded response. */
+export interface ProtocolResponse<R extends Fields> {
   /** The negotiated API version. Fields that it lacks have their default values. */
   readonly version: number;
   readonly body: ValueOf<R>;
 }
+
+/** @deprecated Use {@link ProtocolResponse}. */
+export type ProtocolAnswer<R extends Fields> = ProtocolResponse<R>;
 
 /**
  * A transport that can send any request defined in `@sendonce/kafka-protocol`, as consumers, groups and transactions need. T1 to
@@ -220,5 +223,5 @@ export interface ProtocolTransport extends Transport {
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
     options: ProtocolRequestOptions,
-  ): Promise<ProtocolAnswer<R>>;
+  ): Promise<ProtocolResponse<R>>;
 }

@@ -1,5 +1,5 @@
 import { type Api, type Fields, fetch, type Given, produce, type ValueOf } from '@sendonce/kafka-protocol';
-import type { ProtocolAnswer, ProtocolRequestOptions } from '@sendonce/producer-core/transport';
+import type { ProtocolRequestOptions, ProtocolResponse } from '@sendonce/producer-core/transport';
 import type { RequestSpec } from './request-spec.ts';
 
 type FetchRequest = Given<ValueOf<typeof fetch.request>>;
@@ -17,7 +17,7 @@ export function anyRequest<Q extends Fields, R extends Fields>(
   api: Api<Q, R>,
   body: Given<ValueOf<Q>>,
   { versions = api.versions, onProgress }: Pick<ProtocolRequestOptions, 'versions' | 'onProgress'> = {},
-): RequestSpec<Q, R, ProtocolAnswer<R>> {
+): RequestSpec<Q, R, ProtocolResponse<R>> {
   const isAcksZero = api.key === produce.key && (body as { readonly acks?: number }).acks === 0;
   const isShared = api.key === fetch.key && mayReturnSeveralPartitions(body as FetchRequest);
   return {

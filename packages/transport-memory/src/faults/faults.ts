@@ -24,7 +24,9 @@ import {
 
 /** An injected fault that is waiting for matching requests. */
 export interface ArmedFault {
-  /** How many times the fault has been triggered. */
+  /** How many times the fault has been triggered. Only a test double may omit it. */
+  readonly timesTriggered?: number;
+  /** @deprecated Use `timesTriggered`. */
   readonly strikes: number;
   cancel(): void;
 }
@@ -137,14 +139,14 @@ export class Faults {
   }
 
   /** Drops the request, as a faulty proxy might. No response is sent and the connection stays open. */
-  loseRequest(match: FaultMatch = {}): ArmedFault {
+  loseRequest(match: FaultMatch = {}): Required<ArmedFault> {
     return this.#arm(match, (plan) => {
       plan.loseRequest = true;
     });
   }
 
   /** Processes the request but drops its response (reply). The connection stays open. */
-  loseReply(match: FaultMatch = {}): ArmedFault {
+  loseReply(match: FaultMatch = {}): Required<ArmedFault> {
     return this.#arm(match, (plan) => {
       plan.loseReply = true;
     });
@@ -164,7 +166,7 @@ export class Faults {
       readonly replyMs?: number | undefined;
       readonly afterCloseMs?: number | undefined;
     },
-  ): ArmedFault {
+  ): Required<ArmedFault> {
     const { requestMs, replyMs, afterCloseMs } = readOptions<{
       requestMs: number;
       replyMs: number;
@@ -182,7 +184,7 @@ export class Faults {
   }
 
   /** Processes the request but holds its response until it is released. */
-  holdReplies(match: FaultMatch = {}): HeldReplies {
+  holdReplies(match: FaultMatch = {}): Required<HeldReplies> {
     const waiting: (() => void)[] = [];
     const holder = { hold: (go: () => void) => void waiting.push(go) };
     const armed = this.#arm(match, (plan) => {
@@ -193,6 +195,9 @@ export class Faults {
     };
     this.#held.add(release);
     return {
+      get timesTriggered() {
+        return armed.strikes;
+      },
       get strikes() {
         return armed.strikes;
       },
@@ -208,7 +213,10 @@ export class Faults {
    * Delivers the request again `afterMs` (default 0) after the original, even if its connection has closed. A rejected
    * request is not duplicated: only the client retries after an error response.
    */
-  duplicate(match: FaultMatch = {}, { afterMs = 0 }: { readonly afterMs?: number | undefined } = {}): ArmedFault {
+  duplicate(
+    match: FaultMatch = {},
+    { afterMs = 0 }: { readonly afterMs?: number | undefined } = {},
+  ): Required<ArmedFault> {
     const delayMs = duration()(afterMs, 'afterMs');
     return this.#arm(match, (plan) => {
       plan.duplicateAfterMs = delayMs;
@@ -219,7 +227,7 @@ export class Faults {
    * Resets the connection `before` (default) the request arrives, or `after` it is processed, in place of its response.
    * Earlier requests on the connection are processed but get no response either.
    */
-  resetConnection(match: FaultMatch = {}, when: When = 'before'): ArmedFault {
+  resetConnection(match: FaultMatch = {}, when: When = 'before'): Required<ArmedFault> {
     readWhen(when);
     return this.#arm(match, (plan) => {
       plan.reset = when;
@@ -230,7 +238,7 @@ export class Faults {
    * Kills the broker `before` it processes the request, or `after` (default) processing and replication, in place of
    * the response.
    */
-  kill(match: FaultMatch = {}, when: When = 'after'): ArmedFault {
+  kill(match: FaultMatch = {}, when: When = 'after'): Required<ArmedFault> {
     readWhen(when);
     return this.#arm(match, (plan) => {
       plan.kill = when;
@@ -242,19 +250,24 @@ export class Faults {
    * matching partitions of a Produce request, the matching topic of a Metadata request, and any other request as a
    * whole.
    */
-  answerWith(
+  injectError(
     errorCode: number,
     match: FaultMatch = {},
     {
       when = 'before',
       logStartOffset = -1n,
     }: { readonly when?: When | undefined; readonly logStartOffset?: bigint | undefined } = {},
-  ): ArmedFault {
+  ): Required<ArmedFault> {
     readWhen(when);
     readErrorCode(errorCode, 'errorCode');
     if (typeof logStartOffset !== 'bigint')
       throw new ConfigError('logStartOffset must be a bigint', ['logStartOffset']);
     return this.#arm(match, (plan, targets) => planErrors(plan, targets, { errorCode, when, logStartOffset }));
+  }
+
+  /** @deprecated Use {@link injectError}. */
+  answerWith(...given: Parameters<Faults['injectError']>): Required<ArmedFault> {
+    return this.injectError(...given);
   }
 
   /**
@@ -347,10 +360,13 @@ export class Faults {
     return plan;
   }
 
-  #arm(match: FaultMatch, strike: Armed['strike']): ArmedFault {
+  #arm(match: FaultMatch, strike: Armed['strike']): Required<ArmedFault> {
     const armed: Armed = { match: readFaultMatch(match), strike, seen: 0, strikes: 0 };
     this.#armed.push(armed);
     return {
+      get timesTriggered() {
+        return armed.strikes;
+      },
       get strikes() {
         return armed.strikes;
       },

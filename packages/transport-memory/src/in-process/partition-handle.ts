@@ -1,7 +1,7 @@
 import { type FieldReader, optional, text, wholeNumber } from '@sendonce/producer-core/option-reader';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import { type DumpRow, dumpLog, dumpNewest } from '../log/dump.ts';
-import type { NotebookBatch, ProducerEntry } from '../log/producer-state.ts';
+import type { ProducerBatchMetadata, ProducerEntry } from '../log/producer-state.ts';
 import type { Controller } from '../replication/controller.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { PartitionMember } from '../replication/partition-member.ts';
@@ -11,7 +11,7 @@ export interface ProducerStateEntry {
   readonly producerId: bigint;
   readonly epoch: number;
   /** The most recent batches, oldest first; at most five. */
-  readonly batches: readonly NotebookBatch[];
+  readonly batches: readonly ProducerBatchMetadata[];
   /** When the last batch was appended, by the leader's clock, in milliseconds since the Unix epoch. */
   readonly lastWriteMs: number;
   /** The first offset of the producer's open transaction, if it has one. */

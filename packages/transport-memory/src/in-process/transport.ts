@@ -6,9 +6,9 @@ import {
   type PartitionResult,
   type ProduceRequest,
   type ProducerIdentity,
-  type ProtocolAnswer,
   ProtocolError,
   type ProtocolRequestOptions,
+  type ProtocolResponse,
   type ProtocolTransport,
   protocolErrorCodes,
   protocolErrorName,
@@ -138,7 +138,7 @@ export class MemoryTransport implements ProtocolTransport {
     api: Api<Q, R>,
     body: Given<ValueOf<Q>>,
     { timeoutMs, connection, versions }: ProtocolRequestOptions,
-  ): Promise<ProtocolAnswer<R>> {
+  ): Promise<ProtocolResponse<R>> {
     const version = agreedVersion(api, versions);
     const frame = Buffer.concat(api.encodeRequest(version, { correlationId: 0, clientId: 'memory' }, body));
     const { request, encode } = decodeRequest(frame.subarray(frameSizeBytes), this.#connect.context);

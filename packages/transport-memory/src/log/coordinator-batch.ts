@@ -1,5 +1,5 @@
 import {
-  type BatchNumbers,
+  type BatchSequence,
   batchHeaderBytes,
   encodedRecordSize,
   headerAt,
@@ -20,7 +20,7 @@ const transactionalBit = 0b1_0000;
 export function encodeCoordinatorBatch(
   records: readonly CoordinatorRecord[],
   nowMs: number,
-  numbers: BatchNumbers | null = null,
+  numbers: BatchSequence | null = null,
 ): Buffer {
   const size = records.reduce(
     (sum, { key, value }, index) => sum + encodedRecordSize(key, value, undefined, index),

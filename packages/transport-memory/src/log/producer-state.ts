@@ -5,8 +5,8 @@ import { decodeMarker, type TransactionMarker } from './marker.ts';
 /** Batches retained per producer, which equals the producer's in-flight limit (rule C5). */
 export const rememberedBatches = 5;
 
-/** Metadata of a recent batch in the producer state (the tutorial's "notebook"; Kafka's `BatchMetadata`). */
-export interface NotebookBatch {
+/** Metadata of a recent batch in the producer state (Kafka's `BatchMetadata`). */
+export interface ProducerBatchMetadata {
   readonly baseSequence: number;
   readonly lastSequence: number;
   readonly baseOffset: number;
@@ -14,6 +14,9 @@ export interface NotebookBatch {
   /** Timestamp of its newest record, in milliseconds since 1970. */
   readonly timestampMs: number;
 }
+
+/** @deprecated Use {@link ProducerBatchMetadata}. */
+export type NotebookBatch = ProducerBatchMetadata;
 
 /** A transaction that has its marker in the log. */
 export interface EndedTransaction {
@@ -27,7 +30,7 @@ export interface EndedTransaction {
 /** A partition's state for one producer ID: its epoch, its recent batches (oldest first) and any open transaction. */
 export class ProducerEntry {
   #epoch: number;
-  #batches: NotebookBatch[] = [];
+  #batches: ProducerBatchMetadata[] = [];
   #lastWriteMs: number;
   #lastTimestampMs = 0;
   #lastOffset = -1;
@@ -44,7 +47,7 @@ export class ProducerEntry {
     return this.#epoch;
   }
 
-  get batches(): readonly NotebookBatch[] {
+  get batches(): readonly ProducerBatchMetadata[] {
     return this.#batches;
   }
 
@@ -74,7 +77,7 @@ export class ProducerEntry {
   }
 
   /** Finds the batch with exactly this sequence range; a partial overlap is not a duplicate. */
-  find(baseSequence: number, lastSequence: number): NotebookBatch | undefined {
+  find(baseSequence: number, lastSequence: number): ProducerBatchMetadata | undefined {
     for (let index = this.#batches.length - 1; index >= 0; index--) {
       const batch = this.#batches[index]!;
       if (batch.baseSequence === baseSequence && batch.lastSequence === lastSequence) return batch;
@@ -82,7 +85,7 @@ export class ProducerEntry {
     return undefined;
   }
 
-  add(epoch: number, batch: NotebookBatch, writtenMs: number): void {
+  add(epoch: number, batch: ProducerBatchMetadata, writtenMs: number): void {
     this.#touch(epoch, batch.lastOffset, batch.timestampMs, writtenMs);
     this.#batches.push(batch);
     if (this.#batches.length > rememberedBatches) this.#batches.shift();

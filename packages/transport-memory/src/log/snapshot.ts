@@ -1,5 +1,5 @@
 import { crc32c } from '@sendonce/producer-core/record-batch';
-import { type NotebookBatch, ProducerEntry, rememberedBatches } from './producer-state.ts';
+import { type ProducerBatchMetadata, ProducerEntry, rememberedBatches } from './producer-state.ts';
 
 /**
  * Producer state on disk (rule M4). All numbers big-endian:
@@ -93,7 +93,7 @@ export function decodeSnapshot(bytes: Buffer): Map<bigint, ProducerEntry> {
   return entries;
 }
 
-function readBatch(bytes: Buffer, at: number): NotebookBatch {
+function readBatch(bytes: Buffer, at: number): ProducerBatchMetadata {
   return {
     baseSequence: bytes.readInt32BE(at),
     lastSequence: bytes.readInt32BE(at + 4),

@@ -1,7 +1,7 @@
 import { sequenceAfter } from '@sendonce/producer-core/record-batch';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { ProfileRules } from '../config/profile.ts';
-import type { NotebookBatch, ProducerEntry } from './producer-state.ts';
+import type { ProducerBatchMetadata, ProducerEntry } from './producer-state.ts';
 
 /** The producer ID, epoch and sequence range that identify a batch. */
 export interface BatchNumbers {
@@ -15,7 +15,7 @@ export interface BatchNumbers {
 export type ValidationResult =
   | { readonly kind: 'accept' }
   /** A duplicate, acknowledged with its original offsets. */
-  | { readonly kind: 'duplicate'; readonly batch: NotebookBatch }
+  | { readonly kind: 'duplicate'; readonly batch: ProducerBatchMetadata }
   | {
       readonly kind: 'refuse';
       readonly errorCode: number;

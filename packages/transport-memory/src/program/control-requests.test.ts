@@ -7,7 +7,7 @@ import { controlHelp, handleControlRequest } from './control-requests.ts';
 const asked = (method: string): string => method.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 const faults = Object.getOwnPropertyNames(Faults.prototype).filter(
-  (name) => !['constructor', 'plan', 'planRequest', 'clear'].includes(name),
+  (name) => !['constructor', 'plan', 'planRequest', 'clear', 'answerWith'].includes(name),
 );
 
 it.each(faults)('%s can be requested, and the help shows how', (method) => {

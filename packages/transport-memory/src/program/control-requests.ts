@@ -15,7 +15,7 @@ curl ${url}/faults/reset-connection -d '{"topic":"payments","when":"after"}' # w
 curl ${url}/faults/delay -d '{"api":"metadata","replyMs":500}'
 curl ${url}/faults/duplicate -d '{"topic":"payments","afterMs":100}'
 curl ${url}/faults/kill -d '{"topic":"payments","when":"after"}'             # written, then the broker is killed; see below
-curl ${url}/faults/answer-with -d '{"topic":"payments","errorCode":19}'
+curl ${url}/faults/inject-error -d '{"topic":"payments","errorCode":19}'
 curl ${url}/faults/rates -d '{"loseReply":0.01,"resetBefore":0.01}'          # at random, for every API
 curl ${url}/faults/delay-producer-id-blocks -d '{"delayMs":500}'             # when a broker needs a new block of producer IDs
 curl ${url}/faults/delay-transaction-markers -d '{"delayMs":500}'            # after a commit or abort
@@ -61,8 +61,8 @@ const faultsByName: Readonly<Record<string, (faults: Faults, given: Given) => un
   duplicate: (faults, { afterMs, ...match }) => faults.duplicate(match, { afterMs: afterMs as number }),
   'reset-connection': (faults, { when, ...match }) => faults.resetConnection(match, when as When),
   kill: (faults, { when, ...match }) => faults.kill(match, when as When),
-  'answer-with': (faults, { errorCode, when, logStartOffset, ...match }) =>
-    faults.answerWith(errorCode as number, match as FaultMatch, {
+  'inject-error': (faults, { errorCode, when, logStartOffset, ...match }) =>
+    faults.injectError(errorCode as number, match as FaultMatch, {
       when: when as When,
       // JSON has no bigint.
       logStartOffset: (Number.isSafeInteger(logStartOffset)
@@ -108,7 +108,9 @@ export function handleControlRequest(
     return changePartition(cluster.partition(name, Number(detail)), rest[0]!, given);
   if (rest.length > 0) return null;
   if (route === 'POST faults' && detail === '') {
-    const arm = Object.hasOwn(faultsByName, name) ? faultsByName[name] : undefined;
+    // `answer-with` is the deprecated name.
+    const fault = name === 'answer-with' ? 'inject-error' : name;
+    const arm = Object.hasOwn(faultsByName, fault) ? faultsByName[fault] : undefined;
     if (arm === undefined) return null;
     arm(cluster.faults, given);
     return { fault: name, ...given };
