@@ -118,7 +118,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@sendonce/consumer-dedup',
       '@sendonce/consumer-dedup/*',
       '@sendonce/otel',
-      '@sendonce/outbox',
+      '@sendonce/client',
       '@sendonce/explainer/*',
       '@sendonce/simulation/audit',
       '@sendonce/test-services',

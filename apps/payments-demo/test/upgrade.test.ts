@@ -11,7 +11,10 @@ import { order, post, settledBooks } from '../src/system/memory-system.testkit.t
 import { paymentsPartitions, paymentsTopic, tryPaymentId } from '../src/system/payment.ts';
 import { type PaymentSystem, startPaymentSystem } from '../src/system/payment-system.ts';
 
-/** Each fixture was written by its release (see `fixtures/record.ts`): payments 1 to 3 are applied, 4 to 6 only accepted. */
+/**
+ * Each fixture was written by its release (see `fixtures/record.ts`): payments 1 to 3 are applied, 4 to 6 only accepted. From format 3 on,
+ * payment 6 is still in the outbox.
+ */
 const fixture = (name: string): string => readFileSync(new URL(`fixtures/${name}`, import.meta.url), 'utf8');
 const recordsOf = (format: number): Record<'consumed' | 'unconsumed', ProducerRecord[]> =>
   JSON.parse(fixture(`format-${format}.json`));
@@ -78,7 +81,7 @@ async function expectAppliedOnce(system: PaymentSystem, url: string, payments: n
   expect(totals).toEqual([{ received: payments * order.amountMinor, notifications: payments, refusals: 0 }]);
 }
 
-it.each([1, 2])('a database of format %i opens, and its unconsumed payments are applied once', async (format) => {
+it.each([1, 2, 3])('a database of format %i opens, and its unconsumed payments are applied once', async (format) => {
   const { consumed, unconsumed } = recordsOf(format);
   const url = await restore(format);
   const system = await start(url, await topicWith(consumed, unconsumed));
@@ -104,6 +107,19 @@ it.each([1, 2])('payments that the release of format %i stored and did not send 
   await query(url, "UPDATE payment_requests SET accepted_at = NULL WHERE idempotency_key >= 'order-3'");
   const system = await start(url, await topicWith(consumed, unconsumed.slice(0, 1)));
   await expectAppliedOnce(system, url, 6);
+});
+
+it('the keys of format 3 still suppress redelivered payments, and its tables stay where a rollback finds them', async () => {
+  const { consumed, unconsumed } = recordsOf(3);
+  const url = await restore(3);
+  expect(await query(url, 'SELECT FROM sendonce_outbox')).toHaveLength(1);
+  const system = await start(url, await topicWith([], [...consumed, ...unconsumed]));
+  await expect.poll(() => system.reconcile(), { timeout: 60_000 }).toMatchObject({ applied: 6 });
+  await expect.poll(() => system.outboxBacklog(), { timeout: 60_000 }).toBe(0);
+  const { differences } = await settledBooks(system);
+  // The notifier's keys were in the memory of the recording process.
+  expect(differences.filter(({ kind }) => kind !== 'notified-twice')).toEqual([]);
+  expect(await query(url, "SELECT FROM pg_namespace WHERE nspname = 'sendonce'")).toEqual([]);
 });
 
 describe('payments of format 1', () => {

@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import type { MessageSource } from '@sendonce/consumer-dedup';
 import type { AttemptOutcome, Fate, ProducerEvent } from '@sendonce/producer-core';
 
 export type ConsumerName = 'ledger' | 'notifications';
@@ -9,6 +10,10 @@ export interface Place {
   readonly partition: number;
   /** -1n: stored, but no answer said where. */
   readonly offset: bigint;
+}
+
+export function placeOf({ topic, partition, offset }: MessageSource | Place): Place {
+  return { topic: topic!, partition: partition!, offset: offset! };
 }
 
 /** A batch as the producer numbered it. */

@@ -1,4 +1,4 @@
-import type { Outbox } from '@sendonce/outbox';
+import type { Client } from '@sendonce/client';
 import type { ClientKey } from './client-key.ts';
 import type { Database, Sql } from './database/database.ts';
 import { paymentRecord } from './payment.ts';
@@ -33,7 +33,7 @@ export class Format1Payments {
   }
 
   /** The release of format 2 refused the records of format 1, which have no `client` header. Sends those payments again. */
-  async resendRefused(outbox: Outbox): Promise<void> {
+  async resendRefused(transaction: Client['transaction']): Promise<void> {
     if (!this.#exist) return;
     const isMissingHeader = "reason LIKE '%names no tenant%'";
     const { rows } = await this.#database.query<ClientKey & { id: string }>(
@@ -41,10 +41,10 @@ export class Format1Payments {
        WHERE from_format_1 AND payment_id::text IN (SELECT payment_id FROM refusals WHERE ${isMissingHeader})`,
     );
     for (const { id, ...clientKey } of rows) {
-      await this.#database.transaction(async (sql) => {
-        const { payment } = (await new PaymentRequests(sql).find(clientKey))!;
-        await sql.query(`DELETE FROM refusals WHERE payment_id = $1 AND ${isMissingHeader}`, [id]);
-        await outbox.add(sql, paymentRecord(payment, clientKey));
+      await transaction(async ({ client, publish }) => {
+        const { payment } = (await new PaymentRequests(client).find(clientKey))!;
+        await client.query(`DELETE FROM refusals WHERE payment_id = $1 AND ${isMissingHeader}`, [id]);
+        await publish(paymentRecord(payment, clientKey));
       });
     }
   }

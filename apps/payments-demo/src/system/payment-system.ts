@@ -1,19 +1,18 @@
 import type { AddressInfo } from 'node:net';
 import type { ProducerStats } from '@sendonce/producer-core';
 import type { FastifyInstance, FastifyPluginAsync } from 'fastify';
-import { healthRoutes, type Readiness } from './api/health-routes.ts';
+import { healthRoutes } from './api/health-routes.ts';
 import { paymentRoutes } from './api/payment-routes.ts';
 import { type ApiServerOptions, createApiServer } from './api/server.ts';
 import { type ClientKey, clientOf } from './client-key.ts';
-import type { ConsumerState } from './consume/payment-consumer.ts';
-import { schemaProblem } from './database/schema.ts';
-import type { Place, SystemEventEmitter } from './events.ts';
+import type { ConsumerState } from './consume/watched-consumer.ts';
+import { type Place, placeOf, type SystemEventEmitter } from './events.ts';
 import { type Parts, type PartsOptions, startParts } from './parts.ts';
-import type { PaymentOrder } from './payment.ts';
+import { type PaymentOrder, paymentRecord } from './payment.ts';
 import type { Acceptance } from './produce/payment-desk.ts';
+import { PaymentRequests } from './produce/payment-requests.ts';
 import { readBooks } from './reconcile/read-books.ts';
 import { type Reconciliation, reconcileBooks } from './reconcile/reconciliation.ts';
-import { Shutdown } from './shutdown.ts';
 
 export interface PaymentSystemOptions extends PartsOptions {
   /** On 127.0.0.1; 0 for any free one. */
@@ -31,9 +30,8 @@ export interface PaymentSystem {
   readonly url: string;
   readonly events: SystemEventEmitter;
   readonly producer: {
-    /** Null until it is connected. */
     stats(): ProducerStats;
-    /** As if the process had died and started again: a new producer id. */
+    /** As if the process had died and started again: a new client, with a new producer id. */
     restartProducer(): Promise<void>;
   };
   /** What POST /payments does. @throws {PaymentError} */
@@ -44,6 +42,8 @@ export interface PaymentSystem {
   crashConsumer(): Promise<void>;
   restartConsumer(): Promise<void>;
   consumerStates(): Readonly<Record<'ledger' | 'notifications', ConsumerState>>;
+  /** The rows that wait in the outbox. */
+  outboxBacklog(): Promise<number>;
   reconcile(): Promise<Reconciliation>;
   /** Stops taking requests, answers those in hand, settles what was sent, finishes the records in hand and commits. May be called twice. */
   close(): Promise<void>;
@@ -54,20 +54,20 @@ const closeGraceMs = 15_000;
 
 /** Puts the system together and starts it. Rejects, with everything closed again, when a part can't be reached or the port is taken. */
 export async function startPaymentSystem(options: PaymentSystemOptions): Promise<PaymentSystem> {
-  const shutdown = new Shutdown();
+  const opened = new AsyncDisposableStack();
   try {
     const app = await createApiServer({ logger: options.logger ?? true, requestTimeoutMs: options.requestTimeoutMs });
-    const parts = await startParts(options, app.log, shutdown);
+    const parts = await startParts(options, app.log, opened);
     paymentRoutes(app, parts);
-    healthRoutes(app, () => readiness(parts));
+    healthRoutes(app, parts);
     parts.telemetry.addRoute(app);
-    const system = systemOf(options, app, parts, shutdown);
+    const system = systemOf(options, app, parts, opened);
     for (const instrument of options.instruments ?? []) await app.register(instrument(system));
-    shutdown.add(() => closeServer(app));
+    opened.defer(() => closeServer(app));
     await app.listen({ host: '127.0.0.1', port: options.port });
     return system;
   } catch (error) {
-    await shutdown.run().catch(() => undefined);
+    await opened.disposeAsync().catch(() => undefined);
     throw error;
   }
 }
@@ -75,34 +75,37 @@ export async function startPaymentSystem(options: PaymentSystemOptions): Promise
 function systemOf(
   { cluster }: PaymentSystemOptions,
   app: FastifyInstance,
-  { events, producer, desk, resend, database, ledger, notifications }: Parts,
-  shutdown: Shutdown,
+  { events, sendonce, desk, database, ledger, notifications }: Parts,
+  opened: AsyncDisposableStack,
 ): PaymentSystem {
+  let closing: Promise<void> | null = null;
   return {
     get url() {
       const { address, port } = app.server.address() as AddressInfo;
       return `http://${address}:${port}`;
     },
     events,
-    producer: { stats: () => producer.stats(), restartProducer: () => producer.restart() },
+    producer: {
+      stats: () => sendonce.current.producer.stats(),
+      async restartProducer() {
+        await sendonce.restart();
+        await Promise.all([ledger, notifications].map((each) => each.isRunning && each.start()));
+      },
+    },
     pay: (order, key) => desk.pay(order, { client: clientOf(order), key }),
-    resend,
+    async resend(clientKey) {
+      const request = await new PaymentRequests(database).find(clientKey);
+      if (request === null) throw new Error(`${clientKey.client} requested no payment with the key ${clientKey.key}.`);
+      return placeOf(await (await sendonce.running()).producer.send(paymentRecord(request.payment, clientKey)));
+    },
     crashConsumer: () => ledger.crash(),
     restartConsumer: () => ledger.start(),
     consumerStates: () => ({ ledger: ledger.state, notifications: notifications.state }),
+    outboxBacklog: async () => (await sendonce.current.outbox!.stats()).backlog,
     reconcile: async () => reconcileBooks(await readBooks(database, cluster)),
-    close: () => shutdown.run(),
-  };
-}
-
-/** Whether payments can be taken. A consumer that waits is no reason to send clients elsewhere. */
-async function readiness({ database, producer }: Parts): Promise<Readiness> {
-  const problem = await schemaProblem(database).catch(() => 'does not answer');
-  return {
-    isReady: problem === null && producer.isReady,
-    parts: {
-      database: problem ?? 'answers',
-      producer: producer.stats().state,
+    close: () => {
+      closing ??= opened.disposeAsync();
+      return closing;
     },
   };
 }

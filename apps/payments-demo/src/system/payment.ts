@@ -1,4 +1,4 @@
-import { UnprocessableError } from '@sendonce/consumer';
+import { UnprocessableError } from '@sendonce/client';
 import type { ProducerRecord } from '@sendonce/producer-core';
 import type { ClientKey } from './client-key.ts';
 

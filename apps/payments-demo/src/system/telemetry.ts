@@ -4,8 +4,8 @@ import { MeterProvider } from '@opentelemetry/sdk-metrics';
 import { createTelemetry, type Telemetry } from '@sendonce/otel';
 import type { FastifyInstance } from 'fastify';
 
-export interface SystemTelemetry
-  extends Pick<Telemetry, 'producerHooks' | 'consumerHooks' | 'dedupHooks' | 'outboxHooks'> {
+export interface SystemTelemetry {
+  readonly hooks: Telemetry;
   /** Adds `/metrics`, as Prometheus reads it. */
   addRoute(app: FastifyInstance): void;
   close(): Promise<void>;
@@ -15,12 +15,8 @@ export function startTelemetry(): SystemTelemetry {
   const exporter = new PrometheusExporter({ preventServerStart: true });
   const resource = resourceFromAttributes({ 'service.name': 'payments-demo' });
   const meterProvider = new MeterProvider({ readers: [exporter], resource });
-  const { producerHooks, consumerHooks, dedupHooks, outboxHooks } = createTelemetry({ meterProvider });
   return {
-    producerHooks,
-    consumerHooks,
-    dedupHooks,
-    outboxHooks,
+    hooks: createTelemetry({ meterProvider }),
     addRoute: (app) =>
       void app.get('/metrics', { logLevel: 'warn' }, (request, reply) => {
         reply.hijack();

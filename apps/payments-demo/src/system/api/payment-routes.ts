@@ -4,7 +4,7 @@ import type { Database } from '../database/database.ts';
 import { listAccounts } from '../ledger/ledger.ts';
 import { amountMinorMax, type PaymentOrder } from '../payment.ts';
 import type { PaymentDesk } from '../produce/payment-desk.ts';
-import type { PaymentRequests } from '../produce/payment-requests.ts';
+import { PaymentRequests } from '../produce/payment-requests.ts';
 import { errorBody } from './error-answers.ts';
 
 const account = { type: 'string', pattern: '^[a-z0-9-]{1,40}$' };
@@ -36,11 +36,10 @@ const idSchema = {
 
 export interface PaymentRoutes {
   readonly desk: PaymentDesk;
-  readonly requests: PaymentRequests;
   readonly database: Database;
 }
 
-export function paymentRoutes(app: FastifyInstance, { desk, requests, database }: PaymentRoutes): void {
+export function paymentRoutes(app: FastifyInstance, { desk, database }: PaymentRoutes): void {
   app.post<{ Body: PaymentOrder; Headers: { 'idempotency-key': string } }>(
     '/payments',
     { schema: { body: orderSchema, headers: keySchema } },
@@ -58,7 +57,7 @@ export function paymentRoutes(app: FastifyInstance, { desk, requests, database }
     '/payments/:paymentId',
     { schema: { params: idSchema } },
     async (request, reply) => {
-      const found = await requests.status(request.params.paymentId);
+      const found = await new PaymentRequests(database).status(request.params.paymentId);
       if (found === null) return reply.code(404).send(errorBody('NOT_FOUND', 'There is no such payment.'));
       return { ...found.payment, status: found.status };
     },

@@ -1,4 +1,4 @@
-import { createTopicsBy, offsetsOf, withAdminOf } from '@sendonce/test-services';
+import { offsetsOf, withAdminOf } from '@sendonce/test-services';
 import { createKafkaTransport, kafkajsCodecs } from '@sendonce/transport-kafka';
 import kafkajs, { Kafka, logLevel } from 'kafkajs';
 import { readWholeTopic } from './kafka-read-all.ts';
@@ -9,14 +9,13 @@ export interface KafkaPaymentsClusterOptions {
   readonly brokers: readonly string[];
 }
 
-const replicationFactorMax = 3;
 const retry = {
   initialRetryTime: 100,
   maxRetryTime: 1_000,
   retries: 8,
 };
 
-/** A real cluster. What producers and consumers don't do is done by kafkajs: topics are created, and read as a whole for audits. */
+/** A real cluster. Audits read it with kafkajs, independently of the code that they check. */
 export function kafkaPaymentsCluster({ brokers }: KafkaPaymentsClusterOptions): PaymentsCluster {
   const kafka = new Kafka({
     brokers: [...brokers],
@@ -27,16 +26,7 @@ export function kafkaPaymentsCluster({ brokers }: KafkaPaymentsClusterOptions): 
     logLevel: logLevel.NOTHING,
   });
   return {
-    kind: 'kafka',
-    transport: (clientId) => createKafkaTransport({ brokers, clientId }),
-    ensureTopic: (topic, partitions) =>
-      withAdminOf(kafka, async (admin) => {
-        const { brokers: members } = await admin.describeCluster();
-        const replicationFactor = Math.min(replicationFactorMax, members.length);
-        const minInsyncReplicas = Math.max(1, replicationFactor - 1);
-        const config = { 'min.insync.replicas': minInsyncReplicas };
-        await createTopicsBy(admin, [{ topic, partitions, replicationFactor, config }]);
-      }),
+    transport: () => createKafkaTransport({ brokers, clientId: 'payments-demo' }),
     committedOffsets: (groupId, topic) =>
       withAdminOf(kafka, async (admin) => {
         const [offsets] = await admin.fetchOffsets({ groupId, topics: [topic] });
@@ -51,7 +41,6 @@ export function kafkaPaymentsCluster({ brokers }: KafkaPaymentsClusterOptions): 
       return readWholeTopic(kafka, topic, ends);
     },
     batchesRecognised: () => null,
-    close: async () => {},
   };
 }
 

@@ -7,17 +7,11 @@ import type { ConsumedRecord, PaymentsCluster } from './payments-cluster.ts';
  * @param times How long a broker may take to let a client in, and to say who leads.
  */
 export function memoryPaymentsCluster(cluster: MemoryCluster, times: MemoryTransportOptions = {}): PaymentsCluster {
-  const partitionsOf = new Map<string, number>();
   return {
-    kind: 'memory',
     transport: () => cluster.transport(times),
-    async ensureTopic(topic, partitions) {
-      partitionsOf.set(topic, partitions);
-      if (!hasTopic(cluster, topic)) cluster.createTopic(topic, { partitions, minInsyncReplicas: 2 });
-    },
     async committedOffsets(groupId, topic) {
       const offsets = new Map<number, bigint>();
-      for (let partition = 0; partition < (partitionsOf.get(topic) ?? 0); partition++) {
+      for (let partition = 0; hasPartition(cluster, topic, partition); partition++) {
         const offset = cluster.committedOffset(groupId, topic, partition);
         if (offset !== null) offsets.set(partition, BigInt(offset));
       }
@@ -25,7 +19,7 @@ export function memoryPaymentsCluster(cluster: MemoryCluster, times: MemoryTrans
     },
     async readAll(topic) {
       const records: ConsumedRecord[] = [];
-      for (let partition = 0; partition < (partitionsOf.get(topic) ?? 0); partition++) {
+      for (let partition = 0; hasPartition(cluster, topic, partition); partition++) {
         const { highWatermark } = cluster.partition(topic, partition);
         for (const batch of cluster.partition(topic, partition).batches()) {
           const { records: decoded } = decodeRecordBatch(batch);
@@ -39,13 +33,12 @@ export function memoryPaymentsCluster(cluster: MemoryCluster, times: MemoryTrans
       return records;
     },
     batchesRecognised: () => cluster.eventCounts['batch-recognised'] ?? 0,
-    close: async () => {},
   };
 }
 
-function hasTopic(cluster: MemoryCluster, topic: string): boolean {
+function hasPartition(cluster: MemoryCluster, topic: string, partition: number): boolean {
   try {
-    cluster.partition(topic, 0);
+    cluster.partition(topic, partition);
     return true;
   } catch {
     return false;

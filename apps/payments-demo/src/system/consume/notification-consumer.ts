@@ -1,46 +1,39 @@
-import type { ConsumerLogger } from '@sendonce/consumer';
 import type { LeaseStore } from '@sendonce/consumer-dedup';
-import type { PaymentsCluster } from '../cluster/payments-cluster.ts';
 import type { Database } from '../database/database.ts';
-import type { SystemEventEmitter } from '../events.ts';
+import { placeOf, type SystemEventEmitter } from '../events.ts';
 import type { Format1Payments } from '../format-1-payments.ts';
 import { readPayment } from '../payment.ts';
-import { keyOf } from './ledger-consumer.ts';
-import { PaymentConsumer, placeOf, type TelemetryHooks } from './payment-consumer.ts';
+import { consuming, keyOf, type PaymentConsumer, retryOrRefuse } from './payment-consumer.ts';
 
-export interface NotificationConsumerOptions {
-  readonly cluster: PaymentsCluster;
-  /** Redis, or this process's memory. */
-  readonly store: LeaseStore;
-  readonly send: (paymentId: string) => Promise<void>;
-  readonly format1: Format1Payments;
-  readonly events: SystemEventEmitter;
-  readonly telemetry: TelemetryHooks;
-  readonly logger: ConsumerLogger;
-}
+type SendMail = (paymentId: string) => Promise<void>;
 
 /**
- * Tells the payer, once. What is sent can't join a transaction of ours, so the key is claimed with a lease, and marked after the effect:
+ * Notifies the payer, once. An email can't join a transaction, so its key is claimed with a lease in `store` and marked after the effect:
  * a process that dies in between sends it twice (the crash table in docs/deduplication.md).
  */
-export function createNotificationConsumer({ send, format1, events, ...options }: NotificationConsumerOptions) {
-  return new PaymentConsumer({
-    ...options,
-    name: 'notifications',
-    events,
+export function notificationConsumer(
+  store: LeaseStore,
+  send: SendMail,
+  format1: Format1Payments,
+  events: SystemEventEmitter,
+): PaymentConsumer<'redis'> {
+  return {
+    ...consuming,
+    groupId: 'notifications',
+    dedup: { ...consuming.dedup, store },
     async handle(message) {
       const { paymentId } = readPayment(message.value);
-      if (await format1.hasEffect('notifications', paymentId)) return () => {};
+      if (await format1.hasEffect('notifications', paymentId)) return null;
       await send(paymentId);
       return () => void events.emit('notification-sent', { paymentId, key: keyOf(message), ...placeOf(message) });
     },
-    // The ledger refuses the same message and says so; nobody can be told of it.
-    putAside: async () => {},
-  });
+    // The ledger records the refusal of the same message.
+    onFailure: retryOrRefuse(async () => {}),
+  };
 }
 
 /** Stands for a mail provider, which keeps its own list of what it sent. */
-export function mailProvider(database: Database): (paymentId: string) => Promise<void> {
+export function mailProvider(database: Database): SendMail {
   return async (paymentId) => {
     await database.query('INSERT INTO notifications (payment_id) VALUES ($1)', [paymentId]);
   };

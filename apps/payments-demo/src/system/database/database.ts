@@ -1,5 +1,4 @@
-import type { TransactionStore } from '@sendonce/consumer-dedup';
-import type { OutboxOptions } from '@sendonce/outbox';
+import type { Postgres } from '@sendonce/client';
 
 /** Runs statements: a pool, or the client of one transaction. */
 export interface Sql {
@@ -8,12 +7,8 @@ export interface Sql {
 
 /** The service's database. Postgres, or PGlite inside the process. */
 export interface Database extends Sql {
-  /** Runs `work` in a transaction; rolls back when it throws. */
-  transaction<T>(work: (sql: Sql) => Promise<T>): Promise<T>;
-  /** Business keys, beside the effects that they guard: `sql` in a handler is the transaction that holds the key. */
-  readonly keys: TransactionStore<Sql> & { ensureSchema(): Promise<void> };
-  /** How the outbox reaches it. */
-  readonly forOutbox: Pick<OutboxOptions, 'pool' | 'db'>;
+  /** For the sendonce client, which runs the transactions. */
+  readonly postgres: Postgres;
   /** Runs several statements without parameters in one transaction, and without a time limit: for migrations. */
   exec(sql: string): Promise<void>;
   close(): Promise<void>;

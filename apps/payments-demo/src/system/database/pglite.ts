@@ -1,18 +1,20 @@
 import { setImmediate } from 'node:timers/promises';
 import { PGlite } from '@electric-sql/pglite';
-import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
 import type { Database } from './database.ts';
 
 /** Postgres inside this process, in memory: nothing to install, and gone with the process. */
 export async function openPGlite(): Promise<Database> {
   const db = await PGlite.create();
   const inTurn = takingTurns();
-  return {
-    keys: pgliteStore({ db }),
-    forOutbox: { db: { exec: (sql) => inTurn(() => db.exec(sql)) } },
-    query: (sql, parameters) => inTurn(() => db.query(sql, parameters)),
+  const postgres: Pick<PGlite, 'query' | 'exec' | 'transaction'> = {
+    query: (...given) => inTurn(() => db.query(...given)),
+    exec: (...given) => inTurn(() => db.exec(...given)),
     transaction: (work) => inTurn(() => db.transaction(work)),
-    exec: async (sql) => void (await inTurn(() => db.exec(sql))),
+  };
+  return {
+    postgres,
+    query: postgres.query,
+    exec: async (sql) => void (await postgres.exec(sql)),
     close: () => db.close(),
   };
 }

@@ -1,4 +1,3 @@
-import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import pg from 'pg';
 import type { Database } from './database.ts';
 
@@ -20,29 +19,8 @@ export function openPostgres(url: string, onIdleError: (error: Error) => void): 
   // A connection that breaks while nobody uses it. The pool makes a new one when it is needed; without a listener the process would end.
   pool.on('error', onIdleError);
   return {
-    keys: postgresStore({ pool }),
-    forOutbox: { pool },
+    postgres: pool,
     query: (sql, parameters) => pool.query(sql, parameters),
-    async transaction(work) {
-      const client = await pool.connect();
-      let broken: Error | undefined;
-      // The pool listens only to idle connections, and an unheard error would end the process.
-      client.on('error', onIdleError);
-      try {
-        await client.query('BEGIN');
-        const result = await work(client);
-        await client.query('COMMIT');
-        return result;
-      } catch (error) {
-        await client.query('ROLLBACK').catch((failed: Error) => {
-          broken = failed;
-        });
-        throw error;
-      } finally {
-        client.off('error', onIdleError);
-        client.release(broken);
-      }
-    },
     async exec(sql) {
       const client = new pg.Client({
         connectionString: url,

@@ -1,4 +1,3 @@
-import { outboxSchemaSql } from '@sendonce/outbox';
 import type { Database, Sql } from './database.ts';
 import { migrations } from './migrations.ts';
 
@@ -13,16 +12,17 @@ DO $migration$ BEGIN
   END IF;
 END $migration$;`;
 
-/** Applies the missing migrations in one transaction. Rejects if the schema is unusable after that. */
-export async function ensureSchema(database: Database): Promise<void> {
+/** Applies the missing migrations in one transaction. The sendonce client migrates its own tables. */
+export async function migrate(database: Database): Promise<void> {
   await database.exec(`
     SELECT pg_advisory_xact_lock(${schemaLock});
     CREATE TABLE IF NOT EXISTS schema_migrations (version integer PRIMARY KEY, applied_at timestamptz NOT NULL DEFAULT now());
-    ${migrations.map((sql, index) => unlessApplied(sql, index + 1)).join('')}
-    ${outboxSchemaSql()}`);
+    ${migrations.map((sql, index) => unlessApplied(sql, index + 1)).join('')}`);
+}
+
+export async function checkSchema(database: Sql): Promise<void> {
   const problem = await schemaProblem(database);
   if (problem !== null) throw new Error(problem);
-  await database.keys.ensureSchema();
 }
 
 /** Names every column that the service uses, and reads no row of their tables. */

@@ -1,7 +1,6 @@
 import { randomUUID } from 'node:crypto';
-import type { Outbox } from '@sendonce/outbox';
+import type { Client } from '@sendonce/client';
 import type { ClientKey } from '../client-key.ts';
-import type { Database } from '../database/database.ts';
 import type { SystemEventEmitter } from '../events.ts';
 import { type Payment, type PaymentOrder, paymentRecord } from '../payment.ts';
 import {
@@ -24,30 +23,26 @@ export interface Acceptance {
  * payment reaches Kafka whatever fails afterwards. A client that got no response repeats the request with the same key.
  */
 export class PaymentDesk {
-  readonly #database: Database;
-  readonly #outbox: Outbox;
+  readonly #transaction: Client['transaction'];
   readonly #events: SystemEventEmitter;
 
-  constructor(database: Database, outbox: Outbox, events: SystemEventEmitter) {
-    this.#database = database;
-    this.#outbox = outbox;
+  constructor(transaction: Client['transaction'], events: SystemEventEmitter) {
+    this.#transaction = transaction;
     this.#events = events;
   }
 
   /** @throws {PaymentError} */
   async pay(order: PaymentOrder, clientKey: ClientKey): Promise<Acceptance> {
     if (order.from === order.to) throw new SameAccountError();
-    const acceptance = await this.#database
-      .transaction(async (sql) => {
-        const { payment, isNew } = await new PaymentRequests(sql).accept(clientKey, randomUUID(), order);
-        if (!isSameOrder(payment, order)) throw new KeyReusedError();
-        if (isNew) await this.#outbox.add(sql, paymentRecord(payment, clientKey));
-        return { payment, replayed: !isNew };
-      })
-      .catch((error: unknown) => {
-        if (error instanceof UnknownAccountError) throw new AccountUnknownError(error.message);
-        throw error instanceof PaymentError ? error : new UnavailableError(error);
-      });
+    const acceptance = await this.#transaction(async ({ client, publish }) => {
+      const { payment, isNew } = await new PaymentRequests(client).accept(clientKey, randomUUID(), order);
+      if (!isSameOrder(payment, order)) throw new KeyReusedError();
+      if (isNew) await publish(paymentRecord(payment, clientKey));
+      return { payment, replayed: !isNew };
+    }).catch((error: unknown) => {
+      if (error instanceof UnknownAccountError) throw new AccountUnknownError(error.message);
+      throw error instanceof PaymentError ? error : new UnavailableError(error);
+    });
     const { payment, replayed } = acceptance;
     this.#events.emit('payment-accepted', { paymentId: payment.paymentId, key: clientKey.key, replayed });
     return acceptance;
@@ -55,12 +50,9 @@ export class PaymentDesk {
 
   /** Releases without an outbox stored a request before they sent it. Completes those that they left pending. */
   async acceptPending(): Promise<void> {
-    await this.#database.transaction(async (sql) => {
-      const unapplied = await new PaymentRequests(sql).acceptPending();
-      await this.#outbox.add(
-        sql,
-        unapplied.map((request) => paymentRecord(request.payment, request)),
-      );
+    await this.#transaction(async ({ client, publish }) => {
+      const unapplied = await new PaymentRequests(client).acceptPending();
+      await publish(unapplied.map((request) => paymentRecord(request.payment, request)));
     });
   }
 }

@@ -16,28 +16,7 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
     database,
     'SELECT payment_id, count(*)::int AS count FROM notifications GROUP BY payment_id',
   );
-  const books = await database.transaction(async (sql) => {
-    await sql.query('SET TRANSACTION ISOLATION LEVEL REPEATABLE READ');
-    const entries = await sql.query<{ payment_id: string; count: number; sum: string }>(
-      'SELECT payment_id, count(*)::int AS count, sum(amount_minor)::text AS sum FROM entries GROUP BY payment_id',
-    );
-    const refusals = await sql.query<{ payment_id: string }>(
-      'SELECT payment_id FROM refusals WHERE payment_id IS NOT NULL',
-    );
-    const sum = await sql.query<{ sum: string }>('SELECT coalesce(sum(amount_minor), 0)::text AS sum FROM entries');
-    const wrong = await sql.query<{ account: string }>(
-      `SELECT account FROM accounts LEFT JOIN (SELECT account, sum(amount_minor) AS sum FROM entries GROUP BY account) AS sums USING (account)
-       WHERE balance_minor <> coalesce(sums.sum, 0) ORDER BY account`,
-    );
-    return {
-      entries: new Map(
-        entries.rows.map(({ payment_id, count, sum }) => [payment_id, { count, sumMinor: minorUnits(sum) }]),
-      ),
-      refused: new Set(refusals.rows.map(({ payment_id }) => payment_id)),
-      ledgerSumMinor: minorUnits(sum.rows[0]!.sum),
-      wrongBalances: wrong.rows.map(({ account }) => account),
-    };
-  });
+  const books = await readLedger(database);
   const requests = await database.query<{
     key: string;
     payment_id: string;
@@ -66,6 +45,32 @@ export async function readBooks(database: Database, cluster: PaymentsCluster): P
       isPastNotifications: isPast(pastNotifications, record),
     })),
     batchesRecognised: cluster.batchesRecognised(),
+  };
+}
+
+/** One statement, so that all of it is from one snapshot. */
+async function readLedger(
+  database: Database,
+): Promise<Pick<Books, 'entries' | 'refused' | 'ledgerSumMinor' | 'wrongBalances'>> {
+  const { rows } = await database.query<{
+    entries: [paymentId: string, count: number, sum: string][];
+    refused: string[];
+    sum: string;
+    wrong: string[];
+  }>(
+    `SELECT
+       to_json(ARRAY(SELECT json_build_array(payment_id, count(*), sum(amount_minor)::text) FROM entries GROUP BY payment_id)) AS entries,
+       ARRAY(SELECT payment_id FROM refusals WHERE payment_id IS NOT NULL) AS refused,
+       (SELECT coalesce(sum(amount_minor), 0)::text FROM entries) AS sum,
+       ARRAY(SELECT account FROM accounts LEFT JOIN (SELECT account, sum(amount_minor) AS sum FROM entries GROUP BY account) AS sums USING (account)
+             WHERE balance_minor <> coalesce(sums.sum, 0) ORDER BY account) AS wrong`,
+  );
+  const { entries, refused, sum, wrong } = rows[0]!;
+  return {
+    entries: new Map(entries.map(([paymentId, count, total]) => [paymentId, { count, sumMinor: minorUnits(total) }])),
+    refused: new Set(refused),
+    ledgerSumMinor: minorUnits(sum),
+    wrongBalances: wrong,
   };
 }
 

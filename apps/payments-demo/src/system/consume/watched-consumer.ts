@@ -1,0 +1,111 @@
+import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
+import type { ConsumerEvent } from '@sendonce/consumer';
+import type { OutcomeEvent } from '@sendonce/consumer-dedup';
+import type { CommitGate, RestartableClient } from '../crashes.ts';
+import { type Place, placeOf, type SystemEventEmitter } from '../events.ts';
+import type { Announce, PaymentConsumer } from './payment-consumer.ts';
+
+/** A `doomed` consumer crashes at the next record, between its effect and the commit of its offset. */
+export type ConsumerState = 'stopped' | 'running' | 'doomed' | 'crashed';
+
+interface Watch {
+  readonly sendonce: RestartableClient;
+  readonly commits: CommitGate;
+  readonly events: SystemEventEmitter;
+}
+
+const nameOf = ({ partition, offset }: Place): string => `${partition}:${offset}`;
+
+/** Runs a consumer for the page, which shows its events and can crash it. A real service just calls `consume`. */
+export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
+  state: ConsumerState = 'stopped';
+  readonly #options: PaymentConsumer<Store>;
+  readonly #watch: Watch;
+  /** Of handled messages that are not committed yet, by partition and offset. */
+  readonly #announcements = new Map<string, Announce | null>();
+  /** Partitions that wait for a message which failed. */
+  readonly #blocked = new Set<number>();
+  #member: { readonly of: Client; readonly consumer: Promise<Consumer> } | null = null;
+  #crash = Promise.withResolvers<void>();
+
+  constructor(options: PaymentConsumer<Store>, watch: Watch) {
+    this.#options = options;
+    this.#watch = watch;
+  }
+
+  get isRunning(): boolean {
+    return this.state === 'running' || this.state === 'doomed';
+  }
+
+  /** Joins the group, unless it is a member on the current client. */
+  async start(): Promise<void> {
+    const { groupId, dedup, handle } = this.#options;
+    const { sendonce, commits, events } = this.#watch;
+    const client = await sendonce.running();
+    if (this.isRunning && this.#member?.of === client) return;
+    if (!this.isRunning) this.state = 'running';
+    commits.blockedGroups.delete(groupId);
+    const options: ConsumeOptions = {
+      ...(this.#options as PaymentConsumer<'postgres'>),
+      handle: async (message, context) =>
+        void this.#announcements.set(nameOf(message), await handle(message, context as never)),
+      dedup: { ...(dedup as object), hooks: { onOutcome: (event) => this.#onOutcome(event) } },
+      hooks: { onEvent: (event) => this.#onEvent(event) },
+    };
+    this.#member = { of: client, consumer: client.consume(options) };
+    try {
+      await this.#member.consumer;
+    } catch (error) {
+      this.state = 'stopped';
+      throw error;
+    }
+    events.emit('consumer-started', { consumer: groupId });
+  }
+
+  /** Resolves when it has crashed, at the next record. */
+  async crash(): Promise<void> {
+    if (this.state === 'running') [this.state, this.#crash] = ['doomed', Promise.withResolvers()];
+    if (this.state === 'doomed') await this.#crash.promise;
+  }
+
+  /** The message's effect, if any, is committed, and its offset not yet. */
+  #onOutcome({ source, status, key, first }: OutcomeEvent): void {
+    const place = placeOf(source);
+    this.#watch.events.emit('message-outcome', {
+      consumer: this.#options.groupId,
+      ...place,
+      key: key === null ? null : key.toString('utf8'),
+      status,
+      firstOffset: first?.source.offset ?? null,
+    });
+    if (status === 'processed') this.#announcements.get(nameOf(place))?.();
+    this.#announcements.delete(nameOf(place));
+    if (status === 'processed' || status === 'duplicate') this.#passed(place);
+  }
+
+  #onEvent(event: ConsumerEvent): void {
+    if (event.type === 'message-parked') this.#passed(placeOf(event));
+    if (event.type !== 'message-failed') return;
+    const { partition, error, retryInMs } = event;
+    const reason = error instanceof Error ? error.message : String(error);
+    this.#blocked.add(partition);
+    this.#watch.events.emit('consumer-paused', {
+      consumer: this.#options.groupId,
+      ...placeOf(event),
+      reason,
+      retryInMs,
+    });
+  }
+
+  #passed(place: Place): void {
+    const { commits, events } = this.#watch;
+    const { groupId } = this.#options;
+    if (this.#blocked.delete(place.partition)) events.emit('consumer-resumed', { consumer: groupId, ...place });
+    if (this.state !== 'doomed') return;
+    this.state = 'crashed';
+    commits.blockedGroups.add(groupId);
+    events.emit('consumer-crashed', { consumer: groupId, ...place });
+    const { resolve, reject } = this.#crash;
+    this.#member!.consumer.then((consumer) => consumer.close({ timeoutMs: 0 })).then(resolve, reject);
+  }
+}
