@@ -54,11 +54,18 @@ it('survives a Postgres restart with every effect once, and health() follows it'
   await until(() => expect(sendonce.health()).toMatchObject({ isLive: true, isReady: false }));
   expect(sendonce.health().reasons[0]).toMatch(/^Postgres/);
   await expect(placeOrder('lost')).rejects.toMatchObject({ code: 'STORE_UNAVAILABLE' });
+  const audited: string[] = [];
+  await sendonce.consume({
+    groupId: unique('started-during-outage'),
+    topics: [orders],
+    handle: ({ key }) => audited.push(String(key)),
+  });
   await postgres.start();
   await until(() => expect(sendonce.health().isReady).toBe(true));
   await sendonce.idle({ timeoutMs: 60_000 });
 
   expect((await pool.query('SELECT id FROM invoices ORDER BY id')).rows.map(({ id }) => id)).toEqual(ids);
+  expect(audited.toSorted()).toEqual(ids);
   // The relay may send a row again, but under the same key.
   const published = (await kafka.readAll(invoices)).map(({ headers }) => String(headers['idempotency-key']));
   expect(new Set(published).size).toBe(ids.length);

@@ -7,7 +7,13 @@ import {
   retryThenDeadLetter,
   retryTopicsThenDeadLetter,
 } from '@sendonce/consumer';
-import { createDeduplicator, type DedupHooks, type Deduplicator, type DedupStore } from '@sendonce/consumer-dedup';
+import {
+  createDeduplicator,
+  type DedupHooks,
+  type Deduplicator,
+  type DedupStore,
+  StoreUnavailableError,
+} from '@sendonce/consumer-dedup';
 import type { Producer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import type { Topics } from '../kafka/topics.ts';
@@ -59,7 +65,10 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
 
   const dedup = store === null ? undefined : deduplicatorFor(options, store, parts);
   try {
-    await dedup?.ready();
+    await dedup?.ready().catch((error: unknown) => {
+      // createClient has reached Postgres, so this is an outage and no wrong setting. The consumer waits it out, and health() reports it.
+      if (!(store?.kind === 'transaction' && error instanceof StoreUnavailableError)) throw error;
+    });
     if (retryTopics.length > 0) await parts.ensureTopics(topicsFor(retryTopics));
     const consumer = await createConsumer({
       ...rest,
