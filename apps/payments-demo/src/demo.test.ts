@@ -1,8 +1,11 @@
 import { PassThrough } from 'node:stream';
 import { stripVTControlCharacters } from 'node:util';
 import { pickPorts } from '@sendonce/test-services';
-import { describe, expect, it } from 'vitest';
+import { describe, expect, it, vi } from 'vitest';
 import { chosenScenes, runDemo } from './demo.ts';
+
+// The last scene starts a database.
+vi.setConfig({ testTimeout: 120_000 });
 
 const catchInterrupts = () => new AbortController().signal;
 
@@ -14,9 +17,9 @@ async function run(...args: string[]): Promise<{ status: number; stdout: string;
 }
 
 describe('the demo', () => {
-  it('at a terminal stops after each scene until Enter is pressed, and Enter shows the rest of one at once', async () => {
+  it('at a narrow terminal fits, stops after each scene until Enter is pressed, and Enter shows the rest of one at once', async () => {
     const stdin = Object.assign(new PassThrough(), { isTTY: true });
-    const stdout = Object.assign(new PassThrough(), { isTTY: true, columns: 80 });
+    const stdout = Object.assign(new PassThrough(), { isTTY: true, columns: 45 });
     let text = '';
     stdout.on('data', (piece: Buffer) => {
       text += stripVTControlCharacters(piece.toString('utf8'));
@@ -26,12 +29,16 @@ describe('the demo', () => {
     expect(text.match(/Press Enter to go on: .*\w/g)).toEqual([
       'Press Enter to go on: The leader dies',
       'Press Enter to go on: The service restarts',
+      'Press Enter to go on: The whole path, under crashes',
     ]);
+    expect(text.split(/\r|\n|Press Enter to go on: .*\w/).filter((line) => line.length > 45)).toEqual([]);
   });
 
-  it('shows three scenes, plainly and without waiting when piped', async () => {
+  it('shows three scenes and the whole path, plainly and without waiting when piped', async () => {
     const { status, stdout, stderr } = await run();
-    expect(stdout).toMatch(/Scene 1 .*Scene 2 .*Scene 3 .*All \d+ checks held\.\n.*--all/s);
+    expect(stdout).toMatch(
+      /Scene 1 .*Scene 2 .*Scene 3 .*Last scene .*Audit.*booked twice +0\n.*All \d+ checks held\.\n.*--all/s,
+    );
     expect(stdout).not.toMatch(/Scene 4|Enter/);
     expect(stdout).toBe(stripVTControlCharacters(stdout));
     expect([status, stderr]).toEqual([0, '']);
@@ -39,6 +46,7 @@ describe('the demo', () => {
 
   it.each([
     [{ all: true }, [1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12]],
+    [{ all: false }, [1, 2, 3, 12]],
     [{ all: false, scene: 8 }, [8]],
   ])('shows with %j the scenes %j', (chosen, numbers) => {
     expect([...chosenScenes(chosen).keys()]).toEqual(numbers);

@@ -23,8 +23,8 @@ export interface DemoSurroundings {
 const status = { held: 0, failed: 1, usage: 2, interrupted: 130 } as const;
 const kafkaPayments = 3_000;
 const whatElse = `
-More that can go wrong:           npm run demo -- --all
-Break it yourself, in a browser:  npm run demo:web
+More scenes:   npm run demo -- --all
+In a browser:  npm run demo:web
 `;
 
 /** Runs the demo and returns its exit status. */
@@ -66,11 +66,12 @@ export async function runDemo(surroundings: DemoSurroundings): Promise<number> {
 const statusOf = ({ failedChecks }: WalkthroughSummary): number =>
   failedChecks.length === 0 ? status.held : status.failed;
 
-/** By their numbers: the story, unless others are asked for. */
+/** By their numbers: the story and the last scene, unless others are asked for. */
 export function chosenScenes({ all, scene }: Pick<DemoArguments, 'all' | 'scene'>): ReadonlyMap<number, Scene> {
   const numbered = scenes.map((each, index) => [index + 1, each] as const);
   if (all) return new Map(numbered);
-  return new Map(numbered.filter(([number]) => (scene === undefined ? number <= storyLength : number === scene)));
+  const isInStory = (number: number): boolean => number <= storyLength || number === scenes.length;
+  return new Map(numbered.filter(([number]) => (scene === undefined ? isInStory(number) : number === scene)));
 }
 
 async function playScenes(

@@ -94,8 +94,8 @@ export function helpText(sceneTitles: readonly string[], storyLength: number): s
   const line = (title: string, index: number) => `                     ${String(index + 1).padStart(2)}  ${title}`;
   return `Usage: npm run demo -- [options]
 
-Shows how a payment is taken twice, and how it is not: ${storyLength} short scenes, two minutes. Press Enter to go on, Ctrl-C to stop.
-It needs nothing but this repository.
+Shows how a payment is taken twice, and how it is not: ${storyLength} short scenes, then the whole path
+under crashes. Press Enter to go on, Ctrl-C to stop. It needs nothing but this repository.
 
   --all              every scene
   --scene N          one scene:

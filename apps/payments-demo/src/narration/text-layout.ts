@@ -28,5 +28,13 @@ export function tableLines({ columns, rows }: Pick<Table, 'columns' | 'rows'>): 
   return [columns, ...cells].map(lineOf);
 }
 
+/** The same columns, one space apart. */
+export function squeezed(lines: readonly string[]): string[] {
+  const isBlank = (column: number): boolean => lines.every((line) => (line[column] ?? ' ') === ' ');
+  return lines.map((line) =>
+    line.replace(/ /g, (space, column: number) => (isBlank(column) && isBlank(column + 1) ? '' : space)),
+  );
+}
+
 const textOf = (cell: Cell | undefined): string =>
   typeof cell === 'number' ? cell.toLocaleString('en-US', { useGrouping: cell >= 10_000 }) : String(cell ?? '');

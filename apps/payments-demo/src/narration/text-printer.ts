@@ -1,6 +1,6 @@
 import { styleText } from 'node:util';
 import type { PictureRow, Printer, ScriptItem, WalkthroughSummary } from './script.ts';
-import { tableLines, wrap } from './text-layout.ts';
+import { squeezed, tableLines, wrap } from './text-layout.ts';
 
 type Style = Parameters<typeof styleText>[0];
 
@@ -8,11 +8,13 @@ type Style = Parameters<typeof styleText>[0];
 export type TextStream = NodeJS.WritableStream & { readonly columns?: number };
 
 const widestText = 100;
+const widestPicture = 68;
 /** The notebook is green on the page, and its sentences say so. */
 const styles = { way: 'cyan', trouble: 'red', notebook: 'green', money: 'bold' } as const;
 
 export class TextPrinter implements Printer {
   readonly #stream: TextStream;
+  #scene: number | null = null;
   #previous: ScriptItem['type'] | null = null;
 
   constructor(stream: TextStream) {
@@ -20,7 +22,10 @@ export class TextPrinter implements Printer {
   }
 
   sceneStarts(index: number, title: string): void {
-    const heading = `Scene ${index} · ${title}`;
+    // The short walkthrough skips to the last scene, whose number would look like a mistake.
+    const name = this.#scene !== null && index > this.#scene + 1 ? 'Last scene' : `Scene ${index}`;
+    const heading = `${name} · ${title}`;
+    this.#scene = index;
     this.#write(`\n${this.#paint(['bold', 'cyan'], heading)}\n${this.#paint('cyan', '─'.repeat(heading.length))}\n`);
   }
 
@@ -52,11 +57,8 @@ export class TextPrinter implements Printer {
         const heading = `\n  ${this.#paint('bold', item.title)}\n  ${this.#paint('dim', names!)}\n`;
         return `${heading}${body.map((row) => `  ${row}\n`).join('')}`;
       }
-      case 'picture': {
-        const title = item.title === '' ? '' : `${item.title}  `;
-        const painted = ({ tone, text }: PictureRow) => (tone === 'plain' ? text : this.#paint(styles[tone], text));
-        return item.rows.map((row) => `  ${title}${painted(row)}\n`).join('');
-      }
+      case 'picture':
+        return this.#picture(item.title, item.rows);
       case 'check': {
         const words = item.detail === undefined || item.held ? item.claim : `${item.claim}: ${item.detail}`;
         const line = this.#indented(words, item.held ? '  ✓ ' : '  ✗ FAILED ');
@@ -65,9 +67,24 @@ export class TextPrinter implements Printer {
     }
   }
 
+  /** On a narrow terminal the title stands above the rows, and their columns move together. */
+  #picture(title: string, rows: readonly PictureRow[]): string {
+    const painted = ({ tone }: PictureRow, text: string) => (tone === 'plain' ? text : this.#paint(styles[tone], text));
+    const isNarrow = this.#width < widestPicture;
+    const before = title === '' ? '' : isNarrow ? '  ' : `${title}  `;
+    const inColumns = isNarrow ? rows.filter(({ tone, text }) => tone !== 'trouble' && text.includes('  ')) : [];
+    const tight = squeezed(inColumns.map(({ text }) => text));
+    const lines = rows.map((row) => `  ${before}${painted(row, tight[inColumns.indexOf(row)] ?? row.text)}\n`);
+    return `${isNarrow && title !== '' ? `  ${title.trim()}\n` : ''}${lines.join('')}`;
+  }
+
+  /** Some terminals say 0 when they don't know. */
+  get #width(): number {
+    return Math.min(widestText, this.#stream.columns || widestText);
+  }
+
   #indented(text: string, mark: string): string {
-    // Some terminals say 0 when they don't know.
-    const width = Math.min(widestText, this.#stream.columns || widestText) - mark.length - 1;
+    const width = this.#width - mark.length - 1;
     return wrap(text, Math.max(20, width))
       .map((line, index) => (index === 0 ? mark : ' '.repeat(mark.length)) + line)
       .join('\n');

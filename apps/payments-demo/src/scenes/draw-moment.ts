@@ -92,7 +92,7 @@ function thingsAt(trace: Trace, view: View, ms: number): PictureRow[][] {
     return drawBroker(broker, view, name.padEnd(nameWidth), isLeader);
   });
   if (!isUp) things.unshift([{ tone: 'trouble', text: 'service     down' }]);
-  else if (view.details) things.unshift([{ tone: 'plain', text: `service     ${producerId}` }]);
+  else if (view.details) things.unshift([{ tone: 'plain', text: `service     producer id ${producerId}` }]);
   if (taken > 0) things.push([{ tone: 'money', text: `€${taken} taken` }]);
   return things;
 }
@@ -117,6 +117,6 @@ function drawBroker({ isUp, log, notebook }: BrokerView, view: View, name: strin
   const notebookRow: PictureRow = { tone: 'notebook', text: `${name}notebook  ${notesRow}` };
   if (!isLeader) return [notebookRow];
   const rows: PictureRow[] = [notebookRow, { tone: 'plain', text: `${below}log       ${logRow}` }];
-  if (view.places) rows.push({ tone: 'plain', text: `${below}          ${placesRow}` });
+  if (view.places) rows.push({ tone: 'plain', text: `${below}offset    ${placesRow}` });
   return rows;
 }

@@ -6,8 +6,8 @@ import { noSilentFallback } from './no-silent-fallback.ts';
 import { fromPage } from './page-scenes.ts';
 import type { Scene } from './stage.ts';
 import { storm } from './storm.ts';
-import { theBoundaryClosed } from './the-boundary-closed.ts';
 import { transactions } from './transactions.ts';
+import { wholePath } from './whole-path.ts';
 
 /** The story, for somebody who knows nothing of Kafka. */
 const story: readonly Scene[] = [
@@ -26,11 +26,11 @@ const more: readonly Scene[] = [
   expiry,
   churn,
   storm,
-  theBoundaryClosed,
+  wholePath,
 ];
 
 /** In the order of the walkthrough; a scene's number is its place here, from 1. */
 export const scenes: readonly Scene[] = [...story, ...more];
 
-/** The walkthrough has so many of them, unless more are asked for. */
+/** The short walkthrough has so many of them, and then the last one. */
 export const storyLength = story.length;

@@ -4,8 +4,8 @@ import { readingTimeMs } from '../narration/reader.ts';
 import { scenes, storyLength } from './index.ts';
 import { playScene, type Scene } from './stage.ts';
 import { storm } from './storm.ts';
-import { theBoundaryClosed } from './the-boundary-closed.ts';
 import { transactions } from './transactions.ts';
+import { wholePath } from './whole-path.ts';
 
 /** The last scene starts a database, which takes its time where others work, too. */
 vi.setConfig({ testTimeout: 120_000 });
@@ -51,9 +51,10 @@ const silent = { info: () => {}, warn: () => {} };
 const withoutIdempotence: Sabotage = (options) => ({ logger: silent, ...options, idempotence: false });
 const settingsIgnored: Sabotage = ({ transport, runtime }) => ({ transport, runtime: runtime! });
 
-const withNewKeys: Sabotage = ({ hooks = {}, ...options }) => ({
+/** Keys are scoped by client. A hook cannot change the key itself on a record from the outbox. */
+const withNewClients: Sabotage = ({ hooks = {}, ...options }) => ({
   ...options,
-  hooks: { ...hooks, onRecord: () => ({ headers: { 'idempotency-key': crypto.randomUUID() } }) },
+  hooks: { ...hooks, onRecord: () => ({ headers: { client: crypto.randomUUID() } }) },
 });
 
 const withNewName: Sabotage = (options) => ({ ...options, transactionalId: crypto.randomUUID() }) as ProducerOptions;
@@ -86,7 +87,7 @@ const sabotages: readonly [what: string, sabotage: Sabotage][] = [
   ['a producer without numbers', withoutIdempotence],
   ['producers without numbers', withoutIdempotence],
   ['a producer without numbers', withoutIdempotence],
-  ['an application that gives a payment another key when it sends it again', withNewKeys],
+  ['an application that gives a payment another client when it sends it again', withNewClients],
 ];
 
 describe.each(scenes.map(({ title }, index) => ({ title, index, number: index + 1 })))(
@@ -122,7 +123,7 @@ it('the same seed shows the same, to the last offset', async () => {
 });
 
 it('the last scene gives somebody something to read for as long as its database needs to start', async () => {
-  const script = await asWritten(theBoundaryClosed, 2026);
+  const script = await asWritten(wholePath, 2026);
   const told = script.slice(
     0,
     script.findIndex(({ type }) => type === 'check'),
