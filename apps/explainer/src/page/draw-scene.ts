@@ -37,6 +37,7 @@ function drawIn(box: Box, trace: Trace, storyMs: number, view: View): Sprite[] {
     slots: view.slots,
     hasNotebook: view.notebook,
     hasDetails: view.details ?? false,
+    hasCaptions: view.captions ?? false,
     hasLedger: view.ledger === 'card',
     hasHeading: view.ledger === 'heading',
   });

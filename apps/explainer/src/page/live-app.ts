@@ -15,6 +15,7 @@ const view: View = {
   notebook: true,
   details: true,
   places: true,
+  captions: true,
   ledger: 'card',
   hands: ['broker', 'service', 'ledger'],
   opens: true,
@@ -53,6 +54,7 @@ export class LiveApp {
     const nowMs = performance.now();
     if (this.#film === null || message.isWhole) this.#film = new LiveFilm(message, nowMs, this.#isStill.matches);
     else this.#film.hear(message, nowMs);
+    if (message.details.path !== undefined) $('path').replaceChildren(...message.details.path.rows.map(stepOf));
     if (this.#details.isOpen && this.#opened !== null && this.#opened in message.details) this.#fill(this.#opened);
   }
 
@@ -145,6 +147,12 @@ function textOf(tag: string, text: string): HTMLElement {
   const element = document.createElement(tag);
   element.textContent = text;
   return element;
+}
+
+function stepOf([label = '', count = '']: readonly string[]): HTMLElement {
+  const step = document.createElement('li');
+  step.append(textOf('b', count), ' ', textOf('span', label));
+  return step;
 }
 
 function tableOf({ rows }: LiveDetails): HTMLElement {

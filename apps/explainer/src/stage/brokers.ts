@@ -115,6 +115,7 @@ function paintLog(painting: Painting, { brokerId, log }: BrokerView, there: Brok
       ...size,
       ...(hasText && {
         text: stored.isMarker ? markerText(stored) : textOn(painting, stored).text,
+        ...(view.captions && stored.isRepeat && { badge: 'dup' }),
         fontPx: Math.max(14, size.h * 0.3),
       }),
       opacity,
@@ -183,14 +184,16 @@ function paintNotebook(painting: Painting, { brokerId }: BrokerView, there: Brok
   if (!view.details || page === undefined || !isReadable(there)) return notes;
   const { font } = places;
   const first = there.noteCell(0);
-  const w = font * 2.6;
-  const isBelowName = first.x < there.name.x + font * 5;
+  const w = font * (view.captions ? 8 : 2.6);
+  const isBelowName = view.captions || first.x < there.name.x + font * 5;
   // Whose page of the notebook it is.
   const place = isBelowName
     ? { x: there.box.x + there.box.w - w - 12, y: there.name.y }
     : { x: first.x - w - 4, y: first.y };
-  const text = String(page.producerId);
-  return [...notes, { key: `page ${brokerId}`, looks: 'page', ...place, w, h: font * 1.5, text, fontPx: font }];
+  const label = view.captions
+    ? { looks: 'soft right', text: `producer id ${page.producerId}`, fontPx: Math.max(14, font * 0.8) }
+    : { looks: 'page', text: String(page.producerId), fontPx: font };
+  return [...notes, { key: `page ${brokerId}`, ...place, w, h: font * 1.5, ...label }];
 }
 
 function crown({ places }: Painting): Sprite {

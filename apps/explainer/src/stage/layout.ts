@@ -21,6 +21,8 @@ export interface BrokerPlaces {
   /** 1 for the leader and 0 for a follower, and in between while that changes. */
   readonly share: number;
   readonly name: Point;
+  /** The width of the captions to the left of the leader's rows. */
+  readonly gutter: number;
   /** Size of a batch in the log, and how many there is room for. */
   readonly cell: Size;
   readonly cellsMax: number;
@@ -51,6 +53,7 @@ export interface Shape {
   readonly hasNotebook: boolean;
   /** A note has room for two numbers, and a batch for its offset below it. */
   readonly hasDetails: boolean;
+  readonly hasCaptions?: boolean;
   readonly hasLedger: boolean;
   readonly hasHeading: boolean;
 }
@@ -71,7 +74,7 @@ export const notesMax = 5;
 
 /** Places for everything in a box of the stage. Nothing here knows what is shown. */
 export function placesIn(whole: Box, shape: Shape): Places {
-  const { hasHeading, hasLedger, slots } = shape;
+  const { hasHeading, hasLedger, hasCaptions, slots } = shape;
   /** 1 on a laptop, 0 on a small phone. */
   const room = clamp((Math.min(whole.w, whole.h * 2.4) - 330) / 800, 0, 1);
   const font = mix(14, 21, room);
@@ -98,7 +101,7 @@ export function placesIn(whole: Box, shape: Shape): Places {
   let ledger: Box | null = null;
   let column: Box;
   if (isTall) {
-    const top = clamp(h * 0.2, 78, 130);
+    const top = clamp(h * 0.2, hasCaptions ? font * 8 : 78, hasCaptions ? font * 9 : 130);
     const side = hasLedger ? clamp(w * 0.3, 96, 200) : 0;
     service = { x, y, w: w - side - (hasLedger ? gap : 0), h: top };
     if (hasLedger) ledger = { x: x + w - side, y, w: side, h: top };
@@ -119,9 +122,10 @@ export function placesIn(whole: Box, shape: Shape): Places {
   const brokers = brokersIn(column, shape, room, gap, isTall);
 
   const slotGap = mix(5, 8, room);
-  const slot = clamp((service.w - 2 * gap - 8 + slotGap) / slots - slotGap, 22, mix(38, 58, room));
+  const slot = clamp((service.w - 2 * gap - 8 + slotGap) / slots - slotGap, 22, mix(hasCaptions ? 32 : 38, 58, room));
   const slotsWidth = slots * (slot + slotGap) - slotGap;
-  const slotsY = isTall ? service.y + service.h - slot - gap - 2 : service.y + service.h / 2 - slot / 2;
+  const belowSlots = gap + (hasCaptions ? font * 1.3 : 2);
+  const slotsY = isTall ? service.y + service.h - slot - belowSlots : service.y + service.h / 2 - slot / 2;
   const slotAt = (index: number): Point => ({
     x: service.x + (service.w - slotsWidth) / 2 + index * (slot + slotGap),
     y: slotsY,
@@ -162,17 +166,26 @@ function brokersIn(column: Box, shape: Shape, room: number, gap: number, isTall:
   });
 }
 
-function brokerIn(box: Box, share: number, { hasNotebook, hasDetails }: Shape, room: number): BrokerPlaces {
+function brokerIn(
+  box: Box,
+  share: number,
+  { hasNotebook, hasDetails, hasCaptions }: Shape,
+  room: number,
+): BrokerPlaces {
   const pad = mix(10, 20, room);
-  const inner = box.w - 2 * pad;
+  const gutter = hasCaptions ? mix(68, 88, room) : 0;
+  const inner = box.w - 2 * pad - gutter;
   const nameHeight = mix(20, 30, room);
   const nameWidth = mix(74, 130, room) + (hasDetails ? mix(70, 120, room) : 0);
   // As the leader: name, notebook and log, as large as there is room for. The notebook stands beside the name, or below it.
   const noteGap = mix(4, 8, room);
   const bigNote = Math.min(mix(29, 42, room), (inner + noteGap) / notesMax - noteGap);
-  const bigNoteWidth = hasDetails ? mix(48, 66, room) : bigNote;
+  const bigNoteWidth = Math.min(
+    hasDetails ? mix(48, 66, room) : bigNote,
+    hasCaptions ? (inner + noteGap) / notesMax - noteGap : Number.POSITIVE_INFINITY,
+  );
   const notesWidth = notesMax * (bigNoteWidth + noteGap) - noteGap;
-  const isBeside = notesWidth + nameWidth < inner;
+  const isBeside = !hasCaptions && notesWidth + nameWidth < inner;
   const bigGap = mix(4, 9, room);
   const smallNameWidth = mix(74, 130, room);
   const cellsAtLeast = inner < 220 ? 4 : 6;
@@ -189,22 +202,23 @@ function brokerIn(box: Box, share: number, { hasNotebook, hasDetails }: Shape, r
   const smallNote = smallCell * 0.6;
   const cellsMax = Math.min(
     Math.floor((inner + bigGap) / (bigWidth + bigGap)),
-    Math.floor((inner - smallNameWidth + smallGap) / (smallCell + smallGap)),
+    Math.floor((inner + gutter - smallNameWidth + smallGap) / (smallCell + smallGap)),
   );
   const seats = Math.max(4, cellsMax);
-  const smallX = box.x + box.w - pad - seats * (smallCell + smallGap) + smallGap;
+  const smallX = box.x + box.w - pad - Math.max(seats, hasCaptions ? notesMax : 0) * (smallCell + smallGap) + smallGap;
   const middle = box.y + box.h / 2;
   const smallHeight = hasNotebook ? smallCell + smallNote + 5 : smallCell;
   return {
     box,
     share,
+    gutter,
     name: mixPoint({ x: box.x + pad, y: middle - nameHeight / 2 }, { x: box.x + pad, y: box.y + pad * 0.9 }, share),
     cell: { w: mix(smallCell, bigWidth, share), h: mix(smallCell, bigCell, share) },
     cellsMax: seats,
     logCell: (index) =>
       mixPoint(
         { x: smallX + index * (smallCell + smallGap), y: middle + smallHeight / 2 - smallCell },
-        { x: box.x + pad + index * (bigWidth + bigGap), y: logY },
+        { x: box.x + pad + gutter + index * (bigWidth + bigGap), y: logY },
         share,
       ),
     note: { w: mix(smallNote, bigNoteWidth, share), h: mix(smallNote, bigNote, share) },
@@ -213,7 +227,7 @@ function brokerIn(box: Box, share: number, { hasNotebook, hasDetails }: Shape, r
         { x: smallX + index * (smallCell + smallGap) + (smallCell - smallNote) / 2, y: middle - smallHeight / 2 },
         isBeside
           ? { x: box.x + box.w - pad - notesWidth + index * (bigNoteWidth + noteGap), y: box.y + pad * 0.8 }
-          : { x: box.x + pad + index * (bigNoteWidth + noteGap), y: box.y + pad + nameHeight + 4 },
+          : { x: box.x + pad + gutter + index * (bigNoteWidth + noteGap), y: box.y + pad + nameHeight + 4 },
         share,
       ),
   };

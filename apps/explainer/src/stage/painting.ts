@@ -15,6 +15,8 @@ export interface View {
   readonly details?: boolean;
   /** Whether the log shows its offsets. */
   readonly places?: boolean;
+  /** Whether numbers have captions. */
+  readonly captions?: boolean;
   /** Whether letters carry the payment's own key. */
   readonly keys?: boolean;
   /** Where one sees what customers paid. */

@@ -1,4 +1,5 @@
 import { paintBrokers } from './brokers.ts';
+import { paintCaptions } from './captions.ts';
 import { paintFlights, paintWires } from './flights.ts';
 import { mix, type Places } from './layout.ts';
 import { paintingOf, type View } from './painting.ts';
@@ -27,6 +28,7 @@ export function pictureAt(timeline: Timeline, ms: number, places: Places, view: 
     ...paintService(painting),
     ...paintLedger(painting),
     ...paintBrokers(painting),
+    ...paintCaptions(painting),
     ...paintFlights(painting),
   ];
 }

@@ -15,7 +15,7 @@ export function paintService(painting: Painting): Sprite[] {
   const { service, font, slot, slotAt } = places;
   const now = at(trace.service, ms);
   const isUp = now?.isUp ?? true;
-  const id = view.details && now?.producerId != null ? ` ${now.producerId}` : '';
+  const id = view.details && !view.captions && now?.producerId != null ? ` ${now.producerId}` : '';
   const sprites: Sprite[] = [
     {
       key: 'service',
@@ -105,7 +105,7 @@ export function paintLedger({ trace, landedMs, places, view }: Painting): Sprite
   const small = Math.max(14, Math.min(font * 1.15, ledger.w / 7.6));
   const top = ledger.y + (ledger.h - size - small * 1.2) / 2;
   // The opening has taught that €40 is wrong. In a running system payments have any amount.
-  const right = view.opens || taken <= price ? 'taken' : `${taken / price} payments`;
+  const right = view.opens ? 'in the ledger' : taken <= price ? 'taken' : `${taken / price} payments`;
   const text = tooMuch > 0 ? `€${tooMuch} too much` : isLost ? 'payment lost' : right;
   const below = { x: ledger.x, y: top + size * 1.05, w: ledger.w, h: small * 1.4 };
   return [

@@ -12,6 +12,7 @@ import { LabBooks } from './lab-books.ts';
 import { type LabTimes, labBrokers, labFirstOffset, labPartitions, watchableTimes } from './lab-cluster.ts';
 import { MemoryEye } from './memory-eye.ts';
 import { Outages } from './outages.ts';
+import { OutboxGauge } from './outbox-gauge.ts';
 import { PaymentsAtHand } from './payments-at-hand.ts';
 import type { Snapshot } from './snapshot.ts';
 
@@ -67,6 +68,7 @@ export class Lab {
   readonly #payments: PaymentsAtHand;
   readonly #outages: Outages;
   readonly #auditor: Auditor;
+  readonly #outbox: OutboxGauge;
   readonly #listeners = new Set<() => void>();
   readonly #stops: (() => void)[] = [];
   #lastLook: NodeJS.Timeout | null = null;
@@ -97,6 +99,7 @@ export class Lab {
       isBusy: () => this.#isBusy,
       onChange: () => this.#tell(),
     });
+    this.#outbox = new OutboxGauge(system.outboxBacklog, () => this.#tell());
     for (const name of eventNames) {
       events.on(name, changed);
       this.#stops.push(() => events.off(name, changed));
@@ -107,7 +110,7 @@ export class Lab {
     // The system was running before anybody listened.
     const producerId = system.producer.stats().producerId;
     this.#books.begin(producerId ? BigInt(producerId) : null, system.consumerStates());
-    this.#auditor.changed();
+    this.#changed();
   }
 
   snapshot(): Snapshot {
@@ -120,6 +123,7 @@ export class Lab {
       consumers: consumers.views((partition) => partitions[partition]?.nextOffset ?? null),
       audit: {
         accepted: audit.accepted,
+        inOutbox: this.#outbox.rows,
         stored: this.#records,
         caughtByBroker: audit.caughtByBroker,
         caughtByKey: sentAgain,
@@ -156,6 +160,7 @@ export class Lab {
     this.#payments.stopStream();
     this.#outages.close();
     this.#auditor.close();
+    this.#outbox.close();
     for (const stop of this.#stops) stop();
     this.#books.close();
     if (this.#lastLook !== null) clearTimeout(this.#lastLook);
@@ -251,6 +256,7 @@ export class Lab {
 
   #changed(): void {
     this.#auditor.changed();
+    this.#outbox.changed();
     this.#tell();
   }
 

@@ -61,6 +61,8 @@ export interface ConsumerView {
 export interface AuditView {
   /** Payments whose sender was told that they are accepted. */
   readonly accepted: number;
+  /** Rows that the relay has not published and removed yet. */
+  readonly inOutbox: number;
   /** Records in the log. */
   readonly stored: number;
   /** Records that came again and that a broker recognised by their numbers. `null`: only brokers know. */

@@ -9,7 +9,15 @@ it('a Kafka that somebody else runs is one thing on the stage, and has something
   const eye = new KafkaEye({ events, partitions: 1, ownBrokers: null });
   const live = new OutsideTrace();
   const opened = () => {
-    const audit = { accepted: 0, stored: 0, caughtByBroker: null, caughtByKey: 0, readAgain: 0, applied: 0 } as const;
+    const audit = {
+      accepted: 0,
+      inOutbox: 0,
+      stored: 0,
+      caughtByBroker: null,
+      caughtByKey: 0,
+      readAgain: 0,
+      applied: 0,
+    } as const;
     const snapshot = {
       brokers: eye.brokers(),
       partitions: eye.partitions(),
@@ -27,6 +35,9 @@ it('a Kafka that somebody else runs is one thing on the stage, and has something
   events.emit('attempt-started', { ...batch, brokerId: 1_001, attempt: 1 });
   events.emit('batch-settled', { ...batch, fate: 'stored', attempts: 1, baseOffset: 4n });
   expect(opened()).toMatchObject([
-    { text: expect.stringContaining('Broker 1001 leads'), rows: [['at 4', 'numbers 0', 'of producer 7, epoch 0']] },
+    {
+      text: expect.stringContaining('Broker 1001 leads'),
+      rows: [['offset 4', 'sequence 0', 'of producer 7, epoch 0']],
+    },
   ]);
 });

@@ -10,6 +10,17 @@ const storiesShown = 12;
 export function liveState(snapshot: Snapshot, trace: Trace): LiveState {
   const { audit, brokers, consumers, controls, partitions, stories } = snapshot;
   const details: Record<string, LiveDetails> = {
+    path: {
+      title: 'The path of a payment',
+      text: '',
+      rows: [
+        ['accepted', audit.accepted],
+        ['in the outbox', audit.inOutbox],
+        ['in Kafka', audit.stored],
+        ['duplicates suppressed', (audit.caughtByBroker ?? 0) + audit.caughtByKey + audit.readAgain],
+        ['booked', audit.applied],
+      ].map((cells) => cells.map(String)),
+    },
     service: {
       title: 'What happened',
       text: 'Newest first.',
@@ -24,9 +35,9 @@ export function liveState(snapshot: Snapshot, trace: Trace): LiveState {
       rows: [
         ['payments accepted', String(audit.accepted)],
         ['records in the log', String(audit.stored)],
-        ...counted('repeats that the broker recognised', audit.caughtByBroker),
-        ...counted('repeats that the payment’s key gave away', audit.caughtByKey),
-        ...counted('records that were read once more', audit.readAgain),
+        ...counted('retries that the broker suppressed', audit.caughtByBroker),
+        ...counted('duplicate records that the ledger suppressed', audit.caughtByKey),
+        ...counted('redeliveries that the ledger suppressed', audit.readAgain),
         ['payments applied', String(audit.applied)],
         ...consumers.map(({ name, state, behind }) => [
           `the ${name} consumer`,
@@ -50,7 +61,7 @@ function detailsOfBroker({ broker, state }: BrokerView, log: PartitionView | und
   const role = isLeader ? 'It leads' : log?.behind.includes(broker) ? 'It follows, and is behind' : 'It follows';
   const text = log?.leader == null ? `It is ${state}. Nobody is known to lead.` : `${role}, and is ${state}.`;
   const notebook = (isLeader ? (log.notebook ?? []) : []).map(({ producerId, epoch, sequences }) => [
-    'notebook',
+    'last sequences',
     sequences.map(rangeText).join(', '),
     `of producer ${producerId}, epoch ${epoch}`,
   ]);
@@ -70,8 +81,8 @@ function rowsOf(log: PartitionView | undefined): string[][] {
   return (log?.batches ?? [])
     .toReversed()
     .map(({ offsets, numbers }) => [
-      `at ${rangeText(offsets)}`,
-      numbers === null ? '' : `numbers ${rangeText(numbers.sequence)}`,
+      `offset ${rangeText(offsets)}`,
+      numbers === null ? '' : `sequence ${rangeText(numbers.sequence)}`,
       numbers === null ? '' : `of producer ${numbers.producerId}, epoch ${numbers.epoch}`,
     ]);
 }

@@ -5,6 +5,7 @@ import { type Browser, chromium, type Page } from 'playwright-core';
 import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../../src/lab/lab.ts';
 import type { AuditView } from '../../src/lab/snapshot.ts';
+import { settledBooks } from '../../src/system/memory-system.testkit.ts';
 import { LabAtHand, type ShownSystem, showSystem } from './page.testkit.ts';
 
 let shown: ShownSystem;
@@ -174,6 +175,35 @@ describe('the live stage', () => {
     await Promise.all(seen);
     await page.getByRole('button', { name: 'Open the ledger' }).click();
     await page.locator('#details').filter({ hasText: 'payments applied' }).waitFor();
+  });
+
+  it.each([390, 1_280])('at %i pixels: counts each step of the path, and labels every number', async (width) => {
+    const page = await opened('/', { width, height: 844 });
+    const steps = page.locator('#path li');
+    const counts = async () => (await steps.locator('b').allTextContents()).map(Number);
+    const rest = async () => {
+      const { accepted, recordsInLog, applied } = await settledBooks(shown.system);
+      await expect.poll(counts, { timeout: 30_000 }).toEqual([accepted, 0, recordsInLog, expect.any(Number), applied]);
+      return counts();
+    };
+    const [accepted = 0, , stored = 0, duplicates = 0, booked = 0] = await rest();
+    expect(await steps.locator('span').allTextContents()).toEqual([
+      'accepted',
+      'in the outbox',
+      'in Kafka',
+      'duplicates suppressed',
+      'booked',
+    ]);
+
+    shown.cluster.faults.loseReply({ topic: 'payments' });
+    const waitsInOutbox = page.waitForFunction(() => document.querySelectorAll('#path b')[1]?.textContent === '1');
+    await page.locator('#pay').click();
+    await waitsInOutbox;
+    expect(await rest()).toEqual([accepted + 1, 0, stored + 1, duplicates + 1, booked + 1]);
+
+    for (const caption of [/^producer id \d+$/, 'batches in flight', 'last seen', 'sequence', 'offset', 'replica'])
+      await page.locator('.sprite').filter({ hasText: caption }).first().waitFor();
+    expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(width);
   });
 
   it('on a phone: what a finger opens stays open, until its button closes it', async () => {

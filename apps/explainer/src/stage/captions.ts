@@ -1,0 +1,53 @@
+import type { BrokerPlaces } from './layout.ts';
+import type { Painting } from './painting.ts';
+import type { Sprite } from './sprite.ts';
+import { at } from './timeline.ts';
+
+/** Says what each number is, where no story introduces it. */
+export function paintCaptions(painting: Painting): Sprite[] {
+  const { view, brokers, places } = painting;
+  if (!view.captions) return [];
+  const fontPx = Math.max(14, places.font * 0.8);
+  const captions = [
+    ...ofService(painting, fontPx),
+    ...brokers.flatMap(({ brokerId, isUp }, index) =>
+      isUp ? ofBroker(painting, brokerId, places.brokers[index]!, fontPx) : [],
+    ),
+  ];
+  return captions.map((caption) => ({ fontPx, ...caption }));
+}
+
+function ofService({ trace, ms, places }: Painting, fontPx: number): Sprite[] {
+  const { service, font, isTall, slot } = places;
+  const producerId = at(trace.service, ms)?.producerId ?? null;
+  const slotsY = places.slotAt(0).y;
+  const line = { looks: 'soft', x: service.x, w: service.w, h: fontPx * 1.2 };
+  const idY = service.y + 12 + font * 1.15;
+  const inFlightY = slotsY + slot + (isTall ? 2 : 6);
+  return [
+    { key: 'producer id', ...line, y: idY, text: producerId === null ? '' : `producer id ${producerId}` },
+    { key: 'in flight', ...line, y: inFlightY, text: 'batches in flight' },
+  ];
+}
+
+function ofBroker({ places, view }: Painting, brokerId: number, there: BrokerPlaces, fontPx: number): Sprite[] {
+  const { name, share, cell, note, gutter } = there;
+  const { font } = places;
+  const row = (text: string, y: number, h: number): Sprite => ({
+    key: `${text} ${brokerId}`,
+    looks: 'soft left',
+    x: name.x,
+    y,
+    w: gutter,
+    h,
+    text,
+  });
+  if (share < 0.1) return [{ ...row('replica', name.y, font * 1.35), x: name.x + font * 4.5 }];
+  if (share < 0.9) return [];
+  const logY = there.logCell(0).y;
+  return [
+    ...(view.notebook ? [row('last seen', there.noteCell(0).y, note.h)] : []),
+    row('sequence', logY, cell.h),
+    row('offset', logY + cell.h + 2, Math.max(16, fontPx * 1.125) * 1.2),
+  ];
+}
