@@ -1,5 +1,5 @@
-/** A rule's number in a source or a document: C9, D1. Ranges of characters (`A-Z0-9`) and the V8 engine are none. */
-const citation = /(?<![\w-])(?!V8)[A-Z]\d{1,2}(?![\w-])/g;
+/** A rule's number in a source or a document: C9, D1. Ranges of characters (`A-Z0-9`), times (`T00:00`) and the V8 engine are none. */
+const citation = /(?<![\w-])(?!V8|T00)[A-Z]\d{1,2}(?![\w-])/g;
 
 /** The numbers that docs/rules.md explains: the bold beginnings of its paragraphs, and the first column of its tables. */
 export function explainedRules(rulesPage: string): Set<string> {

@@ -35,7 +35,7 @@ export function withFixedKey(record: ProducerRecord): ProducerRecord {
   return { ...record, [keyMark]: true } as ProducerRecord;
 }
 
-/** The headers of OpenTelemetry's propagators: W3C, B3, Jaeger, OpenTracing, X-Ray, Google Cloud, Datadog and Sentry. */
+/** The headers of OpenTelemetry's propagators: W3C, Zipkin, Jaeger, OpenTracing, X-Ray, Google Cloud, Datadog and Sentry. */
 const traceHeader =
   /^(traceparent|tracestate|baggage|b3|x-b3-.+|uber-trace-id|uberctx-.+|ot-(tracer|baggage)-.+|x-amzn-trace-id|x-cloud-trace-context|x-datadog-.+|sentry-trace)$/i;
 
