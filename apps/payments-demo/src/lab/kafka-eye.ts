@@ -33,7 +33,7 @@ export class KafkaEye implements ClusterEye {
     }));
     options.events.on('attempt-started', (attempt) => this.#asked(attempt));
     options.events.on('batch-settled', (batch) => {
-      if (batch.fate === 'stored') this.#stored(batch, batch.baseOffset);
+      if (batch.deliveryStatus === 'stored') this.#stored(batch, batch.baseOffset);
     });
     options.events.on('message-outcome', ({ partition, offset }) => this.#reaches(partition, offset + 1n));
   }

@@ -67,11 +67,11 @@ export class SystemStories {
     calm.story.replaceLast(parts.join(', '));
   }
 
-  #failed({ fate }: SystemEvents['payment-failed'][0]): void {
+  #failed({ deliveryStatus }: SystemEvents['payment-failed'][0]): void {
     if (this.#failures === null || !this.#timeline.isRecent(this.#failures.story))
       this.#failures = { story: this.#timeline.tell(''), payments: 0 };
     this.#failures.payments += 1;
-    const known = fate === 'unknown' ? 'perhaps stored' : 'not stored';
+    const known = deliveryStatus === 'unknown' ? 'perhaps stored' : 'not stored';
     this.#failures.story.replaceLast(
       `${count(this.#failures.payments, 'send')} failed, ${known}: the outbox sends again`,
     );
@@ -97,10 +97,10 @@ export class SystemStories {
   }
 
   #settled(batch: SystemEvents['batch-settled'][0]): void {
-    if (batch.fate === 'stored') {
+    if (batch.deliveryStatus === 'stored') {
       const where = batch.baseOffset < 0n ? '' : ` at ${offsetsText(batch.baseOffset, batch.recordCount)}`;
       this.#batches.end(batch, `acknowledged: stored once${where}`);
-    } else if (batch.fate === 'unknown') {
+    } else if (batch.deliveryStatus === 'unknown') {
       this.#batches.tell(batch, 'its time is up: nobody knows whether it is stored');
       this.#batches.end(batch, 'its number is used up');
     } else this.#batches.end(batch, 'its time is up: certainly not stored');

@@ -24,8 +24,8 @@ function tellOfLedger(events: SystemEventEmitter, live: LiveSource): void {
     if (offset === firstOffset) live.tell('It is back, and reads the payment again. It knows it, and takes nothing.');
     else live.tell('Stored twice. But the ledger knows this payment by its name, and takes it once.');
   });
-  events.on('payment-failed', ({ fate }) => {
-    if (fate === 'unknown')
+  events.on('payment-failed', ({ deliveryStatus }) => {
+    if (deliveryStatus === 'unknown')
       live.tell('Its time is up, and nobody knows whether it is stored: the outbox sends it again.');
   });
 }

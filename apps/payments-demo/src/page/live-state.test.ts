@@ -33,7 +33,7 @@ it('a Kafka that somebody else runs is one thing on the stage, and has something
 
   const batch = { topic: 'payments', producerId: 7n, epoch: 0, baseSequence: 0, recordCount: 1, partition: 0 };
   events.emit('attempt-started', { ...batch, brokerId: 1_001, attempt: 1 });
-  events.emit('batch-settled', { ...batch, fate: 'stored', attempts: 1, baseOffset: 4n });
+  events.emit('batch-settled', { ...batch, deliveryStatus: 'stored', attempts: 1, baseOffset: 4n });
   expect(opened()).toMatchObject([
     {
       text: expect.stringContaining('Broker 1001 leads'),

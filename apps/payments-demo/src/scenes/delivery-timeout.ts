@@ -8,7 +8,7 @@ import type { Scene } from './stage.ts';
 const partitions = 2;
 
 export const deliveryTimeout: Scene = {
-  title: 'Time runs out: a fate, and a new epoch',
+  title: 'Time runs out: an unknown status, and a new epoch',
   async play(stage) {
     stage.say(
       'From here on we use Kafka’s own words. The part of a service that sends is a producer. What it sends are records, and their numbers are sequences. ' +
@@ -44,8 +44,8 @@ export const deliveryTimeout: Scene = {
     const error = await producer.send(payment(4)).catch((error: unknown) => error);
     lost.cancel();
     stage.check(
-      'the send failed when its time was over, with fate "unknown"',
-      error instanceof DeliveryTimeoutError && error.fate === 'unknown',
+      'the send failed when its time was over, with delivery status "unknown"',
+      error instanceof DeliveryTimeoutError && error.deliveryStatus === 'unknown',
       String(error),
     );
 

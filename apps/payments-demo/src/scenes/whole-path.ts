@@ -138,7 +138,11 @@ function audit(stage: Stage, books: Reconciliation, path: Path): void {
 }
 
 async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) await pause(20);
+  const deadlineMs = performance.now() + 60_000;
+  while (!(await holds())) {
+    if (performance.now() > deadlineMs) throw new Error('The payments have not arrived after a minute.');
+    await pause(20);
+  }
 }
 
 /** The books, when the outbox is empty and everything in the log is booked. */

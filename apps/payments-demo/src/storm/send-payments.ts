@@ -48,5 +48,5 @@ function acknowledged(id: string, { partition, offset }: RecordMetadata): ToldRe
 
 /** Errors that are no `DeliveryError` come before anything was kept of the record. */
 function failed(id: string, error: SendonceError): ToldRecord {
-  return { id, outcome: error instanceof DeliveryError ? error.fate : 'not-stored' };
+  return { id, outcome: error instanceof DeliveryError ? error.deliveryStatus : 'not-stored' };
 }

@@ -1,6 +1,6 @@
 import { EventEmitter } from 'node:events';
 import type { MessageSource } from '@sendonce/consumer-dedup';
-import type { AttemptOutcome, Fate, ProducerEvent } from '@sendonce/producer-core';
+import type { AttemptOutcome, DeliveryStatus, ProducerEvent } from '@sendonce/producer-core';
 
 export type ConsumerName = 'ledger' | 'notifications';
 
@@ -44,13 +44,17 @@ export interface SystemEvents {
   /** The broker acknowledged a record of the payment; again for each time it is sent. */
   'payment-stored': [OfPayment & Place];
   /** The broker did not acknowledge it in time. `unknown`: it may be stored all the same. The relay sends it again. */
-  'payment-failed': [OfPayment & { readonly fate: Exclude<Fate, 'stored'>; readonly reason: string }];
+  'payment-failed': [
+    OfPayment & { readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>; readonly reason: string },
+  ];
 
   'producer-started': [{ readonly producerId: bigint }];
   'producer-closed': [{ readonly producerId: bigint }];
   'attempt-started': [Attempt];
   'attempt-ended': [Attempt & Pick<AttemptOutcome, 'action' | 'errorName' | 'baseOffset'>];
-  'batch-settled': [BatchNumbers & { readonly fate: Fate; readonly attempts: number; readonly baseOffset: bigint }];
+  'batch-settled': [
+    BatchNumbers & { readonly deliveryStatus: DeliveryStatus; readonly attempts: number; readonly baseOffset: bigint },
+  ];
   'producer-event': [ProducerEvent];
 
   /** What the de-duplication made of one record. `firstOffset`: where the record lies that was processed before. */

@@ -113,7 +113,7 @@ it('a payment whose reply was lost when the API died is stored again by the next
   const duplicate = recognised(system, 'lost');
   expect((await post(system, order, { 'idempotency-key': 'lost' })).status).toBe(201);
   await restarted;
-  expect((await failed)[0]).toMatchObject({ key: 'lost', fate: 'unknown' });
+  expect((await failed)[0]).toMatchObject({ key: 'lost', deliveryStatus: 'unknown' });
   await duplicate;
   expect(await settledBooks(system)).toMatchObject({
     accepted: before.accepted + 1,

@@ -5,7 +5,7 @@ import {
   type SqlClient,
   UnprocessableError,
 } from '@sendonce/client';
-import type { FailurePolicy } from '@sendonce/consumer';
+import type { FailureAction, FailurePolicy } from '@sendonce/consumer';
 import type { ConsumerName } from '../events.ts';
 import { paymentsTopic } from '../payment.ts';
 
@@ -35,11 +35,13 @@ export const consuming = {
 } as const;
 
 /** Retries until the message passes, unless it never can: it has no key, the key of another payment, or no payment in it. */
-export function retryOrRefuse(refuse: (message: ConsumerMessage, reason: string) => Promise<void>): FailurePolicy {
+export function retryOrRefuse(
+  refuse: (message: ConsumerMessage, reason: string) => Promise<void>,
+): FailurePolicy<FailureAction> {
   return async ({ message, error }) => {
     if (!(error instanceof UnprocessableError)) return { outcome: 'retry' };
     await refuse(message, error.code === 'CONFLICT' ? 'its key belongs to another payment' : error.message);
-    return { outcome: 'parked' };
+    return { outcome: 'dead-lettered' };
   };
 }
 

@@ -20,8 +20,8 @@ export function producerEvents(events: SystemEventEmitter): ProducerHooks {
     onAttemptStarted: (attempt) => void events.emit('attempt-started', attemptOf(attempt)),
     onAttemptEnded: (attempt, { action, errorName, baseOffset }) =>
       void events.emit('attempt-ended', { ...attemptOf(attempt), action, errorName, baseOffset }),
-    onBatchSettled: (batch, { fate, attempts, baseOffset }) =>
-      void events.emit('batch-settled', { ...numbersOf(batch), fate, attempts, baseOffset }),
+    onBatchSettled: (batch, { deliveryStatus = 'unknown', attempts, baseOffset }) =>
+      void events.emit('batch-settled', { ...numbersOf(batch), deliveryStatus, attempts, baseOffset }),
     onEvent: (event) => void events.emit('producer-event', event),
   };
 }
@@ -35,8 +35,8 @@ function watchPayment({ value, headers }: ProducerRecord, events: SystemEventEmi
         const { topic, partition, offset } = stored;
         events.emit('payment-stored', { paymentId, key, topic, partition, offset });
       } else {
-        const fate = error instanceof DeliveryError ? error.fate : 'not-stored';
-        events.emit('payment-failed', { paymentId, key, fate, reason: error!.message });
+        const deliveryStatus = error instanceof DeliveryError ? error.deliveryStatus : 'not-stored';
+        events.emit('payment-failed', { paymentId, key, deliveryStatus, reason: error!.message });
       }
     },
   };
