@@ -1,7 +1,7 @@
 import { createProducer } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
 import type { ConsumerMessage } from '../index.ts';
-import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
+import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const offsetsRetentionMs = 60_000;
 
@@ -68,4 +68,19 @@ test('H2: the offset of an idle partition survives a crash', async () => {
     await group.pause(offsetsRetentionMs);
     expect(group.committed()).toBe(3);
   });
+});
+
+test.each(groupProtocols)('an offset expires if no consumer runs for longer (%s)', async (groupProtocol) => {
+  const group = new SimulatedGroup(1, { offsetsRetentionMs });
+  let handled = 0;
+  await group.play(async () => {
+    await group.send(numbers(3));
+    for (let run = 0; run < 2; run++) {
+      const consumer = await group.consume({ groupProtocol, handle: () => handled++ });
+      await group.pause(5_000);
+      await consumer.close();
+      await group.pause(2 * offsetsRetentionMs);
+    }
+  });
+  expect(handled).toBe(6);
 });

@@ -113,6 +113,8 @@ export class GroupShard {
       return;
     }
     const group = this.find(groupId);
+    if (kind === 'join' || (kind === 'consumerHeartbeat' && request.heartbeat.memberEpoch === 0))
+      this.#deleteExpiredOffsets(groupId);
     if (kind === 'consumerHeartbeat')
       this.#heartbeat(groupId, request.heartbeat, (response) => done({ kind, response }));
     else if (kind === 'join') this.#join(groupId, request.join, (joined) => done({ kind, joined }));
@@ -320,6 +322,16 @@ export class GroupShard {
     const found = this.log.offsets.find(groupId, name);
     if (found === undefined || !isOfTopic(found, this.#surroundings.topics.idOf(name.topic))) return undefined;
     return this.#hasExpired(groupId, name.topic, found) ? undefined : found;
+  }
+
+  /** Expiry is evaluated on reading, so a new subscriber would bring these back. */
+  #deleteExpiredOffsets(groupId: string): void {
+    const { offsets } = this.log;
+    const records = offsets
+      .all(groupId)
+      .filter(([name, found]) => this.#hasExpired(groupId, name.topic, found) && !offsets.isUnstable(groupId, name))
+      .map(([name]) => offsetRecord(groupId, name, null));
+    if (records.length > 0) this.log.append(records, () => {});
   }
 
   #hasExpired(groupId: string, topic: string, { committedMs, expiresMs }: CommittedOffset): boolean {
