@@ -222,3 +222,38 @@ test('a run whose transactional id another one takes ends with that', async () =
     expect(await runOnce(group)).toMatchObject({ returned: 1 });
   });
 });
+
+test('H3: regular runs keep the offset of a partition without new dead letters from expiring', async () => {
+  const offsetsRetentionMs = 600_000;
+  const group = new SimulatedGroup(3, {
+    topics: { payments: { partitions: 3 }, [topic]: { partitions: 2 } },
+    offsetsRetentionMs,
+  });
+  await group.play(async () => {
+    await park(group, ['once'], 1);
+    for (const value of numbers(5)) {
+      await park(group, [value]);
+      await runOnce(group);
+      await group.pause(offsetsRetentionMs / 2);
+    }
+    expect(valuesOf(await readAll(group))).toEqual([...numbers(5), 'once']);
+  });
+});
+
+test('H3: a run ends if the dead-letter topic is recreated, and the next one replays the new topic', async () => {
+  const group = createGroup();
+  await group.play(async () => {
+    await park(group, numbers(5));
+    const select = async (): Promise<boolean> => {
+      group.cluster.deleteTopic(topic);
+      group.cluster.createTopic(topic, { partitions: 2 });
+      await group.pause(1);
+      return true;
+    };
+    let recreating: Promise<boolean> | undefined;
+    await runOnce(group, { select: () => (recreating ??= select()) });
+    await park(group, ['new']);
+    expect(await runOnce(group)).toMatchObject({ returned: 1 });
+    expect(valuesOf(await readAll(group))).toContain('new');
+  }, 300_000);
+});

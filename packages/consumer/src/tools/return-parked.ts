@@ -162,8 +162,10 @@ async function endsOf(transport: ProtocolTransport, topic: string): Promise<Read
 
 /** One pass through the dead-letter topic. */
 class Redrive {
-  /** The end offsets at the start of the run, by partition name. */
-  readonly #ends: ReadonlyMap<string, number>;
+  /** The end offsets at the start of the run, by partition name. Never raised: later messages have been passed over. */
+  #ends: ReadonlyMap<string, number>;
+  /** A log was truncated or recreated, and may never reach its former end. */
+  #mayEndSooner = false;
   readonly #given: Given;
   readonly #alarm: Alarm;
   readonly #stopped = Promise.withResolvers<never>();
@@ -201,19 +203,32 @@ class Redrive {
       sessionTimeoutMs,
       logger,
       runtime,
+      hooks: {
+        onEvent: ({ type }) => {
+          this.#mayEndSooner ||= type === 'topic-recreated' || type === 'log-truncated';
+        },
+      },
       handleBatch: (messages, context) => this.#handle(messages, context),
       onFailure: (failure) => this.#judge(failure),
     });
     // The consumer's own commits could arrive later and overwrite those of the transactions.
     const consumer = new Consumer(options, { commits: false });
     try {
-      while (!hasReached(this.#ends, runningHealth(consumer)))
-        await Promise.race([this.#alarm.wait(checkEveryMs), this.#stopped.promise]);
+      while (!hasReached(this.#ends, runningHealth(consumer))) {
+        const next = this.#mayEndSooner ? this.#lowerEnds() : this.#alarm.wait(checkEveryMs);
+        await Promise.race([next, this.#stopped.promise]);
+      }
       return this.#counts;
     } finally {
       await this.#last;
       await consumer.close({ timeoutMs: 0 });
     }
+  }
+
+  async #lowerEnds(): Promise<void> {
+    this.#mayEndSooner = false;
+    const ends = await endsOf(this.#given.transport, this.#given.topic);
+    this.#ends = new Map(Array.from(this.#ends, ([name, end]) => [name, Math.min(end, ends.get(name) ?? 0)]));
   }
 
   async #handle(messages: readonly ConsumerMessage[], { group }: MessageContext): Promise<void> {
