@@ -40,18 +40,21 @@ export interface StartOptions {
 
 /**
  * Where a partition continues whose position is not in the log. Below it: retention removed records that nobody handled. Above it, or beyond
- * `truncatedAt`: the log was truncated, as by an unclean election, and the records from there on are new.
+ * `truncatedAt`: the log was truncated, as by an unclean election, and the records from there on are new. `untagged` is the commit that it
+ * started at, if that names no topic.
  */
 function positionInLog(
   { handledTo, epochs, truncatedAt, topicId }: Partition,
   earliest: Position,
   latest: Position,
+  untagged: Position | undefined,
 ): Position {
   const wanted = truncatedAt ?? { offset: handledTo, leaderEpoch: epochs.before(handledTo) };
   if (wanted.offset < earliest.offset) return earliest;
   if (truncatedAt !== null || wanted.offset <= latest.offset) return wanted;
-  // A log is truncated only by a new leader. Without topic IDs, nothing else shows that a shorter one belongs to a recreated topic.
-  return topicId === undefined && latest.leaderEpoch >= 0 && latest.leaderEpoch <= wanted.leaderEpoch
+  // A log is truncated only by a new leader. For a position without a topic ID, nothing else shows that a shorter log is a recreated topic's.
+  const withoutId = untagged?.offset === handledTo ? untagged : topicId === undefined ? wanted : null;
+  return withoutId !== null && latest.leaderEpoch >= 0 && latest.leaderEpoch <= withoutId.leaderEpoch
     ? earliest
     : latest;
 }
@@ -91,6 +94,8 @@ export class StartFinder {
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #alarm: Alarm;
   readonly #reported = new WeakSet<Incarnation>();
+  /** The commits of earlier releases and other clients that partitions started at. */
+  readonly #untagged = new WeakMap<Partition, Position>();
   #isFinding = false;
   /** Partitions whose last lookup failed. */
   #failing: ReadonlySet<Partition> = new Set();
@@ -232,7 +237,11 @@ export class StartFinder {
     const partitions = fresh.filter(
       ({ name, incarnation }) => incarnation !== undefined || !committed.get(name)?.topicTag,
     );
-    for (const partition of partitions) partition.initialCount ??= committed.get(partition.name)?.initialCount ?? null;
+    for (const partition of partitions) {
+      const commit = committed.get(partition.name);
+      partition.initialCount ??= commit?.initialCount ?? null;
+      if (commit?.topicTag === null) this.#untagged.set(partition, commit);
+    }
     if (this.#options.dedup?.commitsOffsets) return this.#beginWithStore(partitions, committed);
     for (const partition of partitions) {
       const position = committed.get(partition.name);
@@ -418,7 +427,7 @@ export class StartFinder {
       const first = earliest.get(partition.name);
       const end = latest.get(partition.name);
       if (first === undefined || end === undefined || partition.state !== 'starting') continue;
-      const position = positionInLog(partition, first, end);
+      const position = positionInLog(partition, first, end, this.#untagged.get(partition));
       const from = partition.handledTo;
       const to = position.offset;
       const isTruncated = to < from || partition.truncatedAt !== null;

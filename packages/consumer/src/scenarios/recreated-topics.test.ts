@@ -44,8 +44,10 @@ class Scenario extends SimulatedGroup {
   }
 
   /** As a tool does it. */
-  async commit(offset: number, committedMetadata: string): Promise<void> {
-    const partitions = [{ partitionIndex: 0, committedOffset: BigInt(offset), committedMetadata }];
+  async commit(offset: number, committedMetadata: string, committedLeaderEpoch = -1): Promise<void> {
+    const partitions = [
+      { partitionIndex: 0, committedOffset: BigInt(offset), committedMetadata, committedLeaderEpoch },
+    ];
     const request = { groupId: 'ledger', topics: [{ name: 'payments', partitions }] };
     await this.#coordinator().request(offsetCommit, request);
     expect(this.committed()).toBe(offset);
@@ -235,6 +237,21 @@ test.each([
     consumer.resume();
     await group.pause(settleMs);
     expect(group.handled).toEqual([...numbers(5), ...values]);
+  });
+});
+
+test.each([
+  ['by an earlier release', 0, fresh],
+  ['by an earlier release, after elections', 3, fresh],
+  ['by a tool', -1, []],
+])('H1: an offset beyond the log end was committed without a tag %s', async (_, leaderEpoch, expected) => {
+  const group = new Scenario();
+  await group.play(async () => {
+    await group.fill(fresh);
+    await group.commit(500, '', leaderEpoch);
+    await group.consume({ handle: group.handle });
+    await group.pause(4 * settleMs);
+    expect([group.handled, group.committed()]).toEqual([expected, fresh.length]);
   });
 });
 
