@@ -2,6 +2,7 @@ import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';
+import { guardedRuntime } from './guarded-runtime.ts';
 import { negotiateVersions, requestClusterId } from './handshake.ts';
 import { assertTransition, type LinkState } from './link-state.ts';
 import { type RequestEvent, RequestEvents } from './request-events.ts';
@@ -46,9 +47,10 @@ export class BrokerLink {
   readonly #events: RequestEvents | undefined;
 
   constructor(options: LinkOptions) {
-    this.#options = options;
+    const runtime = guardedRuntime(options.runtime, (error) => this.#onInternalError(error));
+    this.#options = { ...options, runtime };
     this.#silence = new SilenceWatch(
-      options.runtime,
+      runtime,
       () => this.#connection,
       (connection, silenceMs) => this.#onSilent(connection, silenceMs),
     );
@@ -249,6 +251,16 @@ export class BrokerLink {
   #failWaiting(error: TransportError): void {
     for (const call of this.#waiting.splice(0)) call.fail(error);
     this.#events?.queueSizeIs(0);
+  }
+
+  /** A timer that threw may have left calls without a deadline, so all of them fail. The next call reconnects. */
+  #onInternalError(cause: unknown): void {
+    const error = new TransportError(
+      `The connection to ${this.address} was dropped after an internal error; please report it as a bug in sendonce.`,
+      { sent: 'maybe', code: 'CONNECTION_LOST', cause },
+    );
+    this.#connection?.close(error);
+    this.#failWaiting(notSent(error));
   }
 
   // ---- deadlines

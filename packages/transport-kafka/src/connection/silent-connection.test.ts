@@ -158,3 +158,22 @@ test('a broker that said that it will not read for a while is not doubted', asyn
   expect(opener.opened).toBe(1);
   link.close();
 });
+
+test('an internal error in a timer fails the pending calls, and the next call reconnects', async () => {
+  await using broker = await startScriptedBroker();
+  const cause = new Error('a bug');
+  let isBroken = false;
+  const monotonicMs = (): number => {
+    if (!isBroken) return fastRuntime.monotonicMs();
+    isBroken = false;
+    throw cause;
+  };
+  const link = linkTo(broker, plainOpener(), { ...fastRuntime, monotonicMs });
+  broker.onRequest = () => {
+    isBroken = true;
+  };
+  expect(await outcome(produce(link, 'a'))).toMatchObject({ code: 'CONNECTION_LOST', sent: 'maybe', cause });
+  broker.onRequest = ({ reply }) => reply(produceReply('payments', { baseOffset: 5n }));
+  expect(await produce(link, 'b')).toMatchObject([{ baseOffset: 5n }]);
+  link.close();
+});
