@@ -21,6 +21,7 @@ import { withDelays } from './middleware/with-delays.ts';
 import { withMarks } from './middleware/with-marks.ts';
 import { withTransactions } from './middleware/with-transactions.ts';
 import { withoutOwnDeadLetters } from './middleware/without-own-dead-letters.ts';
+import type { FailureAction } from './model/failure-policy.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
 import { textOf } from './observe/error-text.ts';
@@ -421,13 +422,13 @@ export function createConsumer<
   BatchClaim = unknown,
   Transaction extends OffsetTransaction = never,
   Value = Buffer | null,
->(options: ConsumerOptions<Claim, BatchClaim, Transaction, Value>): Promise<Consumer>;
+>(options: ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>): Promise<Consumer>;
 /** Without `decode`. As the last signature, it keeps values as bytes in `Parameters<typeof createConsumer>`. */
 export function createConsumer<Claim = unknown, BatchClaim = unknown, Transaction extends OffsetTransaction = never>(
   options: ConsumerOptions<Claim, BatchClaim, Transaction>,
 ): Promise<Consumer>;
 export async function createConsumer<Claim, BatchClaim, Transaction extends OffsetTransaction, Value>(
-  options: ConsumerOptions<Claim, BatchClaim, Transaction, Value>,
+  options: ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>,
 ): Promise<Consumer> {
   const resolved = resolveOptions(options);
   const { transport, waitForBrokersMs, runtime } = resolved;

@@ -31,7 +31,13 @@ import type { ConsumerHooks } from './hooks/hooks.ts';
 import type { DecodeFunction, Decoder } from './model/decoder.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
 import { delayTopics, type RetryTopic } from './model/delay-topic.ts';
-import { type FailureAction, type FailurePolicy, type Redactor, retryForever } from './model/failure-policy.ts';
+import {
+  type FailureAction,
+  type FailurePolicy,
+  type Redactor,
+  retryForever,
+  type Verdict,
+} from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import type { MarkedOffsets } from './model/marked-offsets.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
@@ -39,12 +45,13 @@ import type { AttemptPreview } from './model/watch.ts';
 import type { ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
 
-/** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. */
+/** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. `Action` is that of {@link FailurePolicy}. */
 export interface ConsumerOptions<
   Claim = unknown,
   BatchClaim = unknown,
   Transaction extends OffsetTransaction = never,
   Value = Buffer | null,
+  Action extends FailureAction = Verdict,
 > {
   /** The connection to the cluster. The consumer connects and closes it. */
   readonly transport: ProtocolTransport;
@@ -110,7 +117,7 @@ export interface ConsumerOptions<
    * topic, or `retryTopicsThenDeadLetter` for retry topics.
    * @defaultValue {@link retryForever}, which blocks the partition and reports it
    */
-  readonly onFailure?: FailurePolicy<FailureAction> | undefined;
+  readonly onFailure?: FailurePolicy<Action> | undefined;
   /**
    * Where a group starts on a topic for which it has no committed offsets (`auto.offset.reset`).
    * Partitions that are added later, and a topic that is created after the consumer started, are
@@ -272,7 +279,7 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> 
 
 interface GivenOptions
   extends Omit<
-    Resolved<ConsumerOptions>,
+    Resolved<ConsumerOptions<unknown, unknown, never, Buffer | null, FailureAction>>,
     | 'decode'
     | 'dedup'
     | 'groupInstanceId'
@@ -391,7 +398,7 @@ const readers: FieldReaders<GivenOptions> = {
  * @throws {ConfigError} naming each invalid option and how to fix it.
  */
 export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTransaction, Value = Buffer | null>(
-  options: ConsumerOptions<Claim, BatchClaim, Transaction, Value>,
+  options: ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>,
 ): ResolvedOptions {
   const resolved = readOptions<GivenOptions>('createConsumer', options, readers);
   const { handle, handleBatch, concurrency, dedup, transactions, heartbeatIntervalMs, sessionTimeoutMs } = resolved;

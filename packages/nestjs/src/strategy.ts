@@ -15,9 +15,11 @@ import {
   type ConsumerMessage,
   type ConsumerOptions,
   createConsumer,
+  type FailureAction,
   type MessageContext,
   type OffsetTransaction,
   UnprocessableError,
+  type Verdict,
 } from '@sendonce/consumer';
 import { ConfigError } from '@sendonce/producer-core';
 import { checkFields, withDefault, withMethods } from '@sendonce/producer-core/option-reader';
@@ -26,10 +28,17 @@ import { type ParsedMessage, SendonceContext } from './context.ts';
 import { collectExceptions, failureOf } from './exceptions.ts';
 import { asKafkajsMessage, metadataOf } from './kafkajs-message.ts';
 
-type AnyConsumerOptions = ConsumerOptions<unknown, unknown, OffsetTransaction, unknown>;
+type AnyConsumerOptions<Action extends FailureAction> = ConsumerOptions<
+  unknown,
+  unknown,
+  OffsetTransaction,
+  unknown,
+  Action
+>;
 
 /** The options of `createConsumer`, without the topics and the handler, which the controllers give. The logger defaults to Nest's. */
-export interface SendonceStrategyOptions extends Omit<AnyConsumerOptions, 'topics' | 'handle' | 'handleBatch'> {
+export interface SendonceStrategyOptions<Action extends FailureAction = Verdict>
+  extends Omit<AnyConsumerOptions<Action>, 'topics' | 'handle' | 'handleBatch'> {
   /**
    * As in Nest's Kafka transport: with `keepBinary`, payloads stay bytes.
    * @defaultValue payloads are text, or parsed if they are JSON objects or arrays
@@ -52,7 +61,7 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
   /** So it gets the handlers that Nest's Kafka transport would. Assign another ID to run beside that one. */
   override transportId: Transport | symbol = Transport.KAFKA;
   override readonly propagatesEventHandlerErrors: boolean = true;
-  readonly #options: Omit<SendonceStrategyOptions, 'parser' | 'deserializer'>;
+  readonly #options: Omit<SendonceStrategyOptions<FailureAction>, 'parser' | 'deserializer'>;
   readonly #parser: KafkaParser;
   readonly #deserializer: ConsumerDeserializer;
   /** The patterns that are regular expressions, by their key in `messageHandlers`. */
@@ -62,7 +71,7 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
   #consumer: Consumer | undefined;
 
   /** @throws {ConfigError} naming the invalid option. The consumer's options are checked by `listen`. */
-  constructor({ parser = {}, deserializer, ...options }: SendonceStrategyOptions) {
+  constructor({ parser = {}, deserializer, ...options }: SendonceStrategyOptions<FailureAction>) {
     super();
     const given = ['topics', 'handle', 'handleBatch'].find((name) => name in options);
     if (given !== undefined) {

@@ -8,6 +8,9 @@ test('the deprecated functions are aliases, and a policy of a release has no new
   expect(api.returnParked).toBe(api.replayDeadLetters);
   type Outcome = Awaited<ReturnType<api.FailurePolicy>>['outcome'];
   expectTypeOf<Outcome>().toEqualTypeOf<'retry' | 'delayed' | 'parked' | 'skipped'>();
+  type Released = api.FailurePolicy | undefined;
+  expectTypeOf<api.ConsumerOptions['onFailure']>().toEqualTypeOf<Released>();
+  expectTypeOf<Parameters<typeof api.createConsumer>[0]['onFailure']>().toEqualTypeOf<Released>();
 });
 
 test.each(['continue', 'go-on'] as const)(

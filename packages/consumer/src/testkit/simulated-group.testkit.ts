@@ -6,11 +6,12 @@ import {
   type ConsumerEvent,
   type ConsumerOptions,
   createConsumer,
+  type FailureAction,
   type OffsetTransaction,
 } from '../index.ts';
 
 type Given<Claim, BatchClaim, Transaction extends OffsetTransaction, Value> = Partial<
-  ConsumerOptions<Claim, BatchClaim, Transaction, Value>
+  ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>
 >;
 
 /** A cluster in memory on virtual time, a producer, and consumers of the group `ledger` that read `payments`. */
