@@ -1,4 +1,4 @@
-import type { BatchMarks, ConsumerMessage, ConsumerOptions } from '@sendonce/consumer';
+import type { BatchMarks, ConsumerMessage, ConsumerOptions, FailureAction } from '@sendonce/consumer';
 import type { DeduplicatorOptions, LeaseStore } from '@sendonce/consumer-dedup';
 import { ConfigError } from '@sendonce/producer-core';
 import { arrayOf, duration, isPlainObject, optional, text, wholeNumber } from '@sendonce/producer-core/option-reader';
@@ -8,7 +8,7 @@ import { partOptions } from '../settings/options.ts';
 /** The consumer's options, and these. */
 export interface ConsumeOptions<Value = Buffer | null, Sql = SqlClient, Store extends KeyStore = 'postgres'>
   extends Omit<
-    ConsumerOptions<unknown, unknown, never, Value>,
+    ConsumerOptions<unknown, unknown, never, Value, FailureAction>,
     'transport' | 'transactions' | 'dedup' | 'handle' | 'handleBatch'
   > {
   /** Handles one message per call. Set either this or `handleBatch`. */
