@@ -1,8 +1,13 @@
 import { createTopics, metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { ConfigError, SendonceError } from '@sendonce/producer-core';
 import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/producer-core/option-reader';
-import { maxPartitions, type ProtocolTransport } from '@sendonce/producer-core/transport';
-import { type Log, reasonOf } from '../model/log.ts';
+import {
+  maxPartitions,
+  type ProtocolTransport,
+  platformRuntime,
+  StartAttempts,
+} from '@sendonce/producer-core/transport';
+import type { Log } from '../model/log.ts';
 import { Deadline, pause } from '../model/time.ts';
 
 export interface TopicOptions {
@@ -22,9 +27,8 @@ export type Topics = Readonly<Record<string, TopicOptions>>;
 
 const codes = protocolErrorCodes;
 const requestOptions = { timeoutMs: 15_000, connection: 'admin' };
-const retryAfterMs = 100;
-/** Time for new topics to get leaders, also with a `waitForBrokersMs` of 0. */
-const leastWaitMs = 10_000;
+const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
+const leadersTimeoutMs = 30_000;
 /** The next metadata response shows what became of the topic. */
 const undecided: readonly number[] = [
   codes.NONE,
@@ -64,24 +68,23 @@ export async function ensureTopics(
   waitForBrokersMs: number,
   log: Log,
 ): Promise<void> {
-  const brokers = new Deadline(waitForBrokersMs);
-  const leaders = new Deadline(Math.max(waitForBrokersMs, leastWaitMs));
+  const attempts = new StartAttempts({ who: 'ensureTopics', waitForBrokersMs, backoff }, platformRuntime);
   const created = new Set<string>();
-  for (let hasWarned = false; ; await pause(retryAfterMs)) {
+  let leaders: Deadline | undefined;
+  while (true) {
     let pending: readonly string[];
     try {
       pending = await createMissing(transport, topics, created, log);
     } catch (error) {
-      if (!(error instanceof SendonceError && error.retriable) || brokers.leftMs === 0) throw error;
-      if (!hasWarned) {
-        const message = `The client is waiting up to ${waitForBrokersMs} ms for its brokers: ${reasonOf(error)}`;
-        log(message, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: error });
-      }
-      hasWarned = true;
+      const { pauseMs, warning } = attempts.after(error);
+      if (warning !== null) log(warning, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: error });
+      await pause(pauseMs);
       continue;
     }
     if (pending.length === 0) return;
+    leaders ??= new Deadline(leadersTimeoutMs);
     if (leaders.leftMs === 0) throw notCreated(pending[0]!, "it has no leader yet. Check the cluster's controller.");
+    await pause(backoff.retryBackoffMs);
   }
 }
 

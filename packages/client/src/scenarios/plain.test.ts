@@ -98,6 +98,17 @@ describe('ensureTopics', () => {
     expect([metadata.topics[0].partitions.length, warnings()]).toEqual([4, ['SENDONCE_TOPIC_DIFFERS']]);
   });
 
+  it('waits for brokers, and names the option when it gives up', async () => {
+    const kafka = createMemoryCluster({ brokers: 1 });
+    const [patient, hasty] = [await start({ kafka }), await start({ kafka, waitForBrokersMs: 1 })];
+    kafka.broker(1).kill();
+    const creating = patient.sendonce.ensureTopics({ refunds: {} });
+    await expect(hasty.sendonce.ensureTopics({ refunds: {} })).rejects.toThrow('Gave up after waitForBrokersMs');
+    kafka.broker(1).restart();
+    await creating;
+    expect(kafka.records('refunds')).toEqual([]);
+  });
+
   it('retries when the controller has moved', async () => {
     const { sendonce, kafka } = await start();
     kafka.faults.answerWith(protocolErrorCodes.NOT_CONTROLLER, { api: 'createTopics' });
