@@ -9,9 +9,10 @@ import { type ConsumeOptions, readConsumeOptions } from './consuming/options.ts'
 import type { Databases } from './database/open.ts';
 import { type ClientHealth, type ClientState, healthOf } from './health.ts';
 import { untilIdle } from './idle.ts';
+import { isOutage } from './kafka/outage.ts';
 import { ensureTopics, readTopics, type Topics } from './kafka/topics.ts';
 import type { KeyStore, Publish } from './model/context.ts';
-import type { Log } from './model/log.ts';
+import { type Log, reasonOf } from './model/log.ts';
 import { Deadline } from './model/time.ts';
 import { Publisher } from './publishing/publisher.ts';
 import type { Settings } from './settings/options.ts';
@@ -81,9 +82,21 @@ export class RunningClient implements Client {
   readonly ensureTopics = async (given: Topics): Promise<void> => {
     const topics = readTopics(given);
     const { settings, log } = this.#parts;
-    await this.#withTransport((transport) =>
-      ensureTopics(transport, topics, settings.waitForBrokersMs, log).finally(() => transport.close()),
-    );
+    const ensure = (waitMs: number): Promise<void> =>
+      this.#withTransport((transport) => ensureTopics(transport, topics, waitMs, log).finally(() => transport.close()));
+    try {
+      await ensure(settings.waitForBrokersMs ?? 0);
+    } catch (error) {
+      // With an outbox, a service must be able to start and accept events while Kafka is down.
+      if (settings.waitForBrokersMs !== undefined || !isOutage(error)) throw error;
+      const names = Object.keys(topics).join(', ');
+      log(`Kafka is unavailable. These topics are created when it returns: ${names}.`, {
+        code: 'SENDONCE_WAITING_FOR_BROKERS',
+      });
+      ensure(Number.POSITIVE_INFINITY).catch((err: unknown) => {
+        if (this.#state === 'running') log(reasonOf(err), { code: 'SENDONCE_MISSING_TOPIC', err });
+      });
+    }
   };
 
   readonly idle = async (options: IdleOptions = {}): Promise<void> => {
@@ -163,7 +176,7 @@ export class RunningClient implements Client {
 }
 
 function closedError(options: ErrorOptions = {}): SendonceError {
-  return new SendonceError('The client is closed. Stop accepting requests before you call close().', {
+  return new SendonceError('The client is closed. Finish your calls before close(), or catch this error.', {
     code: 'CLIENT_CLOSED',
     ...options,
   });

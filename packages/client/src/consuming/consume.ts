@@ -16,6 +16,7 @@ import {
 } from '@sendonce/consumer-dedup';
 import type { Producer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import { ignoreOutageAtStart } from '../kafka/outage.ts';
 import type { Topics } from '../kafka/topics.ts';
 import type { KeyStore } from '../model/context.ts';
 import { mergedHooks } from '../model/hooks.ts';
@@ -70,6 +71,7 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
       if (!(store?.kind === 'transaction' && error instanceof StoreUnavailableError)) throw error;
     });
     if (retryTopics.length > 0) await parts.ensureTopics(topicsFor(retryTopics));
+    if ((rest.waitForBrokersMs ?? waitForBrokersMs) === undefined) ignoreOutageAtStart(transport);
     const consumer = await createConsumer({
       ...rest,
       logger: rest.logger ?? logger,

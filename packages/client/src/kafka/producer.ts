@@ -8,6 +8,7 @@ import {
 import { type Log, reasonOf } from '../model/log.ts';
 import { Deadline } from '../model/time.ts';
 import type { Settings } from '../settings/options.ts';
+import { isOutage } from './outage.ts';
 
 /** Long enough to report wrong credentials as an error of `createClient`. */
 const firstAttemptMs = 3_000;
@@ -25,6 +26,9 @@ export async function startProducer(settings: Settings, log: Log): Promise<Produ
         waitForBrokersMs: options.waitForBrokersMs ?? (postgres === undefined ? waitForBrokersMs : 0),
         hooks: telemetry === undefined ? hooks : combineHooks(telemetry.producerHooks, hooks),
         transport: kafka.transport(),
+      }).catch((error: unknown) => {
+        // The producer's advice to set waitForBrokersMs does not apply: the relay retries.
+        throw postgres !== undefined && isOutage(error) && isOutage(error.cause) ? error.cause : error;
       }),
   });
   if (postgres === undefined) await pool.start();

@@ -9,6 +9,7 @@ import {
 } from '@sendonce/producer-core/transport';
 import type { Log } from '../model/log.ts';
 import { Deadline, pause } from '../model/time.ts';
+import { differingSettings } from './topic-differences.ts';
 
 export interface TopicOptions {
   /** @defaultValue the broker's `num.partitions` */
@@ -77,7 +78,8 @@ export async function ensureTopics(
       pending = await createMissing(transport, topics, created, log);
     } catch (error) {
       const { pauseMs, warning } = attempts.after(error);
-      if (warning !== null) log(warning, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: error });
+      if (warning !== null && Number.isFinite(waitForBrokersMs))
+        log(warning, { code: 'SENDONCE_WAITING_FOR_BROKERS', err: error });
       await pause(pauseMs);
       continue;
     }
@@ -109,12 +111,8 @@ async function createMissing(
       pending.push(name!);
   }
   if (missing.length + pending.length === 0) {
-    for (const { name, partitions } of cluster.topics) {
-      const wanted = topics[name!]?.partitions ?? 0;
-      if (partitions.length >= wanted) continue;
-      const message = `Topic "${name}" has ${partitions.length} partitions, not ${wanted}. It is left unchanged, since adding partitions moves keys and breaks their order.`;
-      log(message, { code: 'SENDONCE_TOPIC_DIFFERS', topic: name! });
-    }
+    for (const { name, partitions } of cluster.topics)
+      if (!created.has(name!)) await warnOfDifferences(transport, name!, partitions.length, topics[name!]!, log);
   }
   const toCreate = missing.filter((name) => !created.has(name)).map((name) => newTopic(name, topics[name]!));
   if (toCreate.length > 0) {
@@ -132,6 +130,21 @@ async function createMissing(
     }
   }
   return [...missing, ...pending];
+}
+
+/** An existing topic is never changed: adding partitions would move keys, and others may have chosen its settings. */
+async function warnOfDifferences(
+  transport: ProtocolTransport,
+  topic: string,
+  partitionCount: number,
+  { partitions = 0, config = {} }: TopicOptions,
+  log: Log,
+): Promise<void> {
+  const fewer = partitionCount < partitions ? [`${partitionCount} partitions, not ${partitions}`] : [];
+  const differences = [...fewer, ...(await differingSettings(transport, topic, config))];
+  if (differences.length === 0) return;
+  const message = `Topic "${topic}" exists with ${differences.join('; ')}. It is left unchanged: use Kafka's admin tools.`;
+  log(message, { code: 'SENDONCE_TOPIC_DIFFERS', topic });
 }
 
 function newTopic(name: string, { partitions = -1, replicationFactor = -1, config = {} }: TopicOptions) {

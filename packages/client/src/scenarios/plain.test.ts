@@ -98,6 +98,14 @@ describe('ensureTopics', () => {
     expect([metadata.topics[0].partitions.length, warnings()]).toEqual([4, ['SENDONCE_TOPIC_DIFFERS']]);
   });
 
+  it('warns of a setting that an existing topic lacks', async () => {
+    const { sendonce, logs, warnings } = await start();
+    for (const bytes of [2_000, 2_000, 9_000])
+      await sendonce.ensureTopics({ small: { config: { 'max.message.bytes': bytes } } });
+    expect(warnings()).toEqual(['SENDONCE_TOPIC_DIFFERS']);
+    expect(logs.at(-1).message).toContain('max.message.bytes=2000, not 9000');
+  });
+
   it('waits for brokers, and names the option when it gives up', async () => {
     const kafka = createMemoryCluster({ brokers: 1 });
     const [patient, hasty] = [await start({ kafka }), await start({ kafka, waitForBrokersMs: 1 })];

@@ -4,7 +4,7 @@ import { createOutbox } from '@sendonce/outbox';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { drizzle } from 'drizzle-orm/node-postgres';
 import { integer, pgTable, text } from 'drizzle-orm/pg-core';
-import { describe, expect, it, vi } from 'vitest';
+import { describe, expect, it, onTestFinished, vi } from 'vitest';
 import { z } from 'zod';
 import { createClient, transactionPool } from '../index.ts';
 import { bill, billing, idsIn, order, start, usePGlite } from '../testkit/service.testkit.ts';
@@ -300,6 +300,22 @@ describe('health and idle', () => {
     kafka.broker(1).restart();
     await sendonce.idle();
     expect(kafka.records('orders')).toHaveLength(1);
+  });
+
+  it("starts the README's service while Kafka is down, and completes it when Kafka returns", async () => {
+    const cluster = createMemoryCluster({ brokers: 1 });
+    const address = await cluster.listen();
+    onTestFinished(() => address.close());
+    cluster.broker(1).kill();
+    const { sendonce, logs } = await start({ postgres, kafka: { brokers: address.brokers } });
+    await sendonce.ensureTopics({ orders: { partitions: 2 }, invoices: {}, 'billing.dlq': {} });
+    await sendonce.consume({ ...billing, deadLetterTopic: 'billing.dlq', retryDelaysMs: [10] });
+    await sendonce.publish(order('a'));
+    expect(sendonce.health()).toMatchObject({ isReady: true, consumers: [{ canHandle: false }] });
+    expect(JSON.stringify([logs.map(({ message }) => message), sendonce.health()])).not.toContain('waitForBrokersMs');
+    cluster.broker(1).restart();
+    await vi.waitFor(() => expect(cluster.records('invoices')).toHaveLength(1), 25_000);
+    expect(await idsIn(postgres, 'invoices')).toEqual(['a']);
   });
 
   it('stays ready while a topic is missing, and names it', async () => {

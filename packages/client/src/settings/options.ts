@@ -64,8 +64,8 @@ export interface ClientOptions<
    */
   readonly migrate?: boolean | undefined;
   /**
-   * How long `consume` and `ensureTopics` wait for unreachable brokers; without `postgres`, also `createClient`.
-   * @defaultValue `30_000`
+   * How long `consume` and `ensureTopics` wait for unreachable brokers before they reject; without `postgres`, also `createClient`.
+   * @defaultValue with `postgres` they resolve, and finish when Kafka returns; otherwise 30 s
    */
   readonly waitForBrokersMs?: number | undefined;
   /**
@@ -105,7 +105,8 @@ export interface Settings {
   readonly postgres: Postgres | undefined;
   readonly redis: RedisClient | undefined;
   readonly migrate: boolean;
-  readonly waitForBrokersMs: number;
+  /** `undefined`: calls finish in the background. */
+  readonly waitForBrokersMs: number | undefined;
   readonly logger: AnyLogger | undefined;
   readonly telemetry: ClientTelemetry | undefined;
   readonly producer: ClientOptions['producer'];
@@ -142,6 +143,9 @@ const readKafka: FieldReader<TransportSource> = (given = {}, field) => {
 
 /** @throws {ConfigError} naming the invalid option. */
 export function resolveOptions(options: ClientOptions): Settings {
+  // Otherwise the service would start, and fail later with a TypeError.
+  if (typeof Promise.withResolvers !== 'function')
+    throw new ConfigError(`sendonce needs Node 22.12 or newer, and this is ${process.version}. Upgrade Node.`, []);
   const settings = readOptions<Settings>('createClient', options, {
     postgres: optional(readPostgres),
     redis: optional((given, field) =>
@@ -149,7 +153,7 @@ export function resolveOptions(options: ClientOptions): Settings {
     ),
     kafka: readKafka,
     migrate: withDefault(true, flag),
-    waitForBrokersMs: duration(30_000),
+    waitForBrokersMs: optional(duration()),
     logger,
     telemetry: optional((given, field) =>
       (given as Partial<ClientTelemetry> | null)?.producerHooks
@@ -166,5 +170,5 @@ export function resolveOptions(options: ClientOptions): Settings {
   const [unused] = Object.entries(needPostgres).find(([, given]) => given) ?? [];
   if (postgres === undefined && unused !== undefined)
     throw new ConfigError(`Option ${unused} has no effect without postgres. Add that, or remove it.`, [unused]);
-  return settings;
+  return postgres === undefined ? { ...settings, waitForBrokersMs: settings.waitForBrokersMs ?? 30_000 } : settings;
 }
