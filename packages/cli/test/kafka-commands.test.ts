@@ -1,6 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
+import { mkdtempSync, rmSync, writeFileSync } from 'node:fs';
 import { type AddressInfo, createServer } from 'node:net';
+import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { createClient } from '@sendonce/client';
@@ -174,4 +176,16 @@ test.for([
   ['help broker', 'sendonce broker --topic'],
 ] as const)('%j prints help', async ([args, part]) => {
   expect(await sendonce(args)).toEqual({ code: 0, out: expect.stringContaining(part), err: '' });
+});
+
+test('--env-file supplies the variables that are not set, and --version prints the version', async () => {
+  const { environment } = await start({});
+  const folder = mkdtempSync(join(tmpdir(), 'sendonce-env-'));
+  onTestFinished(() => rmSync(folder, { recursive: true }));
+  const file = join(folder, '.env');
+  writeFileSync(file, `\ufeffKAFKA_BROKERS=${environment.KAFKA_BROKERS}\r\nKAFKA_SSL=true\r\n`);
+  const { out } = await sendonce(`--env-file ${file} doctor --json`, { KAFKA_SSL: 'false' });
+  expect(JSON.parse(out).findings[0]).toMatchObject({ check: 'kafka.connection', status: 'ok' });
+  expect(await sendonce(`--env-file ${file}.local doctor`)).toMatchObject({ code: 2 });
+  expect(await sendonce('--version')).toMatchObject({ code: 0, out: expect.stringMatching(/^\d+\.\d+\.\d+\n$/) });
 });

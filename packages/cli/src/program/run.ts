@@ -2,7 +2,9 @@ import { runDeadLetters, type Surroundings } from '@sendonce/consumer/program';
 import { Command, CommanderError } from 'commander';
 import { exitCodes, isInvalidInput } from '../model/session.ts';
 import { reasonOf } from '../model/text.ts';
+import { packageVersion } from '../version.ts';
 import { addCommands } from './commands.ts';
+import { loadEnvFile } from './env-file.ts';
 import { execute, printable } from './execute.ts';
 
 /** The value of a misspelt option, or a misplaced argument, may be a password. */
@@ -16,6 +18,9 @@ export async function run(argv: readonly string[], surroundings: Surroundings): 
   let exitCode: number = exitCodes.done;
   const program = new Command('sendonce')
     .description('Operates services that use sendonce.')
+    .version(packageVersion)
+    .option('--env-file <file>', 'read variables that are not set from this file; goes before the command')
+    .hook('preSubcommand', (self) => loadEnvFile(self.opts().envFile, surroundings.environment))
     .enablePositionalOptions()
     .exitOverride()
     .showHelpAfterError('Add --help to list the options.')
