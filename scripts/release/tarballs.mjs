@@ -1,7 +1,8 @@
 // Packs `sendonce`, and each package on its own, into `tarballs/`. Plain JavaScript, because it runs before the pinned Node is installed.
 import { execSync } from 'node:child_process';
-import { existsSync, mkdirSync, readdirSync, rmSync } from 'node:fs';
-import { resolve } from 'node:path';
+import { cpSync, existsSync, mkdirSync, mkdtempSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { tmpdir } from 'node:os';
+import { join, resolve } from 'node:path';
 
 const run = (command) => execSync(command, { stdio: ['ignore', 'ignore', 'inherit'] });
 
@@ -10,7 +11,14 @@ if (!existsSync('node_modules/.bin/turbo')) run('npm ci --include=dev');
 execSync('npm run prepare', { stdio: 'inherit' });
 rmSync('tarballs', { recursive: true, force: true });
 mkdirSync('tarballs');
-run(
-  'npm pack --workspace packages --include-workspace-root --ignore-scripts --loglevel=error --pack-destination tarballs',
-);
+run('npm pack --workspace packages --ignore-scripts --loglevel=error --pack-destination tarballs');
+
+// Packed from a copy, because npm warns about the root's prepare script, which only an install from git needs.
+const copy = mkdtempSync(join(tmpdir(), 'sendonce-'));
+for (const name of ['dist', 'README.md', 'LICENSE']) cpSync(name, join(copy, name), { recursive: true });
+const manifest = JSON.parse(readFileSync('package.json', 'utf8'));
+for (const field of ['scripts', 'workspaces', 'devDependencies', 'devEngines', 'allowScripts']) delete manifest[field];
+writeFileSync(join(copy, 'package.json'), JSON.stringify(manifest, null, 2));
+run(`npm pack "${copy}" --loglevel=error --pack-destination tarballs`);
+rmSync(copy, { recursive: true });
 for (const file of readdirSync('tarballs')) console.log(resolve('tarballs', file));
