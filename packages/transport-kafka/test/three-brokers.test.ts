@@ -68,6 +68,9 @@ describe.each(clusters)('on $name', ({ start }) => {
       const { producer, events } = await producerOf();
       await using _ = producer;
       await producer.send({ topic, value: '0' });
+      // A new Produce connection checks the cluster ID with a Metadata request, so open those to all brokers first.
+      await cluster.kafka.createTopic({ topic: 'everywhere', partitions: 3, replicationFactor: 1 });
+      await producer.sendBatch([0, 1, 2].map((partition) => ({ topic: 'everywhere', partition, value: '' })));
       const leader = await moveLeader(cluster.kafka, topic);
       const asked = cluster.proxy.faults.requestsSeen(apiKeys.metadata);
       await producer.send({ topic, value: '1' });
