@@ -28,6 +28,7 @@ const released = [
   [1, '027e439c4364cd5c1192df400076bd106495716777dca3e3f07c9c0fd35f1bf4'],
   [2, '701084cbfaba44e305239eb79545a77ec220979c4dcd1121f76bb5c2be994a59'],
   [3, 'f994c47345c19e8febcd28fa8f0595e9da1fb9a67fcbfbdf2f452efa68cfcfe8'],
+  [4, '012fc8040b23b84c15a44dac5d32dbe6b2660a1838e7f7dd4db6db2df8b0de2e'],
 ] as const;
 
 it.each(released)('released migration %i is unchanged', async (version, sha256) => {

@@ -1,0 +1,20 @@
+import type { OutboxPGlite } from './outbox.js';
+import type { OutboxPool } from './outbox.js';
+import type { PGliteDatabaseLike } from './consumer-dedup.postgres.js';
+import type { PGliteTransaction } from './consumer-dedup.postgres.js';
+import type { PostgresPool } from './consumer-dedup.postgres.js';
+export declare interface ClientTables {
+    readonly outbox: string;
+    readonly keys: string;
+    readonly inBothSchemas: {
+        readonly outbox: boolean;
+        readonly keys: boolean;
+    };
+}
+export declare function locateTables(postgres: Postgres): Promise<ClientTables>;
+declare type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & {
+    query(sql: string): Promise<unknown>;
+};
+declare type Pool = PostgresPool & OutboxPool;
+export declare type Postgres = Pool | PGlite;
+export { }

@@ -1,0 +1,91 @@
+declare interface Announcement {
+    readonly entry: string;
+    readonly atMs: number;
+}
+declare interface ClaimRequest {
+    readonly key: Buffer;
+    readonly fingerprint: Buffer | null;
+    readonly source: MessageSource;
+    readonly note: string | null;
+}
+declare interface DoneAnswer {
+    readonly state: 'done';
+    readonly record: StoredRecord;
+}
+declare interface HeldAnswer {
+    readonly state: 'held';
+    readonly remainingMs: number;
+}
+declare interface Lease {
+    readonly key: Buffer;
+    readonly fence: number;
+    readonly handle?: unknown;
+}
+declare interface LeasedAnswer {
+    readonly state: 'leased';
+    readonly fence: number;
+    readonly attempt: number;
+    readonly claimedAtMs: number;
+    readonly takeover: boolean;
+    readonly handle?: unknown;
+}
+declare interface LeaseStore {
+    readonly kind: 'lease';
+    readonly name: string;
+    open(): Promise<void>;
+    findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
+    announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
+    claim(namespace: string, requests: readonly ClaimRequest[], times: {
+        readonly leaseMs: number;
+        readonly retentionMs: number;
+    }): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]>;
+    renew(namespace: string, leases: readonly Lease[], leaseMs: number): Promise<readonly boolean[]>;
+    complete(namespace: string, leases: readonly (Lease & {
+        readonly result: string | null;
+    })[], retentionMs: number): Promise<readonly boolean[]>;
+    release(namespace: string, leases: readonly Lease[]): Promise<readonly boolean[]>;
+}
+declare interface LegacyKeysAnswer {
+    readonly keys: 'present' | 'absent' | 'undecided';
+    readonly warnings?: readonly string[] | undefined;
+}
+declare interface LegacyKeysQuery {
+    readonly namespace: string;
+    readonly retentionMs: number;
+    readonly scopedKey: string | null;
+    readonly decide: boolean;
+    readonly signal: AbortSignal;
+}
+declare interface MessageSource {
+    readonly topic: string | null;
+    readonly partition: number | null;
+    readonly offset: bigint | null;
+}
+export declare type RedisArgument = string | number | Buffer;
+export declare interface RedisClient extends RedisNode {
+    callBuffer(command: string, ...args: RedisArgument[]): Promise<unknown>;
+    readonly isCluster: boolean;
+    readonly options?: {
+        readonly enableAutoPipelining?: boolean | undefined;
+        readonly keyPrefix?: string | undefined;
+    };
+    nodes?(role: 'master'): readonly RedisNode[];
+}
+export declare interface RedisNode {
+    call(command: string, ...args: RedisArgument[]): Promise<unknown>;
+}
+export declare function redisStore(options: RedisStoreOptions): LeaseStore;
+export declare interface RedisStoreOptions {
+    readonly client: RedisClient;
+    readonly prefix?: string | undefined;
+    readonly allowEviction?: boolean | undefined;
+    readonly unprefixedKeys?: boolean | 'auto' | undefined;
+}
+declare interface StoredRecord {
+    readonly processedAtMs: number;
+    readonly source: MessageSource;
+    readonly fingerprint: Buffer | null;
+    readonly note: string | null;
+    readonly result: string | null;
+}
+export { }
