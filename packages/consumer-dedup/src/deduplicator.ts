@@ -10,12 +10,13 @@ import {
   type EachMessageOptions,
   type OnBlocked,
 } from './kafkajs/kafkajs.ts';
-import { withAliases } from './key/aliased-leases.ts';
 import { createFingerprintReader, type FingerprintReader, withJsonDigest } from './key/fingerprint.ts';
 import { createFirstPositionReader, type FirstPositionReader } from './key/first-position.ts';
 import { createKeyReader, type KeyReader, positionKey } from './key/key.ts';
 import { createKeyScope, type KeyScope } from './key/key-scope.ts';
-import { createAliasReader, type FormerKey, type Keyed } from './key/legacy-keys.ts';
+import { createAliasReader, type FormerKey, type Keyed } from './legacy/alias-reader.ts';
+import { withAliases } from './legacy/aliased-leases.ts';
+import { LegacyMode } from './legacy/legacy-mode.ts';
 import { DedupConfigError, DedupError, KeyError, networkCode, StoreUnavailableError } from './model/errors.ts';
 import { checkExpectedOffset, expectedOffsetOf } from './model/expected-offset.ts';
 import type {
@@ -38,7 +39,6 @@ import { type DeduplicatorOptions, resolveOptions, type Settings } from './optio
 import { type Found, failed, groupByKey, nextOffsets, type Read, spread } from './run/batch-plan.ts';
 import { batchResults } from './run/batch-results.ts';
 import { LeaseRunner } from './run/lease-runner.ts';
-import { LegacyMode } from './run/legacy-mode.ts';
 import type { Job, Runner } from './run/runner.ts';
 import { withTimeout } from './run/timeout.ts';
 import { TransactionRunner } from './run/transaction-runner.ts';

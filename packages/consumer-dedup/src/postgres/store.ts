@@ -1,5 +1,6 @@
 import { setTimeout as delay } from 'node:timers/promises';
 import { checkOptions } from '../call-checks.ts';
+import { findLegacyKeys } from '../legacy/postgres-search.ts';
 import { StoreSetupError, StoreUnavailableError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
 import { choice, given, wholeNumber } from '../model/option-values.ts';
@@ -18,11 +19,10 @@ import { type Begun, type Database, type IsolationLevel, isolationLevels, ownLea
 import { lockOf } from './generations.ts';
 import { IsolationLevelRequired } from './inner-transactions.ts';
 import { type Inspection, inspect, prepareSql, refuseLosses, repairSql } from './inspection.ts';
-import { findLegacyKeys } from './legacy-keys.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
 import { applyRetention, promise, readClocks } from './retention.ts';
-import { requiredVersion, schemaSql, schemaVersion, upgradeSql } from './schema.ts';
+import { migration1RanLast, requiredVersion, schemaSql, schemaVersion, upgradeSql } from './schema.ts';
 import { checkSetup, notMigrated, selectSetup } from './setup.ts';
 import { wantsRetry } from './sql-state.ts';
 import { type ClaimStatements, claimStatements, type OffsetStatements, offsetStatements } from './statements.ts';
@@ -199,7 +199,9 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
 
   async findLegacyKeys(query: LegacyKeysQuery): Promise<LegacyKeysAnswer> {
     if (query.scopedKey === null) return { keys: 'absent' };
-    return this.#apart(useSafeSearchPath, ({ open }) => findLegacyKeys(open, this.#names, query));
+    return this.#apart(useSafeSearchPath, ({ open }) =>
+      findLegacyKeys(open, this.#names, migration1RanLast(this.#names), query),
+    );
   }
 
   async announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {

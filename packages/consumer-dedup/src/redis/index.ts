@@ -1,17 +1,17 @@
 import { checkOptions } from '../call-checks.ts';
-import { type Alias, noAliases } from '../key/alias.ts';
-import { AliasedLeases } from '../key/aliased-leases.ts';
 import { fingerprintsDiffer } from '../key/fingerprint.ts';
+import { type Alias, noAliases } from '../legacy/alias.ts';
+import { AliasedLeases } from '../legacy/aliased-leases.ts';
+import { LegacyKeys } from '../legacy/redis-search.ts';
 import { DedupConfigError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
 import { flag, flagOrAuto, strayCharacterWarning } from '../model/option-values.ts';
 import type { Announcement, ClaimRequest, LeaseStore, LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import { announce } from './announcements.ts';
-import { ignoredKeyPrefix, type RedisClient, withoutKeyPrefix } from './client.ts';
+import { ignoredKeyPrefix, keyHead, leaseHead, type RedisClient, withoutKeyPrefix } from './client.ts';
 import { withoutCommand } from './client-errors.ts';
 import { refuseEviction } from './eviction.ts';
 import { RedisLeases } from './leases.ts';
-import { LegacyKeys } from './legacy-keys.ts';
 
 export type { RedisArgument, RedisClient, RedisNode } from './client.ts';
 
@@ -97,7 +97,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     this.#client = client;
     this.#prefix = prefix;
     this.#allowEviction = flag('allowEviction', options.allowEviction);
-    this.#legacy = new LegacyKeys(plain, keyPrefix + prefix);
+    this.#legacy = new LegacyKeys(plain, keyPrefix + prefix, { keyHead, leaseHead });
     this.#searchesUnprefixed = wanted === 'auto' && keyPrefix !== '';
     this.#unprefixed = unprefixed;
     this.#writesUnprefixed = byDefault === 'write';

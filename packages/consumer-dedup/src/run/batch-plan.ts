@@ -1,5 +1,5 @@
 import { isSamePayload, withoutJsonDigest } from '../key/fingerprint.ts';
-import type { Keyed } from '../key/legacy-keys.ts';
+import type { Keyed } from '../legacy/alias-reader.ts';
 import type { ConsumedMessage, MessageSource, TopicPartition } from '../model/message.ts';
 import {
   conflict,

@@ -1,6 +1,6 @@
-import type { AliasesOf } from '../key/alias.ts';
-import { withAliasedClaims } from '../key/aliased-transaction.ts';
-import type { Keyed } from '../key/legacy-keys.ts';
+import type { AliasesOf } from '../legacy/alias.ts';
+import type { Keyed } from '../legacy/alias-reader.ts';
+import { withAliasedClaims } from '../legacy/aliased-transaction.ts';
 import { DedupError, InProgressError, LeaseLostError, StoreUnavailableError } from '../model/errors.ts';
 import type { TransactionContext } from '../model/handler.ts';
 import { callHook, observed } from '../model/hooks.ts';

@@ -1,8 +1,8 @@
+import { isSamePayload, type Payload } from '../key/fingerprint.ts';
+import type { KeyScopeOptions } from '../key/key-scope.ts';
 import type { MessageSource } from '../model/message.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { type Alias, nameOf, noAliases } from './alias.ts';
-import { isSamePayload, type Payload } from './fingerprint.ts';
-import type { KeyScopeOptions } from './key-scope.ts';
 
 /** A message with its key read. */
 export interface Keyed extends Payload {

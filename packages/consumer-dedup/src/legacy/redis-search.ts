@@ -1,8 +1,18 @@
-import { aliasNote } from '../key/alias.ts';
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
-import { keyHead, leaseHead, type RedisClient } from './client.ts';
+import { aliasNote } from './alias.ts';
 
-type Verdict = LegacyKeysAnswer['keys'];
+type Presence = LegacyKeysAnswer['keys'];
+
+interface RedisClient {
+  callBuffer(command: string, ...args: (string | number | Buffer)[]): Promise<unknown>;
+  nodes?(role: 'master'): readonly object[];
+}
+
+/** How the store's names begin. */
+interface Heads {
+  keyHead(prefix: string, namespace: string): string;
+  leaseHead(prefix: string): string;
+}
 
 /** Each SCAN keeps the server busy for about a millisecond. */
 const scanCount = 1_000;
@@ -11,8 +21,10 @@ const scanCount = 1_000;
 export class LegacyKeys {
   readonly #client: RedisClient;
   readonly #prefix: string;
+  readonly #heads: Heads;
 
-  constructor(client: RedisClient, prefix: string) {
+  constructor(client: RedisClient, prefix: string, heads: Heads) {
+    this.#heads = heads;
     this.#client = client;
     this.#prefix = prefix;
   }
@@ -23,7 +35,7 @@ export class LegacyKeys {
   }
 
   /** Keys without a scope. A consumer that writes them leaves no trace before its first message, so an empty namespace is `undecided`. */
-  format1(query: LegacyKeysQuery, scopedKey: string): Promise<Verdict> {
+  format1(query: LegacyKeysQuery, scopedKey: string): Promise<Presence> {
     const scoped = new RegExp(scopedKey);
     return this.#remembered('format1', query, async () => {
       const found = await this.#search(this.#prefix, query, (key) => !scoped.test(key));
@@ -34,7 +46,7 @@ export class LegacyKeys {
 
   /** Keys under `bare`, the prefix without ioredis's `keyPrefix`. */
   async unprefixed(query: LegacyKeysQuery, bare: string): Promise<boolean> {
-    const verdict = await this.#remembered('unprefixed', query, async () => {
+    const presence = await this.#remembered('unprefixed', query, async () => {
       const owner = await this.#client
         .callBuffer('get', this.#marker('owner', query.namespace, bare))
         .catch((error: unknown) => {
@@ -45,20 +57,20 @@ export class LegacyKeys {
       if (owner !== null) return 'absent';
       return (await this.#search(bare, query, () => true)) === 'found' ? 'present' : 'absent';
     });
-    return verdict === 'present';
+    return presence === 'present';
   }
 
-  async #remembered(kind: string, query: LegacyKeysQuery, search: () => Promise<Verdict>): Promise<Verdict> {
+  async #remembered(kind: string, query: LegacyKeysQuery, search: () => Promise<Presence>): Promise<Presence> {
     const marker = this.#marker(kind, query.namespace);
-    const read = async (): Promise<Verdict | undefined> =>
-      ((await this.#client.callBuffer('get', marker)) as Buffer | null)?.toString() as Verdict | undefined;
+    const read = async (): Promise<Presence | undefined> =>
+      ((await this.#client.callBuffer('get', marker)) as Buffer | null)?.toString() as Presence | undefined;
     const known = await read();
     if (known !== undefined && !(known === 'undecided' && query.decide)) return known;
-    const verdict = await search();
+    const presence = await search();
     // Of consumers that start together, the later ones would take the first one's keys for a decision.
-    const onlyFirst = known === undefined && verdict !== 'present' ? ['NX'] : [];
-    const written = await this.#client.callBuffer('set', marker, verdict, 'PX', query.retentionMs, ...onlyFirst);
-    return written === null ? ((await read()) ?? verdict) : verdict;
+    const onlyFirst = known === undefined && presence !== 'present' ? ['NX'] : [];
+    const written = await this.#client.callBuffer('set', marker, presence, 'PX', query.retentionMs, ...onlyFirst);
+    return written === null ? ((await read()) ?? presence) : presence;
   }
 
   async #search(
@@ -66,7 +78,7 @@ export class LegacyKeys {
     { namespace, signal }: LegacyKeysQuery,
     isCandidate: (key: string) => boolean,
   ): Promise<'found' | 'others' | 'empty'> {
-    const head = keyHead(prefix, namespace);
+    const head = this.#heads.keyHead(prefix, namespace);
     const headBytes = Buffer.byteLength(head);
     const pattern = `${head.replace(/[\\*?[\]]/g, '\\$&')}*`;
     let seen: 'others' | 'empty' = 'empty';
@@ -92,12 +104,12 @@ export class LegacyKeys {
     const isShared = (value: Buffer): boolean => value.toString('latin1', 0, 1) === 'S';
     const values = await read(names);
     const ids = new Set(values.filter(isShared).map((value) => value.toString('latin1', 2)));
-    const leases = await read(Array.from(ids, (id) => leaseHead(prefix) + id));
+    const leases = await read(Array.from(ids, (id) => this.#heads.leaseHead(prefix) + id));
     return [...values, ...leases].some((value) => !isShared(value) && !value.includes(`"${aliasNote}"]\n`));
   }
 
   /** The id of a lease has no colon. */
   #marker(kind: string, namespace: string, prefix = this.#prefix): string {
-    return `${leaseHead(prefix)}${kind}:${namespace}`;
+    return `${this.#heads.leaseHead(prefix)}${kind}:${namespace}`;
   }
 }

@@ -1,8 +1,7 @@
-import { scopedKeyPattern } from '../key/legacy-keys.ts';
 import { reasonOf, warn } from '../model/logger.ts';
 import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { withTimeout } from './timeout.ts';
+import { scopedKeyPattern } from './alias-reader.ts';
 
 const searchEveryMs = 60_000;
 /** A longer search continues in the background. */
@@ -56,7 +55,10 @@ export class LegacyMode {
 
   async #briefly(searching: Promise<void>): Promise<void> {
     const waitMs = Math.min(searchWaitMs, this.#settings.storeTimeoutMs);
-    await withTimeout(searching, waitMs, 'the search for format 1 keys').catch(() => undefined);
+    await new Promise<void>((resolve) => {
+      const timer = setTimeout(resolve, waitMs);
+      void searching.then(resolve).then(() => clearTimeout(timer));
+    });
   }
 
   #search(): Promise<void> {

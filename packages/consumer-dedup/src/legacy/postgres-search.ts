@@ -1,29 +1,30 @@
-import { aliasNote } from '../key/alias.ts';
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
-import type { OpenTransaction } from './database.ts';
-import type { TableNames } from './names.ts';
-import { migration1RanLast } from './schema.ts';
+import { aliasNote } from './alias.ts';
+
+interface Connection {
+  query(sql: string, parameters: readonly unknown[], timeoutMs: number): Promise<readonly Record<string, unknown>[]>;
+}
 
 /** The search reads every key of a namespace that has none in format 1. */
 const searchTimeoutMs = 600_000;
 
 /**
  * Whether a namespace has format 1 keys, or may get some: the release that writes them has set the tables up lately. The
- * result of a search holds for one retention, for all consumers.
+ * result of a search holds for one retention, for all consumers. `migration1RanLast` is an SQL condition.
  */
 export async function findLegacyKeys(
-  open: Pick<OpenTransaction<unknown>, 'query'>,
-  names: TableNames,
+  open: Connection,
+  { keys, surveys, versions }: { keys: readonly string[]; surveys: string; versions: string },
+  migration1RanLast: string,
   { namespace, retentionMs, scopedKey }: LegacyKeysQuery,
 ): Promise<LegacyKeysAnswer> {
-  const { keys, surveys, versions } = names;
   const query = async (sql: string, ...parameters: unknown[]): Promise<unknown> =>
-    (await open.query(sql, parameters, searchTimeoutMs))[0]?.answer ?? null;
+    (await open.query(sql, parameters, searchTimeoutMs))[0]?.found ?? null;
   const since = `now() - $2::float8 * interval '1 ms'`;
   const setUpAt = `(SELECT applied_at FROM ${versions} WHERE version = 1)`;
   const known = await query(
-    `SELECT CASE WHEN ${migration1RanLast(names)} OR ${setUpAt} > ${since} THEN true
-  ELSE (SELECT has_legacy_keys FROM ${surveys} WHERE namespace = $1 AND surveyed_at > ${since}) END::text AS answer`,
+    `SELECT CASE WHEN ${migration1RanLast} OR ${setUpAt} > ${since} THEN true
+  ELSE (SELECT has_legacy_keys FROM ${surveys} WHERE namespace = $1 AND surveyed_at > ${since}) END::text AS found`,
     namespace,
     retentionMs,
   );
@@ -32,7 +33,7 @@ export async function findLegacyKeys(
   // there are no keys to search.
   const isEmpty = keys.map((table) => `NOT EXISTS (SELECT FROM ${table})`).join(' AND ');
   const lock = `pg_try_advisory_xact_lock('${surveys}'::regclass::int4, hashtext($1))`;
-  if ((await query(`SELECT (${lock} OR ${isEmpty})::text AS answer`, namespace)) !== 'true') return { keys: 'present' };
+  if ((await query(`SELECT (${lock} OR ${isEmpty})::text AS found`, namespace)) !== 'true') return { keys: 'present' };
   const exists = keys.map(
     (table) =>
       `EXISTS (SELECT FROM ${table} WHERE namespace = $1 AND encode(key, 'escape') !~ $2 AND note IS DISTINCT FROM '${aliasNote}')`,
@@ -40,7 +41,7 @@ export async function findLegacyKeys(
   const found = await query(
     `INSERT INTO ${surveys} VALUES ($1, ${exists.join(' OR ')}, now())
 ON CONFLICT (namespace) DO UPDATE SET has_legacy_keys = excluded.has_legacy_keys, surveyed_at = excluded.surveyed_at
-RETURNING has_legacy_keys::text AS answer`,
+RETURNING has_legacy_keys::text AS found`,
     namespace,
     scopedKey,
   );
