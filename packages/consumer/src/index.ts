@@ -1,18 +1,16 @@
 export { type CloseOptions, Consumer, createConsumer, type SeekTarget } from './consumer.ts';
-export { originalPositionOf } from './failure/dead-letter-record.ts';
 export {
   type DelayThenParkOptions,
   delayThenPark,
-  type RetryTopicsThenDeadLetterOptions,
-  retryTopicsThenDeadLetter,
-} from './failure/delay-then-park.ts';
-export type { RedactOptions } from './failure/reason.ts';
-export {
   type RetryThenDeadLetterOptions,
   type RetryThenParkOptions,
+  type RetryTopicsThenDeadLetterOptions,
   retryThenDeadLetter,
   retryThenPark,
-} from './failure/retry-then-park.ts';
+  retryTopicsThenDeadLetter,
+} from './failure/dead-letter-policies.ts';
+export { originalPositionOf } from './failure/dead-letter-record.ts';
+export type { RedactOptions } from './failure/reason.ts';
 export type {
   BlockedPlace,
   BlockedSource,
@@ -41,7 +39,6 @@ export type {
   ReadPlace,
   ReadPosition,
 } from './model/deduplicator.ts';
-export type { DelayTopic, RetryTopic } from './model/delay-topic.ts';
 export {
   type Failure,
   type FailureAction,
@@ -54,6 +51,7 @@ export {
 export type { BatchHandler, BatchMarks, GroupMetadata, MessageContext, MessageHandler } from './model/handler.ts';
 export { type ConsumerMessage, MessageHeaders } from './model/message.ts';
 export type { DeadLetterProducer, MovedRecord, ParkingProducer } from './model/moved-record.ts';
+export type { DelayTopic, RetryTopic } from './model/retry-topic.ts';
 export type { TopicPartition } from './model/topic-partition.ts';
 export type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 export { UnprocessableError, type UnprocessableErrorOptions } from './model/unprocessable-error.ts';
@@ -72,4 +70,4 @@ export {
   type ReturnParkedOptions,
   replayDeadLetters,
   returnParked,
-} from './tools/return-parked.ts';
+} from './tools/replay-dead-letters.ts';

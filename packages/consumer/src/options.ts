@@ -30,7 +30,6 @@ import { HookCaller } from './hooks/hook-caller.ts';
 import type { ConsumerHooks } from './hooks/hooks.ts';
 import type { DecodeFunction, Decoder } from './model/decoder.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
-import { delayTopics, type RetryTopic } from './model/delay-topic.ts';
 import {
   type FailureAction,
   type FailurePolicy,
@@ -40,6 +39,7 @@ import {
 } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import type { MarkedOffsets } from './model/marked-offsets.ts';
+import { type RetryTopic, retryTopics } from './model/retry-topic.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 import type { AttemptPreview } from './model/watch.ts';
 import type { ConsumerLogger } from './observe/events.ts';
@@ -446,7 +446,7 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
       ['fetchMinBytes', 'fetchAheadBytes'],
     );
   }
-  const delays = delayTopics(resolved.onFailure.delays ?? [], 'onFailure.delays');
+  const delays = retryTopics(resolved.onFailure.delays ?? [], 'onFailure.delays');
   const both = delays.find(({ topic }) => resolved.topics.includes(topic));
   if (both !== undefined) {
     throw new ConfigError(

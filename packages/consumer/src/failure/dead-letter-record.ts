@@ -1,8 +1,8 @@
 import type { LogPosition } from '../model/deduplicator.ts';
-import type { RetryTopic } from '../model/delay-topic.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { positionsAfter, positionsAgain, positionsBack, positionsHeader, positionsKept } from './earlier-positions.ts';
 import {
@@ -22,8 +22,8 @@ import { joinedReasons } from './reason.ts';
  * consumed from a dead-letter topic can itself go to a retry topic, and must then name both
  * origins: its deduplication key is scoped to the topic it was read from.
  */
-export const parkedPrefix = 'parked-';
-export const delayedPrefix = 'delayed-';
+export const deadLetterPrefix = 'parked-';
+export const retryPrefix = 'delayed-';
 /** Long enough to identify the error. */
 const errorTextMax = 1_000;
 
@@ -46,16 +46,16 @@ export function originalPositionOf(
   delays: readonly RetryTopic[],
 ): Pick<ConsumerMessage, 'topic' | 'partition' | 'offset' | 'timestamp'> {
   if (!delays.some(({ topic }) => topic === message.topic)) return message;
-  const origin = originIn(message, delayedPrefix);
-  const offset = numberIn(message, `${delayedPrefix}offset`);
+  const origin = originIn(message, retryPrefix);
+  const offset = numberIn(message, `${retryPrefix}offset`);
   if (origin === null || offset === null) return message;
   // Shortened headers have no timestamp.
-  const timestamp = numberIn(message, `${delayedPrefix}timestamp`) ?? message.timestamp;
+  const timestamp = numberIn(message, `${retryPrefix}timestamp`) ?? message.timestamp;
   return { ...origin, offset: BigInt(offset), timestamp };
 }
 
 /**
- * The message with added headers for its origin and its error, and then with ever shorter ones. The last has only what a redrive or a retry
+ * The message with added headers for its origin and its error, and then with ever shorter ones. The last has only what a replay or a retry
  * topic's consumer needs.
  */
 export function movedRecords(topic: string, failure: Failure, reasons: readonly string[]): MovedRecord[] {
@@ -85,7 +85,7 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
     topic,
     key: message.key,
     value: message.value,
-    headers: withProvenance([...own, ...added], isDelayed ? delayedPrefix : parkedPrefix, provenance),
+    headers: withProvenance([...own, ...added], isDelayed ? retryPrefix : deadLetterPrefix, provenance),
   });
   return [
     recordWith(positions, full),
@@ -99,17 +99,17 @@ export function movedRecords(topic: string, failure: Failure, reasons: readonly 
 /** Leaves out the headers that this move replaces. */
 function headersToKeep(message: ConsumerMessage, isFromRetryTopic: boolean, isToRetryTopic: boolean): Headers {
   let kept: Headers = message.headers.filter(([name]) => name !== positionsHeader);
-  if (isFromRetryTopic || hasProvenance(message, delayedPrefix)) kept = withoutProvenance(kept, delayedPrefix);
-  if (!isToRetryTopic && hasProvenance(message, parkedPrefix)) kept = withoutProvenance(kept, parkedPrefix);
+  if (isFromRetryTopic || hasProvenance(message, retryPrefix)) kept = withoutProvenance(kept, retryPrefix);
+  if (!isToRetryTopic && hasProvenance(message, deadLetterPrefix)) kept = withoutProvenance(kept, deadLetterPrefix);
   const has = (name: string): boolean => message.headers.get(name) !== undefined;
-  // A redrive adds the positions with its count.
+  // A replay adds the positions with its count.
   const isSendersCount = has(returnedTimes) && !has(positionsHeader) && !has(notReturned) && !isFromRetryTopic;
   return isSendersCount ? [...kept, [notReturned, null]] : kept;
 }
 
 /** The origin of a dead-lettered message; `null` if its headers name none, or it has been copied back there with them. */
 export function originOf(message: ConsumerMessage): Origin | null {
-  const origin = originIn(message, parkedPrefix);
+  const origin = originIn(message, deadLetterPrefix);
   return origin?.topic === message.topic ? null : origin;
 }
 
@@ -121,7 +121,7 @@ export function delayedFrom(
   message: ConsumerMessage,
   topicIdOf: (topic: string) => string | undefined,
 ): LogPosition | null {
-  return positionIn(message, delayedPrefix, topicIdOf);
+  return positionIn(message, retryPrefix, topicIdOf);
 }
 
 function positionIn(
@@ -146,16 +146,16 @@ function numberIn({ headers }: ConsumerMessage<unknown>, name: string): number |
   return /^-?\d{1,15}$/.test(text) ? Number(text) : null;
 }
 
-/** The record to redrive: the original message, plus its redrive count and earlier position. */
+/** The record to replay: the original message, plus its replay count and earlier position. */
 export function recordBack(message: ConsumerMessage, origin: Origin, { partitions, topicId }: TopicState): MovedRecord {
   const { key, value, headers } = message;
   const positions = positionsBack(
     message,
     origin.topic,
-    positionIn(message, parkedPrefix, () => topicId),
+    positionIn(message, deadLetterPrefix, () => topicId),
   );
   const times = headers.get(notReturned) === undefined ? numberIn(message, returnedTimes) : null;
-  const kept = withoutProvenance(headers, parkedPrefix).filter(([name]) => name !== positionsHeader);
+  const kept = withoutProvenance(headers, deadLetterPrefix).filter(([name]) => name !== positionsHeader);
   const own = withoutLast(kept, times === null ? notReturned : returnedTimes);
   return {
     topic: origin.topic,

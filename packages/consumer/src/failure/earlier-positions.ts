@@ -30,13 +30,13 @@ export function positionsAgain(message: ConsumerMessage, topicId: string | undef
 }
 
 /**
- * The header for a message that is redriven to `topic`. `parkedFrom` is for one that was
+ * The header for a message that is replayed to `topic`. `deadLetteredFrom` is for one that was
  * dead-lettered without this header.
  */
-export function positionsBack(message: ConsumerMessage, topic: string, parkedFrom: LogPosition | null): Headers {
+export function positionsBack(message: ConsumerMessage, topic: string, deadLetteredFrom: LogPosition | null): Headers {
   const { entries } = read(message);
   const kept = entries.slice(0, entries.findLastIndex((entry) => entry.topic === topic) + 1);
-  return headerOf(kept.length > 0 || parkedFrom === null ? kept : [parkedFrom], `;${digestOf(message)}`);
+  return headerOf(kept.length > 0 || deadLetteredFrom === null ? kept : [deadLetteredFrom], `;${digestOf(message)}`);
 }
 
 function withOwnPosition(message: ConsumerMessage, topicId: string | undefined): readonly LogPosition[] {

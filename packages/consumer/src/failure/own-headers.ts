@@ -11,9 +11,9 @@ const fields = [...requiredFields, 'error-code'] as const;
 
 export type Provenance = { readonly [Field in (typeof fields)[number]]?: string | undefined };
 
-/** Counts a message's redrives. It is kept when the message is dead-lettered again. */
+/** Counts a message's replays. It is kept when the message is dead-lettered again. */
 export const returnedTimes = 'returned-times';
-/** Until a message's first redrive, says that its `returned-times` header is the sender's. */
+/** Until a message's first replay, says that its `returned-times` header is the sender's. */
 export const notReturned = 'sendonce-not-returned';
 
 /** Appends provenance. A field that is left out is written as `null` if the sender's header would be taken for it. */

@@ -1,10 +1,10 @@
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { delayedFrom, delayedPrefix } from '../failure/dead-letter-record.ts';
+import { delayedFrom, retryPrefix } from '../failure/dead-letter-record.ts';
 import { Waits } from '../failure/waits.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPosition } from '../model/deduplicator.ts';
-import type { RetryTopic } from '../model/delay-topic.ts';
 import type { BatchHandler, MessageContext, MessageHandler } from '../model/handler.ts';
 import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { AttemptPreview } from '../model/watch.ts';
@@ -151,7 +151,7 @@ class Deduplication {
 
   #placeOf({ topic, partition, topicId, reading }: Partition): ReadPosition {
     const isDelayed = this.#delays.some((delay) => delay.topic === topic);
-    const originalTopic = isDelayed ? { header: `${delayedPrefix}topic` } : undefined;
+    const originalTopic = isDelayed ? { header: `${retryPrefix}topic` } : undefined;
     const reader = reading === null ? undefined : readerOf(reading, this.#groupId);
     const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);
     const place = { topic, partition, topicId, originalTopic, reader, expectedOffset };

@@ -1,4 +1,4 @@
-import { delayedPrefix } from '../failure/dead-letter-record.ts';
+import { retryPrefix } from '../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -13,7 +13,7 @@ export function withDelays(options: ResolvedOptions): ResolvedOptions {
   const topics = new Set(delays.map(({ topic }) => topic));
   const check = ({ topic, headers }: ConsumerMessage): void => {
     if (!topics.has(topic)) return;
-    const writer = headers.get(`${delayedPrefix}group`)?.toString();
+    const writer = headers.get(`${retryPrefix}group`)?.toString();
     if (writer === groupId) return;
     const who = writer === undefined ? 'an unknown group' : `group "${writer}"`;
     throw new UnprocessableError(

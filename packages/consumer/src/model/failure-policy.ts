@@ -1,7 +1,7 @@
-import type { RetryTopic } from './delay-topic.ts';
 import type { MessageContext } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
+import type { RetryTopic } from './retry-topic.ts';
 
 /** A message whose handler threw. */
 export interface Failure {

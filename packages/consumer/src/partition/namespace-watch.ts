@@ -1,6 +1,6 @@
 import type { Runtime } from '@sendonce/producer-core/transport';
 import type { DedupGroupWatch, MessageDeduplicator } from '../model/deduplicator.ts';
-import type { RetryTopic } from '../model/delay-topic.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { within } from '../time/within.ts';

@@ -3,7 +3,7 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { Incarnation } from '../cluster/incarnations.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
-import type { RetryTopic } from '../model/delay-topic.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { placeOf, startPlace, topicPlaceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';

@@ -5,7 +5,7 @@ import { missingTopicCodes } from '../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import { readWithoutGroup } from '../tools/read-without-group.ts';
-import { type ReturnedCounts, replayDeadLetters } from '../tools/return-parked.ts';
+import { type ReturnedCounts, replayDeadLetters } from '../tools/replay-dead-letters.ts';
 import type { Arguments } from './arguments.ts';
 import { jsonLines, table } from './format.ts';
 
@@ -105,13 +105,13 @@ export async function replay(args: Arguments, session: Session): Promise<Returne
     reportedAtMs = performance.now();
     session.report(summaryOf('So far: replayed', counts));
   };
-  // A redrive copies what it leaves to the end of the topic, which is pointless if the filters match nothing.
+  // A replay copies what it leaves to the end of the topic, which is pointless if the filters match nothing.
   const found = await scan(args, session, () => false);
   try {
-    const redrive = { producer, topic, groupId, select, onProgress, logger, signal };
+    const replay = { producer, topic, groupId, select, onProgress, logger, signal };
     const counts = found.isAtEnd
       ? found.counts
-      : await replayDeadLetters({ ...redrive, transport: session.createTransport() });
+      : await replayDeadLetters({ ...replay, transport: session.createTransport() });
     await session.print([isJson ? JSON.stringify(counts) : summaryOf('Replayed', counts)]);
     return counts;
   } catch (error) {

@@ -1,5 +1,5 @@
 import { ConfigError } from '@sendonce/producer-core/transport';
-import { parkedPrefix } from '../failure/dead-letter-record.ts';
+import { deadLetterPrefix } from '../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 
 /** Options for `parseArgs`. */
@@ -17,8 +17,8 @@ type Filters = { readonly [Name in Exclude<keyof typeof filterFlags, 'header'>]?
 };
 
 /** The text of a `parked-*` header. */
-export function parked({ headers }: ConsumerMessage, field: string): string | undefined {
-  return headers.get(`${parkedPrefix}${field}`)?.toString();
+export function deadLetterHeader({ headers }: ConsumerMessage, field: string): string | undefined {
+  return headers.get(`${deadLetterPrefix}${field}`)?.toString();
 }
 
 /** @throws {ConfigError} */
@@ -33,10 +33,10 @@ export function filterOf({
   // As from an unset shell variable. Taken literally, it could replay everything.
   const empty = Object.entries({ error, code, origin, group, key }).find(([, given]) => given === '')?.[0];
   if (empty !== undefined) throw new ConfigError(`--${empty} is empty.`, [empty]);
-  const place = origin === undefined ? [] : /^([^:]+)(?::(\d+)(?::(\d+))?)?$/.exec(origin);
-  if (place === null)
+  const position = origin === undefined ? [] : /^([^:]+)(?::(\d+)(?::(\d+))?)?$/.exec(origin);
+  if (position === null)
     throw new ConfigError('--origin must be TOPIC, TOPIC:PARTITION or TOPIC:PARTITION:OFFSET.', ['origin']);
-  const [, topic, partition, offset] = place;
+  const [, topic, partition, offset] = position;
   const fields = Object.entries({ topic, partition, offset, group, 'error-code': code });
   const pairs = header.map((pair) => {
     const at = pair.indexOf('=');
@@ -44,8 +44,8 @@ export function filterOf({
     return { name: pair.slice(0, at), value: Buffer.from(pair.slice(at + 1)) };
   });
   return (message) =>
-    fields.every(([field, wanted]) => wanted === undefined || parked(message, field) === wanted) &&
-    (error === undefined || (parked(message, 'error') ?? '').toLowerCase().includes(error.toLowerCase())) &&
+    fields.every(([field, wanted]) => wanted === undefined || deadLetterHeader(message, field) === wanted) &&
+    (error === undefined || (deadLetterHeader(message, 'error') ?? '').toLowerCase().includes(error.toLowerCase())) &&
     (key === undefined || message.key?.equals(Buffer.from(key)) === true) &&
     pairs.every(({ name, value }) => message.headers.some(([each, bytes]) => each === name && bytes?.equals(value)));
 }

@@ -1,7 +1,7 @@
 import { isUtf8 } from 'node:buffer';
 import { inOneLine } from '@sendonce/producer-core/transport';
 import type { ConsumerMessage } from '../model/message.ts';
-import { parked } from './filter.ts';
+import { deadLetterHeader } from './filter.ts';
 
 /** Turns each page of messages into lines. Any producer chooses their text, so nothing in it may control a terminal. */
 export type Format = (messages: readonly ConsumerMessage[]) => string[];
@@ -22,7 +22,7 @@ export function jsonLine(value: object): string {
 export const jsonLines: Format = (messages) =>
   messages.map((message) => {
     const { topic, partition, offset, timestamp, key, value, headers } = message;
-    const textOf = (field: string): string | null => parked(message, field) ?? null;
+    const textOf = (field: string): string | null => deadLetterHeader(message, field) ?? null;
     const numberOf = (field: string): number | null => (textOf(field) === null ? null : Number(textOf(field)));
     return jsonLine({
       topic,
@@ -69,16 +69,16 @@ export function table(): Format {
 function rowOf(message: ConsumerMessage): string[] {
   const { partition, offset, timestamp, key } = message;
   const cell = (text: string | null | undefined, max = 60): string => (text ? inOneLine(text, max) : '-');
-  const origin = ['topic', 'partition', 'offset'].flatMap((field) => parked(message, field) ?? []).join(':');
+  const origin = ['topic', 'partition', 'offset'].flatMap((field) => deadLetterHeader(message, field) ?? []).join(':');
   return [
     `${partition}:${offset}`,
     cell(timeOf(timestamp)),
     cell(origin, 300),
-    cell(parked(message, 'group')),
-    cell(parked(message, 'attempts')),
+    cell(deadLetterHeader(message, 'group')),
+    cell(deadLetterHeader(message, 'attempts')),
     cell(key === null || isUtf8(key) ? key?.toString() : `0x${key.toString('hex')}`),
-    cell(parked(message, 'error-code')),
-    cell(parked(message, 'error'), 1_000),
+    cell(deadLetterHeader(message, 'error-code')),
+    cell(deadLetterHeader(message, 'error'), 1_000),
   ];
 }
 

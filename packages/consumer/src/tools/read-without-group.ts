@@ -40,7 +40,7 @@ const versions = { min: 4, max: 12 };
 
 /**
  * Yields the committed messages that a topic has at the start, a fetch at a time and one partition after another. It joins no group and
- * commits nothing, so it does not disturb a redrive and needs no more than the right to read.
+ * commits nothing, so it does not disturb a replay and needs no more than the right to read.
  * @throws {SendonceError} `TOPIC_UNKNOWN` if the topic does not exist or may not be read.
  */
 export async function* readWithoutGroup(options: ReadOptions): AsyncGenerator<ConsumerMessage[], void, undefined> {

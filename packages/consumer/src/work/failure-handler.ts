@@ -1,11 +1,11 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
-import { readVerdict } from '../failure/read-verdict.ts';
+import { readAction } from '../failure/read-action.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
-import type { RetryTopic } from '../model/delay-topic.ts';
 import type { Failure, FailureAction, FailurePolicy, Redactor } from '../model/failure-policy.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import { printed } from '../model/thrown.ts';
 import { placeOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
@@ -120,7 +120,7 @@ export class FailureHandler {
       const failure = { message, error, attempt, groupId, topicId, delays, context, signal: context.signal };
       const result = await this.#runPolicy(failure, reason, interruptions);
       if (result === null) return false;
-      const valid = readVerdict(result.returned);
+      const valid = readAction(result.returned);
       const verdict = valid ?? { outcome: 'retry' };
       if (verdict.outcome !== 'retry') {
         // A message that was moved during a revocation still counts, and need not be moved again.

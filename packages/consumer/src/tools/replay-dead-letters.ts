@@ -126,7 +126,7 @@ export async function replayDeadLetters(options: ReplayDeadLettersOptions): Prom
   signal?.throwIfAborted();
   try {
     await transport.connect(signal);
-    const run = new Redrive(given, await endsOf(transport, topic));
+    const run = new Replay(given, await endsOf(transport, topic));
     const abort = (): void => run.stop(signal?.reason);
     signal?.addEventListener('abort', abort);
     try {
@@ -161,7 +161,7 @@ async function endsOf(transport: ProtocolTransport, topic: string): Promise<Read
 }
 
 /** One pass through the dead-letter topic. */
-class Redrive {
+class Replay {
   /** The end offsets at the start of the run, by partition name. Never raised: later messages have been passed over. */
   #ends: ReadonlyMap<string, number>;
   /** A log was truncated or recreated, and may never reach its former end. */
@@ -209,7 +209,7 @@ class Redrive {
         },
       },
       handleBatch: (messages, context) => this.#handle(messages, context),
-      onFailure: (failure) => this.#judge(failure),
+      onFailure: (failure) => this.#decide(failure),
     });
     // The consumer's own commits could arrive later and overwrite those of the transactions.
     const consumer = new Consumer(options, { commits: false });
@@ -232,18 +232,18 @@ class Redrive {
   }
 
   async #handle(messages: readonly ConsumerMessage[], { group }: MessageContext): Promise<void> {
-    const parked = messages.filter((message) => message.offset < (this.#ends.get(nameOf(message)) ?? 0));
-    if (parked.length === 0) return;
-    const returning = this.#last.then(() => this.#return(parked, group));
-    this.#last = returning.catch(() => {});
-    await returning;
+    const deadLetters = messages.filter((message) => message.offset < (this.#ends.get(nameOf(message)) ?? 0));
+    if (deadLetters.length === 0) return;
+    const replaying = this.#last.then(() => this.#replay(deadLetters, group));
+    this.#last = replaying.catch(() => {});
+    await replaying;
   }
 
   /** The consumer bisects a failed batch to isolate the failing message. */
-  #judge({ message, error, attempt }: Failure): FailureAction {
+  #decide({ message, error, attempt }: Failure): FailureAction {
     if (isTooLarge(error)) this.#tooLarge.add(message);
-    const isPassing = error instanceof SendonceError && error.retriable;
-    if (isPassing || attempt < attempts) return { outcome: 'retry' };
+    const isTransient = error instanceof SendonceError && error.retriable;
+    if (isTransient || attempt < attempts) return { outcome: 'retry' };
     const what = `Cannot replay the message at offset ${message.offset} of ${nameOf(message)}: ${textOf(error)}`;
     const advice = 'Fix the cause, or exclude the message with select or a filter.';
     const refusal = new SendonceError(`${what} ${advice}`, { code: 'NOT_RETURNED', cause: error });
@@ -251,13 +251,13 @@ class Redrive {
     return { outcome: 'retry' };
   }
 
-  async #return(parked: readonly ConsumerMessage[], group: GroupMetadata): Promise<void> {
+  async #replay(deadLetters: readonly ConsumerMessage[], group: GroupMetadata): Promise<void> {
     if (this.#abort.signal.aborted) return;
     this.#isDeadLetterTopic ??=
-      parked.some(hasOrigin) || (await Promise.race([this.#findOrigin(), this.#stopped.promise]));
-    const { records, counts } = await Promise.race([this.#plan(parked), this.#stopped.promise]);
+      deadLetters.some(hasOrigin) || (await Promise.race([this.#findOrigin(), this.#stopped.promise]));
+    const { records, counts } = await Promise.race([this.#plan(deadLetters), this.#stopped.promise]);
     // What stays is appended again, which would duplicate a topic that was named by mistake.
-    if (this.#isDeadLetterTopic) await this.#write(records, parked, group);
+    if (this.#isDeadLetterTopic) await this.#write(records, deadLetters, group);
     const { returned, left, withoutOrigin } = this.#counts;
     this.#counts = {
       returned: returned + counts.returned,
@@ -277,14 +277,14 @@ class Redrive {
 
   async #write(
     records: readonly MovedRecord[],
-    parked: readonly ConsumerMessage[],
+    deadLetters: readonly ConsumerMessage[],
     group: GroupMetadata,
   ): Promise<void> {
     /** A record's own error is more specific than the transaction's. */
     let refusal: unknown = null;
     try {
       await this.#given.producer.transaction(async (tx) => {
-        tx.consumed(group, parked);
+        tx.consumed(group, deadLetters);
         const sent = Promise.all(records.map((record) => tx.send(forwarded(record))));
         sent.catch((error) => {
           refusal = error;
@@ -302,11 +302,11 @@ class Redrive {
    * Each message goes to its original topic, or to the end of this one so that the group can move
    * past it.
    */
-  async #plan(parked: readonly ConsumerMessage[]): Promise<{ records: MovedRecord[]; counts: ReturnedCounts }> {
-    const topics = await this.#topicsOf(parked);
+  async #plan(deadLetters: readonly ConsumerMessage[]): Promise<{ records: MovedRecord[]; counts: ReturnedCounts }> {
+    const topics = await this.#topicsOf(deadLetters);
     const counts = { returned: 0, left: 0, withoutOrigin: 0 };
     const records: MovedRecord[] = [];
-    for (const message of parked) {
+    for (const message of deadLetters) {
       const origin = originOf(message);
       const target = origin === null ? undefined : topics.get(origin.topic);
       const isWanted = await this.#isWanted(message);
@@ -334,8 +334,10 @@ class Redrive {
   }
 
   /** The dead-letter topic and the original topics, omitting deleted ones. */
-  async #topicsOf(parked: readonly ConsumerMessage[]): Promise<ReadonlyMap<string, TopicState>> {
-    const topics = new Set(parked.map((message) => originOf(message)?.topic).filter((topic) => topic !== undefined));
+  async #topicsOf(deadLetters: readonly ConsumerMessage[]): Promise<ReadonlyMap<string, TopicState>> {
+    const topics = new Set(
+      deadLetters.map((message) => originOf(message)?.topic).filter((topic) => topic !== undefined),
+    );
     topics.add(this.#given.topic);
     const metadata = await this.#given.transport.metadata([...topics], { allowAutoTopicCreation: false });
     const there = metadata.topics.filter(({ errorCode }) => !missingTopicCodes.includes(errorCode));

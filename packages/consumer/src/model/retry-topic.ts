@@ -11,7 +11,7 @@ export interface RetryTopic {
 /** @deprecated Use {@link RetryTopic}. */
 export type DelayTopic = RetryTopic;
 
-const delayTopic: FieldReader<RetryTopic> = (given, field) => {
+const retryTopic: FieldReader<RetryTopic> = (given, field) => {
   checkFields(field, given, ['topic', 'afterMs']);
   const { topic, afterMs } = given as Partial<RetryTopic>;
   return {
@@ -21,8 +21,8 @@ const delayTopic: FieldReader<RetryTopic> = (given, field) => {
 };
 
 /** Each delay needs its own topic, so that a topic's messages become due in log order. */
-export const delayTopics: FieldReader<readonly RetryTopic[]> = (given, field) => {
-  const delays = arrayOf('retry topics with their delays', delayTopic)(given, field);
+export const retryTopics: FieldReader<readonly RetryTopic[]> = (given, field) => {
+  const delays = arrayOf('retry topics with their delays', retryTopic)(given, field);
   const twice = delays.find(({ topic }, index) => delays.findIndex((each) => each.topic === topic) < index);
   if (twice === undefined) return delays;
   throw new ConfigError(`${field} lists "${twice.topic}" twice. Each delay needs its own retry topic.`, [field]);

@@ -7,7 +7,7 @@ const isDuration = (value: unknown): value is number => typeof value === 'number
  * Validates what a failure policy returned; `null` if it is invalid. Only an explicit outcome lets
  * a partition move past a record.
  */
-export function readVerdict(returned: unknown): FailureAction | null {
+export function readAction(returned: unknown): FailureAction | null {
   const outcome = fieldOf(returned, 'outcome');
   if (outcome === 'parked') return { outcome: 'dead-lettered' };
   if (outcome === 'dead-lettered' || outcome === 'skipped') return { outcome };
