@@ -7,7 +7,12 @@ export interface PackageRule {
   readonly imports: readonly string[];
 }
 
+/** The bottom layer. `shared` is the part of it that loads neither the protocol's tables nor a codec. */
+const shared = ['@sendonce/kafka-protocol/common', '@sendonce/kafka-protocol/option-reader'];
+const foundation = ['@sendonce/kafka-protocol', '@sendonce/kafka-protocol/*'];
+
 const contract = [
+  ...foundation,
   '@sendonce/producer-core/transport',
   '@sendonce/producer-core/record-batch',
   '@sendonce/producer-core/option-reader',
@@ -19,9 +24,9 @@ const parts = ['kafka-protocol', 'producer-core', 'transport-kafka', 'consumer',
 
 export const packageRules: Readonly<Record<string, PackageRule>> = {
   // No transport, no telemetry, no client library: only Kafka's messages, codecs and a checksum.
-  '@sendonce/producer-core': { imports: ['@sendonce/kafka-protocol', '@node-rs/crc32', 'snappy', 'lz4-napi'] },
-  // Tables and their compiler: nothing but Node.
-  '@sendonce/kafka-protocol': { imports: [] },
+  '@sendonce/producer-core': { imports: [...foundation, '@node-rs/crc32', 'snappy', 'lz4-napi'] },
+  // Optional peers, which only `record-batch` loads.
+  '@sendonce/kafka-protocol': { imports: ['@node-rs/crc32', 'snappy', 'lz4-napi'] },
   // Its clients compress as they like, and must find it ready. The checksum is for the program, which has `producer-core` in it.
   '@sendonce/transport-memory': {
     imports: [...contract, '@sendonce/kafka-protocol', 'snappy', 'lz4-napi', '@node-rs/crc32'],
@@ -37,9 +42,10 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@sendonce/transport-kafka/settings',
     ],
   },
-  '@sendonce/consumer-dedup': { imports: ['ioredis', 'pg', '@electric-sql/pglite'] },
+  '@sendonce/consumer-dedup': { imports: [...shared, 'ioredis', 'pg', '@electric-sql/pglite'] },
   '@sendonce/otel': {
     imports: [
+      ...shared,
       '@sendonce/producer-core',
       '@sendonce/producer-core/option-reader',
       '@sendonce/consumer-dedup',
@@ -60,6 +66,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
 
   '@sendonce/nestjs': {
     imports: [
+      ...foundation,
       '@sendonce/producer-core',
       '@sendonce/producer-core/*',
       '@sendonce/consumer',

@@ -1,5 +1,5 @@
 import type { Field, Fields, PrimitiveTypes } from '@sendonce/kafka-protocol';
-import { isWithin } from '../../packages/kafka-protocol/src/versions.ts';
+import { isWithin } from '../../packages/kafka-protocol/src/wire/versions.ts';
 import type { RandomInput } from './random-input.ts';
 
 const longestList = 4;

@@ -9,6 +9,7 @@ export default defineConfig({
   test: {
     execArgv: ['--conditions=@sendonce/source'],
     include: [
+      'packages/kafka-protocol/src/time/*.test.ts',
       'packages/producer-core/src/{partition,protocol,sender,time,transaction}/*.test.ts',
       'packages/producer-core/src/{producer*,health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
       'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',

@@ -3,15 +3,15 @@ import { join } from 'node:path';
 import { inflateRawSync } from 'node:zlib';
 import { kafkaJars } from '@sendonce/test-services';
 import { beforeAll, describe, expect, it } from 'vitest';
-import { requestHeader, responseHeader } from '../src/api.ts';
-import { defaultOf } from '../src/compiler.ts';
-import type { Field, Fields } from '../src/fields.ts';
 import { consumerAssignment, consumerSubscription } from '../src/messages/consumer-protocol.ts';
 import * as groupLog from '../src/messages/group-log.ts';
 import { transactionLogKey, transactionLogValue } from '../src/messages/transaction-log.ts';
-import { zeroUuid } from '../src/reader.ts';
 import { apis, versionsOf } from '../src/testkit/apis.testkit.ts';
-import { isWithin, readVersions, type Versions } from '../src/versions.ts';
+import { requestHeader, responseHeader } from '../src/wire/api.ts';
+import { defaultOf } from '../src/wire/compiler.ts';
+import type { Field, Fields } from '../src/wire/fields.ts';
+import { zeroUuid } from '../src/wire/reader.ts';
+import { isWithin, readVersions, type Versions } from '../src/wire/versions.ts';
 
 /** What Kafka's own build makes its messages of: `common/message/*.json` in the jar of its clients. */
 interface SchemaField {

@@ -1,7 +1,7 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
-import { ConfigError } from './errors.ts';
 import { SendBatchError } from './send-batch.ts';
 import { bench } from './testkit/producer.testkit.ts';
 import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';

@@ -1,4 +1,4 @@
-import { checkFields, duration, optional, withMethods } from './option-reader.ts';
+import { checkFields, duration, optional, withMethods } from '@sendonce/kafka-protocol/option-reader';
 
 export interface SendOptions {
   /**

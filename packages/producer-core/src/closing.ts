@@ -1,4 +1,4 @@
-import { outsideCallers } from '#platform';
+import { outsideCallers } from '@sendonce/kafka-protocol/common';
 import { type CloseOptions, readTimeoutMs } from './call-options.ts';
 
 /** Closes once: every call of `close` gets the same promise. */

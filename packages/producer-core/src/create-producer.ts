@@ -1,4 +1,5 @@
-import { outsideCallers } from '#platform';
+import { outsideCallers } from '@sendonce/kafka-protocol/common';
+import { type CompressionCodec, loadCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { Producer } from './abstract-producer.ts';
 import { type CreateProducerOptions, readSignal } from './call-options.ts';
 import { processChurn } from './churn.ts';
@@ -9,7 +10,6 @@ import {
   type TransactionalProducerOptions,
 } from './options.ts';
 import { SessionProducer } from './producer.ts';
-import { type CompressionCodec, loadCodec } from './record-batch/index.ts';
 import type { TransactionalProducer } from './transaction/abstract-transactional-producer.ts';
 import { SessionTransactionalProducer } from './transaction/transactional-producer.ts';
 

@@ -1,9 +1,14 @@
 import { describe, expect, it } from 'vitest';
-import { createProducer, DeliveryError, DeliveryTimeoutError, SendonceError } from './index.ts';
-import type { Transport } from './transport/index.ts';
+import { createProducer, DeliveryError, DeliveryTimeoutError, SendBatchError, SendonceError } from './index.ts';
+import { RecordBatchError } from './subpaths/record-batch.ts';
+import type { Transport } from './subpaths/transport.ts';
 
 /** Another copy of the package's errors, as a transport with a version of its own has them. */
 const otherCopy = (await import(`./errors.ts?copy=${'other'}`)) as typeof import('./errors.ts');
+
+/** Another copy of a module of the package below. */
+const copyOfFoundation = (file: string) =>
+  import(`${new URL(file, import.meta.resolve('@sendonce/kafka-protocol')).pathname}?copy=other`);
 
 describe('errors of another copy of this package', () => {
   it('are recognised by instanceof, each as what it is', () => {
@@ -18,14 +23,13 @@ describe('errors of another copy of this package', () => {
   });
 
   it.each([
-    ['SendBatchError', './send-batch.ts'],
-    ['RecordBatchError', './record-batch/record-batch-error.ts'],
-  ])('%s is recognised, too', async (name, file) => {
-    const [own, other] = await Promise.all(
-      [file, `${file}?copy=other`].map(async (each) => (await import(each))[name]),
-    );
+    ['SendBatchError', SendBatchError, () => import(`./send-batch.ts?copy=${'other'}`)],
+    ['RecordBatchError', RecordBatchError, () => copyOfFoundation('record-batch/record-batch-error.ts')],
+    ['SendonceError', SendonceError, () => copyOfFoundation('errors/errors.ts')],
+  ])('%s is recognised, too', async (name, own, load) => {
+    const other = (await load())[name];
     expect(other).not.toBe(own);
-    expect(new other() instanceof own).toBe(true);
+    expect(new other('no', {}) instanceof own).toBe(true);
   });
 
   it('a caller’s own subclass recognises its own errors alone', () => {
@@ -35,19 +39,20 @@ describe('errors of another copy of this package', () => {
     expect(new SendonceError('no', { code: 'OTHER' }) instanceof PaymentError).toBe(false);
   });
 
-  it('a transport whose first question for a producer id fails is asked again', async () => {
-    let questions = 0;
+  it('a transport’s failed InitProducerId request is retried', async () => {
+    const { TransportError } = await copyOfFoundation('errors/errors.ts');
+    let requests = 0;
     const transport: Transport = {
       connect: async () => {},
       close: async () => {},
       metadata: async () => ({ brokers: [], topics: [] }),
       produce: async () => [],
       async initProducerId() {
-        if (questions++ === 0) throw new otherCopy.TransportError('lost', { sent: 'maybe' });
+        if (requests++ === 0) throw new TransportError('lost', { sent: 'maybe' });
         return { producerId: 1n, epoch: 0 };
       },
     };
     await using _ = await createProducer({ transport, retryBackoffMs: 1, logger: { info() {}, warn() {} } });
-    expect(questions).toBe(2);
+    expect(requests).toBe(2);
   });
 });

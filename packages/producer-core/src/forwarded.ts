@@ -1,5 +1,5 @@
+import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord, RecordBytes, RecordHeaders } from './record.ts';
-import { headerPairs } from './record-batch/record-size.ts';
 
 /** From the global registry, since a process may have several copies of this package. */
 const mark = Symbol.for('sendonce.forwarded');

@@ -1,4 +1,4 @@
-import type { Acks, Transport } from './transport/transport.ts';
+import type { Acks, Transport } from '@sendonce/kafka-protocol/transport';
 
 /** The settings that determine the delivery guarantees. */
 export interface DeliverySettings {

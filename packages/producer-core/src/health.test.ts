@@ -1,7 +1,7 @@
+import { TransportError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
-import { TransportError } from './errors.ts';
 import type { ProducerOptions } from './options.ts';
 import { createProducerPool } from './producer-pool.ts';
 import { createSimulatedRuntime } from './testing/index.ts';

@@ -1,10 +1,10 @@
 import { setFlagsFromString } from 'node:v8';
 import { runInNewContext } from 'node:vm';
+import { type ClusterMetadata, maxPartitions, type PartitionMetadata } from '@sendonce/kafka-protocol/transport';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { bench } from './testkit/producer.testkit.ts';
 import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
-import { type ClusterMetadata, maxPartitions, type PartitionMetadata } from './transport/transport.ts';
 
 const partitionsOf = (...numbers: number[]): PartitionMetadata[] =>
   numbers.map((partition) => ({ partition, errorCode: 0, leader: 1, leaderEpoch: 0 }));

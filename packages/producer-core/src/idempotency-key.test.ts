@@ -1,9 +1,9 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { decodeRecordBatch } from '@sendonce/kafka-protocol/record-batch';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { ConfigError } from './errors.ts';
 import type { IdempotencyKeyReader } from './idempotency-key.ts';
 import type { ProducerRecord } from './record.ts';
-import { decodeRecordBatch } from './record-batch/index.ts';
 import { SendBatchError } from './send-batch.ts';
 import { bench } from './testkit/producer.testkit.ts';
 import type { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';

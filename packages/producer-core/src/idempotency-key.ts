@@ -1,6 +1,6 @@
-import { ConfigError } from './errors.ts';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import { kindOf, type ProducerRecord } from './record.ts';
-import { headerPairs } from './record-batch/record-size.ts';
 
 /** The header in which consumers look for a record's business key by default (rule D1). */
 const headerName = 'idempotency-key';

@@ -1,25 +1,36 @@
 /** The producer API for applications. */
 
+export type {
+  AnyLogger,
+  LogEntry,
+  LogFields,
+  LoggedError,
+  Runtime,
+  TimerHandle,
+} from '@sendonce/kafka-protocol/common';
+export {
+  ConfigError,
+  ProtocolError,
+  SendonceError,
+  TransportError,
+  type TransportErrorKind,
+} from '@sendonce/kafka-protocol/common';
+export type { CompressionCodec, CompressionName } from '@sendonce/kafka-protocol/record-batch';
 export { Producer } from './abstract-producer.ts';
 export type { CloseOptions, CreateProducerOptions, SendOptions } from './call-options.ts';
 export { createProducer } from './create-producer.ts';
 export {
   AuthorizationError,
   BufferFullError,
-  ConfigError,
   DeliveryError,
   type DeliveryStatus,
   DeliveryTimeoutError,
   type Fate,
   ProducerClosedError,
   ProducerFencedError,
-  ProtocolError,
   RecordTooLargeError,
-  SendonceError,
   TransactionError,
   type TransactionOutcome,
-  TransportError,
-  type TransportErrorKind,
 } from './errors.ts';
 export { forwarded } from './forwarded.ts';
 export type { Guarantees } from './guarantees.ts';
@@ -42,15 +53,11 @@ export type {
   TransactionInfo,
 } from './hooks/hooks.ts';
 export type { IdempotencyKeyReader } from './idempotency-key.ts';
-export type { LoggedError } from './log/logged-error.ts';
-export type { AnyLogger, LogEntry, LogFields } from './log/logger.ts';
 export type { Partitioner, ProducerOptions, TransactionalProducerOptions } from './options.ts';
 export type { OnSettled } from './partition/settler.ts';
 export { partitionForKey } from './partitioner/murmur2.ts';
 export { createProducerPool, type ProducerPool, type ProducerPoolOptions } from './producer-pool.ts';
 export type { ProducerRecord, RecordBytes, RecordHeaders, RecordMetadata } from './record.ts';
-export type { CompressionCodec, CompressionName } from './record-batch/index.ts';
-export type { Runtime, TimerHandle } from './runtime.ts';
 export { SendBatchError, type SendBatchResult } from './send-batch.ts';
 export type { ProducerState, ProducerStats } from './stats/stats.ts';
 export {

@@ -1,9 +1,9 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import type { Transport } from '@sendonce/kafka-protocol/transport';
 import { describe, expect, test } from 'vitest';
-import { ConfigError } from './errors.ts';
 import { guaranteesOf, startupReport } from './guarantees.ts';
 import { type ProducerOptions, resolveOptions } from './options.ts';
 import { bench } from './testkit/producer.testkit.ts';
-import type { Transport } from './transport/transport.ts';
 
 const transport: Transport = {
   connect: async () => {},

@@ -1,7 +1,4 @@
-import { ConfigError } from './errors.ts';
-import { hookNames, type ProducerHooks, type ProducerLogger } from './hooks/hooks.ts';
-import type { IdempotencyKeyReader } from './idempotency-key.ts';
-import type { AnyLogger } from './log/logger.ts';
+import { type AnyLogger, ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   checkFields,
@@ -22,11 +19,12 @@ import {
   wholeNumber,
   withDefault,
   withMethods,
-} from './option-reader.ts';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { CompressionCodec, CompressionName } from '@sendonce/kafka-protocol/record-batch';
+import type { Acks, ProtocolTransport, Transport } from '@sendonce/kafka-protocol/transport';
+import { hookNames, type ProducerHooks, type ProducerLogger } from './hooks/hooks.ts';
+import type { IdempotencyKeyReader } from './idempotency-key.ts';
 import type { ProducerRecord } from './record.ts';
-import type { CompressionCodec, CompressionName } from './record-batch/index.ts';
-import type { Runtime } from './runtime.ts';
-import type { Acks, ProtocolTransport, Transport } from './transport/transport.ts';
 
 /** Picks a partition from 0 to `partitionCount - 1`. Called synchronously, once per record. */
 export type Partitioner = (record: ProducerRecord, partitionCount: number) => number;

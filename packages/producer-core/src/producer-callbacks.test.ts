@@ -1,7 +1,7 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { ConfigError } from './errors.ts';
 import { bench } from './testkit/producer.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });

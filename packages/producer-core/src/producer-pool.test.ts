@@ -1,9 +1,9 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, onTestFinished, test } from 'vitest';
 import { Producer } from './abstract-producer.ts';
 import { ChurnWatch } from './churn.ts';
 import { createProducer } from './create-producer.ts';
-import { ConfigError } from './errors.ts';
 import { guaranteesOf } from './guarantees.ts';
 import type { ProducerInfo } from './hooks/hooks.ts';
 import { Observer } from './observe/observer.ts';

@@ -1,11 +1,4 @@
-import { outsideCallers } from '#platform';
-import { Producer } from './abstract-producer.ts';
-import { ownRecord } from './accumulator/own-record.ts';
-import { type CloseOptions, readSignal, type SendOptions } from './call-options.ts';
-import { Closing } from './closing.ts';
-import { BufferFullError, ConfigError, DeliveryError, ProducerClosedError, SendonceError } from './errors.ts';
-import type { Guarantees } from './guarantees.ts';
-import type { ProducerHealth } from './health.ts';
+import { ConfigError, outsideCallers, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
@@ -13,11 +6,17 @@ import {
   readOptions,
   runtime as readRuntime,
   wholeNumber,
-} from './option-reader.ts';
+} from '@sendonce/kafka-protocol/option-reader';
+import { Producer } from './abstract-producer.ts';
+import { ownRecord } from './accumulator/own-record.ts';
+import { type CloseOptions, readSignal, type SendOptions } from './call-options.ts';
+import { Closing } from './closing.ts';
+import { BufferFullError, DeliveryError, ProducerClosedError } from './errors.ts';
+import type { Guarantees } from './guarantees.ts';
+import type { ProducerHealth } from './health.ts';
 import type { OnSettled } from './partition/settler.ts';
 import { WaitingCall, type WaitingCallOwner } from './pool/waiting-call.ts';
 import { checkRecord, kindOf, type ProducerRecord, type RecordMetadata, refusalOf } from './record.ts';
-import type { Runtime } from './runtime.ts';
 import { gatherResults } from './send-batch.ts';
 import { type ProducerState, type ProducerStats, statsBeforeStart } from './stats/stats.ts';
 import { DeadlineQueue } from './time/deadline-queue.ts';

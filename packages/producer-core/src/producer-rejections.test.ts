@@ -1,6 +1,6 @@
+import { loadCodec, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { loadCodec, readBatchHeader } from './record-batch/index.ts';
 import { bench, benchWithOpenGate } from './testkit/producer.testkit.ts';
 import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 

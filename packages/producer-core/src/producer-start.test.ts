@@ -1,8 +1,8 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from './create-producer.ts';
-import { ProtocolError, TransportError } from './errors.ts';
 import { createSimulatedRuntime } from './testing/index.ts';
 import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 

@@ -1,4 +1,6 @@
-import { outsideCallers } from '#platform';
+import { ConfigError, outsideCallers, SendonceError } from '@sendonce/kafka-protocol/common';
+import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
+import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import { Producer } from './abstract-producer.ts';
 import { Accumulator } from './accumulator/accumulator.ts';
 import { TopicDirectory } from './accumulator/topic-directory.ts';
@@ -6,7 +8,7 @@ import { takeWatched } from './accumulator/watched-record.ts';
 import { type CloseOptions, readSignal, type SendOptions } from './call-options.ts';
 import type { ChurnWatch } from './churn.ts';
 import { Closing } from './closing.ts';
-import { ConfigError, DeliveryError, ProducerClosedError, ProducerFencedError, SendonceError } from './errors.ts';
+import { DeliveryError, ProducerClosedError, ProducerFencedError } from './errors.ts';
 import { isForwarded } from './forwarded.ts';
 import { type Guarantees, guaranteesOf, startupReport } from './guarantees.ts';
 import { healthOf, type ProducerHealth } from './health.ts';
@@ -22,7 +24,6 @@ import { FlushTracker } from './partition/flush-tracker.ts';
 import type { Partition } from './partition/partition.ts';
 import type { OnSettled, RejectOrIndex, Settler } from './partition/settler.ts';
 import { checkRecord, type ProducerRecord, type RecordMetadata, refusalOf, topicOf } from './record.ts';
-import type { CompressionCodec } from './record-batch/index.ts';
 import { gatherResults } from './send-batch.ts';
 import { detailsOf, droppedBatchError, droppedError, internalError } from './sender/failures.ts';
 import { Identity } from './sender/identity.ts';
@@ -37,8 +38,6 @@ import { within } from './time/within.ts';
 import { CoordinatedSession } from './transaction/coordinated-session.ts';
 import { Coordinators } from './transaction/coordinators.ts';
 import { TransactionManager, type TransactionRecords } from './transaction/transaction-manager.ts';
-import { StartAttempts } from './transport/start-attempts.ts';
-import type { ProtocolTransport } from './transport/transport.ts';
 
 const transitions: Readonly<Record<ProducerState, readonly ProducerState[]>> = {
   initializing: ['ready', 'closed'],

@@ -1,6 +1,6 @@
 import { deepStrictEqual } from 'node:assert';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { describe, expect, test } from 'vitest';
-import { ConfigError } from './errors.ts';
 import { checkRecord, type ProducerRecord, RecordMetadata } from './record.ts';
 
 function refusal(record: unknown): ConfigError {

@@ -1,6 +1,6 @@
-import { ConfigError, SendonceError } from './errors.ts';
-import { isPlainObject } from './option-reader.ts';
-import type { RecordBytes, RecordHeaders } from './record-batch/record-fields.ts';
+import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { isPlainObject } from '@sendonce/kafka-protocol/option-reader';
+import type { RecordBytes, RecordHeaders } from '@sendonce/kafka-protocol/record-batch';
 
 export type { RecordBytes, RecordHeaders };
 

@@ -1,6 +1,6 @@
+import { TransportError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { TransportError } from './errors.ts';
 import { bench } from './testkit/producer.testkit.ts';
 import { ScriptedTransport } from './testkit/scripted-transport.testkit.ts';
 

@@ -1,4 +1,4 @@
-import { ConfigError, recognise, SendonceError } from './errors.ts';
+import { ConfigError, recognise, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { CallSettler } from './partition/settler.ts';
 import type { ProducerRecord, RecordMetadata } from './record.ts';
 

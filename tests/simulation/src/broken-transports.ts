@@ -2,7 +2,7 @@ import type { BrokenProducer } from './broken-producers.ts';
 
 const connection = 'transport-kafka/src/connection/connection.ts';
 const link = 'transport-kafka/src/connection/broker-link.ts';
-const frames = 'kafka-protocol/src/frames.ts';
+const frames = 'kafka-protocol/src/wire/frames.ts';
 const transport = 'transport-kafka/src/kafka-transport.ts';
 
 const matchedByArrival = {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, int64, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, int64, string } from '../wire/fields.ts';
 
 export const addOffsetsToTxn = new Api('AddOffsetsToTxn', 25, '0-4', '3+', {
   request: {

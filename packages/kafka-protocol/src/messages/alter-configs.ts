@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int8, int16, int32, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int8, int16, int32, list, string } from '../wire/fields.ts';
 
 export const alterConfigs = new Api('AlterConfigs', 33, '0-2', '2+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int16, int32, int64, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int16, int32, int64, list, string } from '../wire/fields.ts';
 
 export const apiVersions = new Api('ApiVersions', 18, '0-4', '3+', {
   request: {

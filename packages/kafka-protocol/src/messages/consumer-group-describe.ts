@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int8, int16, int32, list, listOf, string, struct, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int8, int16, int32, list, listOf, string, struct, uuid } from '../wire/fields.ts';
 
 const assignment = {
   topicPartitions: list('0+', {

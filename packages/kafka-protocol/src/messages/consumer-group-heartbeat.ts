@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, list, listOf, string, struct, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, list, listOf, string, struct, uuid } from '../wire/fields.ts';
 
 export const consumerGroupHeartbeat = new Api('ConsumerGroupHeartbeat', 68, '0-1', '0+', {
   request: {

@@ -1,5 +1,5 @@
-import { EmbeddedMessage } from '../embedded-message.ts';
-import { bytes, int32, list, listOf, string } from '../fields.ts';
+import { EmbeddedMessage } from '../wire/embedded-message.ts';
+import { bytes, int32, list, listOf, string } from '../wire/fields.ts';
 
 /** A classic group member's JoinGroup metadata: its subscribed topics and owned partitions. */
 export const consumerSubscription = new EmbeddedMessage('ConsumerProtocolSubscription', '0-3', {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int16, int32, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int16, int32, list, listOf, string } from '../wire/fields.ts';
 
 export const createPartitions = new Api('CreatePartitions', 37, '0-3', '2+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int8, int16, int32, list, listOf, string, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int8, int16, int32, list, listOf, string, uuid } from '../wire/fields.ts';
 
 export const createTopics = new Api('CreateTopics', 19, '2-7', '5+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, list, listOf, string, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, list, listOf, string, uuid } from '../wire/fields.ts';
 
 export const deleteTopics = new Api('DeleteTopics', 20, '1-6', '4+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int8, int16, int32, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int8, int16, int32, list, listOf, string } from '../wire/fields.ts';
 
 export const describeConfigs = new Api('DescribeConfigs', 32, '1-4', '4+', {
   request: {

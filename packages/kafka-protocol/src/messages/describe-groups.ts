@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, bytes, int16, int32, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, bytes, int16, int32, list, listOf, string } from '../wire/fields.ts';
 
 export const describeGroups = new Api('DescribeGroups', 15, '0-6', '5+', {
   request: {

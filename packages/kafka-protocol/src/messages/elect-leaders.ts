@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int8, int16, int32, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int8, int16, int32, list, listOf, string } from '../wire/fields.ts';
 
 export const electLeaders = new Api('ElectLeaders', 43, '0-2', '2+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int16, int32, int64, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int16, int32, int64, string } from '../wire/fields.ts';
 
 export const endTxn = new Api('EndTxn', 26, '0-5', '3+', {
   request: {

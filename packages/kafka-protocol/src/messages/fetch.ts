@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int8, int16, int32, int64, list, listOf, records, string, struct, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int8, int16, int32, int64, list, listOf, records, string, struct, uuid } from '../wire/fields.ts';
 
 export const fetch = new Api('Fetch', 1, '4-18', '12+', {
   request: {

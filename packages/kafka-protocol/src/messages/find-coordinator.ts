@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int8, int16, int32, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int8, int16, int32, list, listOf, string } from '../wire/fields.ts';
 
 export const findCoordinator = new Api('FindCoordinator', 10, '0-6', '3+', {
   request: {

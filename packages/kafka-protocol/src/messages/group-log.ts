@@ -1,5 +1,5 @@
-import { EmbeddedMessage } from '../embedded-message.ts';
-import { bytes, int8, int32, int64, list, listOf, string, struct, uuid } from '../fields.ts';
+import { EmbeddedMessage } from '../wire/embedded-message.ts';
+import { bytes, int8, int32, int64, list, listOf, string, struct, uuid } from '../wire/fields.ts';
 
 /** Record keys in `__consumer_offsets`: the version identifies the record type. */
 

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, string } from '../wire/fields.ts';
 
 export const heartbeat = new Api('Heartbeat', 12, '0-4', '4+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int16, int32, int64, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int16, int32, int64, string } from '../wire/fields.ts';
 
 export const initProducerId = new Api('InitProducerId', 22, '0-6', '2+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, bytes, int16, int32, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, bytes, int16, int32, list, string } from '../wire/fields.ts';
 
 export const joinGroup = new Api('JoinGroup', 11, '0-9', '6+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, list, string } from '../wire/fields.ts';
 
 export const leaveGroup = new Api('LeaveGroup', 13, '0-5', '4+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, list, listOf, string } from '../wire/fields.ts';
 
 export const listGroups = new Api('ListGroups', 16, '0-5', '3+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int8, int16, int32, int64, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int8, int16, int32, int64, list, string } from '../wire/fields.ts';
 
 export const listOffsets = new Api('ListOffsets', 2, '1-10', '6+', {
   request: {

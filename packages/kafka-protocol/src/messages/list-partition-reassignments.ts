@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, list, listOf, string } from '../wire/fields.ts';
 
 export const listPartitionReassignments = new Api('ListPartitionReassignments', 46, '0', '0+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int16, int32, list, listOf, string, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int16, int32, list, listOf, string, uuid } from '../wire/fields.ts';
 
 /** Kafka's sentinel for authorized operations that were not requested. */
 const notAsked = -2_147_483_648;

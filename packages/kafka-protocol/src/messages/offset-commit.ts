@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, int64, list, string, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, int64, list, string, uuid } from '../wire/fields.ts';
 
 export const offsetCommit = new Api('OffsetCommit', 8, '2-10', '8+', {
   request: {

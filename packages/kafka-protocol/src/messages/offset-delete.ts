@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, list, string } from '../wire/fields.ts';
 
 export const offsetDelete = new Api('OffsetDelete', 47, '0', 'none', {
   request: {

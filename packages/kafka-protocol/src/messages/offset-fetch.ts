@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int16, int32, int64, list, listOf, string, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int16, int32, int64, list, listOf, string, uuid } from '../wire/fields.ts';
 
 export const offsetFetch = new Api('OffsetFetch', 9, '1-10', '6+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, int64, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, int64, list, string } from '../wire/fields.ts';
 
 export const offsetForLeaderEpoch = new Api('OffsetForLeaderEpoch', 23, '2-4', '4+', {
   request: {

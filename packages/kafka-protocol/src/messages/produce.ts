@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, int32, int64, list, records, string, struct, uuid } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, int32, int64, list, records, string, struct, uuid } from '../wire/fields.ts';
 
 export const produce = new Api('Produce', 0, '3-13', '9+', {
   request: {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bytes, int16, int64, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bytes, int16, int64, string } from '../wire/fields.ts';
 
 export const saslAuthenticate = new Api('SaslAuthenticate', 36, '0-2', '2+', {
   request: { authBytes: bytes('0+') },

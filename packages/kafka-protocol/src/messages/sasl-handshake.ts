@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { int16, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { int16, listOf, string } from '../wire/fields.ts';
 
 export const saslHandshake = new Api('SaslHandshake', 17, '0-1', 'none', {
   request: { mechanism: string('0+') },

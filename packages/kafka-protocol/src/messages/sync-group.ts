@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bytes, int16, int32, list, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bytes, int16, int32, list, string } from '../wire/fields.ts';
 
 export const syncGroup = new Api('SyncGroup', 14, '0-5', '4+', {
   request: {

@@ -1,5 +1,5 @@
-import { EmbeddedMessage } from '../embedded-message.ts';
-import { int8, int16, int32, int64, list, listOf, string } from '../fields.ts';
+import { EmbeddedMessage } from '../wire/embedded-message.ts';
+import { int8, int16, int32, int64, list, listOf, string } from '../wire/fields.ts';
 
 /** Key of a record in `__transaction_state`. */
 export const transactionLogKey = new EmbeddedMessage('TransactionLogKey', '0', {

@@ -1,5 +1,5 @@
-import { Api } from '../api.ts';
-import { bool, int16, int32, int64, list, listOf, string } from '../fields.ts';
+import { Api } from '../wire/api.ts';
+import { bool, int16, int32, int64, list, listOf, string } from '../wire/fields.ts';
 
 export const writeTxnMarkers = new Api('WriteTxnMarkers', 27, '1', '1+', {
   request: {

@@ -1,5 +1,5 @@
-import type { Api } from '../api.ts';
 import * as protocol from '../index.ts';
+import type { Api } from '../wire/api.ts';
 
 /** Every table of the package. */
 export const apis: readonly Api[] = Object.values<unknown>(protocol).filter((each) => each instanceof protocol.Api);

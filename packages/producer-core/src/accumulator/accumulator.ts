@@ -1,5 +1,5 @@
-import { outsideCallers } from '#platform';
-import type { SendonceError } from '../errors.ts';
+import { outsideCallers, type SendonceError } from '@sendonce/kafka-protocol/common';
+import { batchHeaderBytes, encodedRecordSize, RecordBatchWriter } from '@sendonce/kafka-protocol/record-batch';
 import type { MetadataRefresher } from '../metadata/metadata-refresher.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -11,7 +11,6 @@ import type { Partition } from '../partition/partition.ts';
 import { notifyFailure, type RejectOrIndex, type Settler } from '../partition/settler.ts';
 import { StickyPartition } from '../partitioner/sticky-partition.ts';
 import { abortReason, type ProducerRecord } from '../record.ts';
-import { batchHeaderBytes, encodedRecordSize, RecordBatchWriter } from '../record-batch/index.ts';
 import type { Sender } from '../sender/sender.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';

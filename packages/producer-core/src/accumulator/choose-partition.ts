@@ -1,4 +1,4 @@
-import { ConfigError } from '../errors.ts';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { isForwarded } from '../forwarded.ts';
 import type { Partitioner, ResolvedOptions } from '../options.ts';
 import { partitionForKey } from '../partitioner/murmur2.ts';

@@ -1,4 +1,4 @@
-import { maxPartitions, type PartitionMetadata } from '../transport/transport.ts';
+import { maxPartitions, type PartitionMetadata } from '@sendonce/kafka-protocol/transport';
 
 /**
  * What is wrong with a topic's partitions, if anything. A key's partition is counted among them, so a cluster that names one that does not

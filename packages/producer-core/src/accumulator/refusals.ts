@@ -1,4 +1,5 @@
-import { BufferFullError, DeliveryError, RecordTooLargeError, SendonceError } from '../errors.ts';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { BufferFullError, DeliveryError, RecordTooLargeError } from '../errors.ts';
 import type { Topic } from '../partition/topic.ts';
 import type { TopicState } from './topic-state.ts';
 

@@ -1,4 +1,4 @@
-import { channel } from '#platform';
+import { channel } from '@sendonce/kafka-protocol/common';
 import type { ProducerRecord } from '../record.ts';
 import type { ProducerHooks, ProducerInfo, RecordWatch } from './hooks.ts';
 import { joinWatches } from './join-watches.ts';

@@ -1,12 +1,13 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { channel } from 'node:diagnostics_channel';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ConfigError, TransportError } from '@sendonce/kafka-protocol/common';
+import { decodeRecordBatch } from '@sendonce/kafka-protocol/record-batch';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
 import { createProducer } from '../create-producer.ts';
-import { ConfigError, DeliveryError, TransportError } from '../errors.ts';
+import { DeliveryError } from '../errors.ts';
 import type { RecordHeaders } from '../record.ts';
-import { decodeRecordBatch } from '../record-batch/index.ts';
 import { createSimulatedRuntime } from '../testing/index.ts';
 import { bench } from '../testkit/producer.testkit.ts';
 import { ScriptedTransport, type SentRequest } from '../testkit/scripted-transport.testkit.ts';

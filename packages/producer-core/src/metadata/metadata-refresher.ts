@@ -1,8 +1,7 @@
-import type { Runtime } from '../runtime.ts';
+import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/kafka-protocol/common';
+import type { ClusterMetadata, Transport } from '@sendonce/kafka-protocol/transport';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
-import type { ClusterMetadata, Transport } from '../transport/transport.ts';
 import { requestMetadata } from './request-metadata.ts';
 
 export interface MetadataListener {

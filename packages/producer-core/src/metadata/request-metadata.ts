@@ -1,5 +1,5 @@
+import type { ClusterMetadata, MetadataOptions, Transport } from '@sendonce/kafka-protocol/transport';
 import { asError } from '../as-error.ts';
-import type { ClusterMetadata, MetadataOptions, Transport } from '../transport/transport.ts';
 
 /** Requests metadata from any transport. A synchronous throw or a rejection with a non-error counts as an ordinary failure. */
 export function requestMetadata(

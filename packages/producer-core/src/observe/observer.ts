@@ -1,4 +1,4 @@
-import { warn } from '#platform';
+import { type AnyLogger, emitWarning, type LogDetails, writeLog } from '@sendonce/kafka-protocol/common';
 import type {
   AttemptInfo,
   AttemptOutcome,
@@ -13,7 +13,6 @@ import type {
   TransactionEnd,
   TransactionInfo,
 } from '../hooks/hooks.ts';
-import { type AnyLogger, type LogDetails, writeLog } from '../log/logger.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import { checkHeaders, type ProducerRecord, type RecordHeaders, type RecordMetadata } from '../record.ts';
 import { BatchView } from './batch-view.ts';
@@ -172,7 +171,7 @@ export class Observer {
 
   /** Without a logger a warning still reaches someone: Node prints it. */
   warn(message: string, code: string, details: LogDetails = {}): void {
-    if (this.#logger === undefined) warn(message, code);
+    if (this.#logger === undefined) emitWarning(message, code);
     else this.#log('warn', message, { code, ...details });
   }
 

@@ -1,4 +1,4 @@
-import { ProtocolError } from '../errors.ts';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { DeferredCallbacks } from './deferred-callbacks.ts';
 import type { Observer } from './observer.ts';
 

@@ -1,6 +1,6 @@
+import type { RecordBatchWriter } from '@sendonce/kafka-protocol/record-batch';
 import type { DeliveryStatus } from '../errors.ts';
 import type { AttemptInfo, BatchInfo } from '../hooks/hooks.ts';
-import type { RecordBatchWriter } from '../record-batch/index.ts';
 import { Deadline } from '../time/deadline.ts';
 import type { BufferPool } from './buffer-pool.ts';
 import { Callers } from './callers.ts';

@@ -1,4 +1,4 @@
-import { isSequenceAfter } from '../record-batch/sequence.ts';
+import { isSequenceAfter } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerBatch } from './batch.ts';
 import type { ResolutionTrigger } from './resolution.ts';
 

@@ -1,6 +1,6 @@
-import { sequenceAfter } from '../record-batch/sequence.ts';
+import { sequenceAfter } from '@sendonce/kafka-protocol/record-batch';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { CallbackDeadline } from '../time/deadline.ts';
-import type { ProducerIdentity } from '../transport/transport.ts';
 import type { Attempt, BatchPartition, ProducerBatch } from './batch.ts';
 import { BatchLine } from './batch-line.ts';
 import type { BufferPool } from './buffer-pool.ts';

@@ -1,5 +1,10 @@
-import { type CompressionCodec, readBatchHeader, sequenceAfter, splitBatch } from '../record-batch/index.ts';
-import { selectRecords } from '../record-batch/split.ts';
+import {
+  type CompressionCodec,
+  readBatchHeader,
+  selectRecords,
+  sequenceAfter,
+  splitBatch,
+} from '@sendonce/kafka-protocol/record-batch';
 import { ProducerBatch } from './batch.ts';
 import type { FlushTracker } from './flush-tracker.ts';
 

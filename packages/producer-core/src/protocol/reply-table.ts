@@ -125,3 +125,9 @@ export function describeErrorCode(errorCode: number, errorMessage: string | unde
   const name = `${protocolErrorName(errorCode)} (${errorCode})`;
   return errorMessage === undefined || errorMessage === '' ? name : `${name}: ${errorMessage}`;
 }
+
+/**
+ * The backoff while the previous transaction's markers are being written. That takes milliseconds, and blocks everything
+ * meanwhile.
+ */
+export const markersPauseMs = 20;

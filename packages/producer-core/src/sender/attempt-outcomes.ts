@@ -1,13 +1,13 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import type { TransportError } from '../errors.ts';
+import type { TransportError } from '@sendonce/kafka-protocol/common';
+import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
+import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { AttemptOutcome } from '../hooks/hooks.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import type { Decision } from '../partition/decision.ts';
 import type { Partition } from '../partition/partition.ts';
 import { splitInTwo, splitOffInvalid } from '../partition/split.ts';
 import { isAboutRecords, replyRow } from '../protocol/reply-table.ts';
-import type { CompressionCodec } from '../record-batch/index.ts';
-import type { PartitionResult } from '../transport/transport.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
 import { authorizationError, fencedError, lostError, refusedError, responseError, tooLargeError } from './failures.ts';
 import { pauseBeforeRetry, pauseForMarkers } from './retry-pause.ts';

@@ -1,20 +1,18 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError, SendonceError, type TransportError } from '@sendonce/kafka-protocol/common';
+import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import {
   AuthorizationError,
   type DeliveryDetails,
   DeliveryError,
   DeliveryTimeoutError,
   ProducerFencedError,
-  ProtocolError,
   RecordTooLargeError,
-  SendonceError,
-  type TransportError,
 } from '../errors.ts';
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
 import { describeErrorCode, replyRow } from '../protocol/reply-table.ts';
-import type { PartitionResult } from '../transport/transport.ts';
 
 /** The errors that a batch fails with. Each gives the cause, the delivery status and what to do. */
 

@@ -1,15 +1,20 @@
+import {
+  backoffMs,
+  ProtocolError,
+  type RetryPolicyOptions,
+  type Runtime,
+  SendonceError,
+  TransportError,
+} from '@sendonce/kafka-protocol/common';
+import type { ProducerIdentity, Transport } from '@sendonce/kafka-protocol/transport';
 import { asError } from '../as-error.ts';
-import { ProtocolError, SendonceError, TransportError } from '../errors.ts';
 import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import { lastEpoch } from '../partition/partition.ts';
 import { isRetriableForIdentity } from '../protocol/reply-table.ts';
-import type { Runtime } from '../runtime.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { pause } from '../time/pause.ts';
-import { backoffMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
-import type { ProducerIdentity, Transport } from '../transport/transport.ts';
 import type { IdentitySource } from './sender-ports.ts';
 
 /** Without idempotence, batches carry these. */

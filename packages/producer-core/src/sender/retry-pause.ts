@@ -1,7 +1,7 @@
+import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/kafka-protocol/common';
 import type { Partition } from '../partition/partition.ts';
-import type { Runtime } from '../runtime.ts';
+import { markersPauseMs } from '../protocol/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import { backoffMs, markersPauseMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
 
 interface RetryPausePorts {
   readonly deadlines: DeadlineQueue;

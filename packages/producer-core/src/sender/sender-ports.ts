@@ -1,10 +1,10 @@
+import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
+import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { MetadataRefresher } from '../metadata/metadata-refresher.ts';
 import type { Outages } from '../observe/outages.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { CompressionCodec } from '../record-batch/index.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import type { ProducerIdentity, ProduceTransaction } from '../transport/transport.ts';
 import type { SettlementPorts } from './settlement.ts';
 
 /** Where the producer's id and epochs come from. */

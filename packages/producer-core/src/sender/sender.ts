@@ -1,14 +1,13 @@
-import { outsideCallers } from '#platform';
+import { outsideCallers, TransportError } from '@sendonce/kafka-protocol/common';
+import { compressBatch, markTransactional, stampBatch } from '@sendonce/kafka-protocol/record-batch';
+import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import { asError } from '../as-error.ts';
-import { type DeliveryError, TransportError } from '../errors.ts';
+import type { DeliveryError } from '../errors.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import { Partition, type PartitionTimes } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';
 import type { Topic } from '../partition/topic.ts';
-import { markTransactional } from '../record-batch/header.ts';
-import { compressBatch, stampBatch } from '../record-batch/index.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
-import type { PartitionResult } from '../transport/transport.ts';
 import { AttemptOutcomes, type NextStep } from './attempt-outcomes.ts';
 import { BatchDeadlines } from './batch-deadlines.ts';
 import type { BrokerLane } from './broker-lane.ts';

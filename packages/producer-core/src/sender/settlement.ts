@@ -1,3 +1,4 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { DeliveryError, DeliveryStatus } from '../errors.ts';
 import type { BatchOutcome } from '../hooks/hooks.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
@@ -5,7 +6,6 @@ import type { Observer } from '../observe/observer.ts';
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { BufferPool } from '../partition/buffer-pool.ts';
 import type { FlushTracker } from '../partition/flush-tracker.ts';
-import type { Runtime } from '../runtime.ts';
 import type { SenderStats } from '../stats/sender-stats.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
 

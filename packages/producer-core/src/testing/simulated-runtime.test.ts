@@ -1,5 +1,5 @@
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { describe, expect, test } from 'vitest';
-import type { Runtime } from '../runtime.ts';
 import { createSimulatedRuntime, SimulationError } from './index.ts';
 
 /** A tangle of timers, promises and draws; returns what happened, in order. */

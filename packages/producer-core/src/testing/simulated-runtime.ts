@@ -1,5 +1,4 @@
-import { afterMicrotasks, endOfTurn } from '#platform';
-import type { Runtime, TimerHandle } from '../runtime.ts';
+import { afterMicrotasks, endOfTurn, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
 import { Heap } from '../time/heap.ts';
 import { SeededRandom } from './seeded-random.ts';
 import { isBefore, SimulatedTask } from './simulated-task.ts';

@@ -1,6 +1,6 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { TransportError } from '../errors.ts';
-import { type CompressionCodec, decodeRecordBatch, readBatchHeader } from '../record-batch/index.ts';
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import { type CompressionCodec, decodeRecordBatch, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import type {
   ClusterMetadata,
   MetadataOptions,
@@ -8,7 +8,7 @@ import type {
   ProduceRequest,
   ProducerIdentity,
   Transport,
-} from '../transport/transport.ts';
+} from '@sendonce/kafka-protocol/transport';
 
 /** What one batch of a request looked like when it left: the bytes are the producer's again later. */
 export interface SentBatch {

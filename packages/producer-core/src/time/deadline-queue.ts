@@ -1,9 +1,7 @@
-import type { OutsideCallers } from '#platform';
-import type { Runtime } from '../runtime.ts';
+import { type OutsideCallers, type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
 import type { Deadline } from './deadline.ts';
 import { DeadlineLine } from './deadline-line.ts';
 import { Heap } from './heap.ts';
-import { scheduleLastCall } from './last-call.ts';
 
 function rethrow(error: unknown): never {
   throw error;

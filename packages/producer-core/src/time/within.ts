@@ -1,4 +1,4 @@
-import type { Runtime } from '../runtime.ts';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { CallbackDeadline } from './deadline.ts';
 import type { DeadlineQueue } from './deadline-queue.ts';
 

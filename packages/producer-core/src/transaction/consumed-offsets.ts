@@ -1,5 +1,5 @@
-import { ConfigError } from '../errors.ts';
-import { describe } from '../option-reader.ts';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { describe } from '@sendonce/kafka-protocol/option-reader';
 
 /**
  * Identifies a consumer to its group coordinator, so that a member that has lost its partitions cannot commit offsets for them

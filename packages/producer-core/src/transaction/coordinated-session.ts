@@ -1,9 +1,9 @@
 import type { Fields } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '../errors.ts';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { ProducerIdentity, ProduceTransaction } from '../transport/transport.ts';
 import type { CoordinatorResult, Coordinators } from './coordinators.ts';
 import {
   apiVersionsRequest,

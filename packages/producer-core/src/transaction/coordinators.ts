@@ -1,14 +1,18 @@
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
 import { findCoordinator, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { outsideCallers } from '#platform';
-import { ProtocolError, type SendonceError, TransportError } from '../errors.ts';
-import { describeErrorCode } from '../protocol/reply-table.ts';
-import type { Runtime } from '../runtime.ts';
+import {
+  backoffMs,
+  outsideCallers,
+  ProtocolError,
+  type RetryPolicyOptions,
+  type Runtime,
+  type SendonceError,
+  TransportError,
+} from '@sendonce/kafka-protocol/common';
+import { type CoordinatorKey, lookUpCoordinator, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { describeErrorCode, markersPauseMs } from '../protocol/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { pause } from '../time/pause.ts';
-import { backoffMs, markersPauseMs, type RetryPolicyOptions } from '../time/retry-policy.ts';
-import { type CoordinatorKey, lookUpCoordinator } from '../transport/coordinator-lookup.ts';
-import type { ProtocolTransport } from '../transport/transport.ts';
 import { actionFor, decidingCode, type ErrorAction, type Operation } from './error-actions.ts';
 import type { CoordinatorRequest } from './requests.ts';
 

@@ -12,8 +12,7 @@ import {
   type ValueOf,
   type VersionRange,
 } from '@sendonce/kafka-protocol';
-import type { CoordinatorKey } from '../transport/coordinator-lookup.ts';
-import type { ProducerIdentity, ProduceTransaction } from '../transport/transport.ts';
+import type { CoordinatorKey, ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { ConsumedOffsets } from './consumed-offsets.ts';
 import type { Operation } from './error-actions.ts';
 

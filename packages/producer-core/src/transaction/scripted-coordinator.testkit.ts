@@ -1,13 +1,13 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import { type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import type { ProtocolAnswer, ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { expect, onTestFinished } from 'vitest';
 import { createProducer } from '../create-producer.ts';
-import { TransportError } from '../errors.ts';
 import type { ProducerEvent } from '../hooks/hooks.ts';
 import type { TransactionalProducerOptions } from '../options.ts';
 import { createSimulatedRuntime, type SimulatedRuntime } from '../testing/index.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
-import type { ProtocolAnswer, ProtocolRequestOptions, ProtocolTransport } from '../transport/transport.ts';
 import type { Transaction, TransactionalProducer } from './abstract-transactional-producer.ts';
 
 type Body = Record<string, unknown>;

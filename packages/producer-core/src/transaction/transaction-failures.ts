@@ -1,13 +1,7 @@
 import { protocolErrorCodes as code } from '@sendonce/kafka-protocol';
-import {
-  ConfigError,
-  ProducerClosedError,
-  ProtocolError,
-  SendonceError,
-  TransactionError,
-  type TransactionOutcome,
-} from '../errors.ts';
-import type { ProducerIdentity } from '../transport/transport.ts';
+import { ConfigError, ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import { ProducerClosedError, TransactionError, type TransactionOutcome } from '../errors.ts';
 
 /** Transaction errors. Each gives the cause, the outcome and what to do. */
 

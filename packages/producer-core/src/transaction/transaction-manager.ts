@@ -1,3 +1,4 @@
+import type { ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import { ProducerClosedError, TransactionError } from '../errors.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
@@ -7,7 +8,6 @@ import type { TransactionRules } from '../sender/sender-ports.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
 import { within } from '../time/within.ts';
-import type { ProduceTransaction } from '../transport/transport.ts';
 import type { CoordinatedSession, End, Gone } from './coordinated-session.ts';
 import { OpenTransaction } from './open-transaction.ts';
 import {

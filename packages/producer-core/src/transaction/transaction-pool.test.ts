@@ -1,7 +1,7 @@
+import { TransportError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
 import { createProducer } from '../create-producer.ts';
-import { TransportError } from '../errors.ts';
 import type { ProducerHooks } from '../hooks/hooks.ts';
 import { createSimulatedRuntime } from '../testing/index.ts';
 import { CoordinatedTransport } from './scripted-coordinator.testkit.ts';

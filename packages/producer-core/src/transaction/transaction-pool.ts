@@ -1,8 +1,4 @@
-import { createCallerContext, outsideCallers } from '#platform';
-import type { CloseOptions } from '../call-options.ts';
-import { Closing } from '../closing.ts';
-import { ConfigError, ProducerClosedError, TransactionError } from '../errors.ts';
-import type { ProducerHealth } from '../health.ts';
+import { ConfigError, createCallerContext, outsideCallers, type Runtime } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
@@ -11,9 +7,12 @@ import {
   runtime as readRuntime,
   text,
   wholeNumber,
-} from '../option-reader.ts';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { CloseOptions } from '../call-options.ts';
+import { Closing } from '../closing.ts';
+import { ProducerClosedError, TransactionError } from '../errors.ts';
+import type { ProducerHealth } from '../health.ts';
 import { kindOf } from '../record.ts';
-import type { Runtime } from '../runtime.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import { DeadlineQueue } from '../time/deadline-queue.ts';
 import { within } from '../time/within.ts';

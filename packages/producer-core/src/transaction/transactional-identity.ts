@@ -1,6 +1,6 @@
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { lastEpoch } from '../partition/partition.ts';
 import type { IdentitySource } from '../sender/sender-ports.ts';
-import type { ProducerIdentity } from '../transport/transport.ts';
 
 /** Producer id and epoch as the transactions' coordinator gave them: one for all partitions (X3). */
 export class TransactionalIdentity implements IdentitySource {

@@ -1,11 +1,11 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { describe } from '@sendonce/kafka-protocol/option-reader';
 import type { Producer } from '../abstract-producer.ts';
 import { asError } from '../as-error.ts';
 import type { CloseOptions, SendOptions } from '../call-options.ts';
 import { Closing } from '../closing.ts';
-import { ConfigError } from '../errors.ts';
 import type { Guarantees } from '../guarantees.ts';
 import type { ProducerHealth } from '../health.ts';
-import { describe } from '../option-reader.ts';
 import type { ProducerRecord, RecordMetadata } from '../record.ts';
 import type { ProducerState, ProducerStats } from '../stats/stats.ts';
 import {

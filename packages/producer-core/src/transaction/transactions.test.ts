@@ -1,6 +1,6 @@
+import { readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { readBatchHeader } from '../record-batch/index.ts';
 import { failureOf, run, type TransactionBench, transactionBench } from './scripted-coordinator.testkit.ts';
 
 const payment = (value: string, partition = 0) => ({ topic: 'payments', value, partition });

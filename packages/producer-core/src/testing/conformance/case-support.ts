@@ -1,12 +1,12 @@
 import assert from 'node:assert/strict';
-import { TransportError } from '../../errors.ts';
+import { TransportError } from '@sendonce/kafka-protocol/common';
 import type {
   PartitionResult,
   ProduceRequest,
   ProducerIdentity,
   ProtocolTransport,
   Transport,
-} from '../../transport/transport.ts';
+} from '@sendonce/kafka-protocol/transport';
 import type { ConformanceCapability, ConformanceCase, ConformanceEnvironment } from './environment.ts';
 import { encodeRawBatch } from './raw-batch.ts';
 

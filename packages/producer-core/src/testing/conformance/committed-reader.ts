@@ -1,8 +1,7 @@
 import assert from 'node:assert/strict';
 import { fetch, offsetFetch } from '@sendonce/kafka-protocol';
-import { decodeRecords, readBatches } from '../../record-batch/reader.ts';
-import { lookUpCoordinator } from '../../transport/coordinator-lookup.ts';
-import type { ProtocolTransport } from '../../transport/transport.ts';
+import { decodeRecords, readBatches } from '@sendonce/kafka-protocol/record-batch';
+import { lookUpCoordinator, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { eventually, leaderOf, patientTimeoutMs } from './case-support.ts';
 import type { ConformanceEnvironment } from './environment.ts';
 

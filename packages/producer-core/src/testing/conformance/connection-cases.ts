@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { metadata } from '@sendonce/kafka-protocol';
-import type { Transport } from '../../transport/transport.ts';
+import type { Transport } from '@sendonce/kafka-protocol/transport';
 import {
   defineCase,
   defineTransportCase,

@@ -1,5 +1,5 @@
-import type { Runtime } from '../../runtime.ts';
-import type { Transport } from '../../transport/transport.ts';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Transport } from '@sendonce/kafka-protocol/transport';
 
 /**
  * The faults that an environment can inject into the cluster and the network. A case that needs more than the environment has is not

@@ -1,7 +1,7 @@
 import assert from 'node:assert/strict';
 import { fetch, listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '../../errors.ts';
-import type { ProtocolTransport } from '../../transport/transport.ts';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { defineTransportCase, patientTimeoutMs, RawProducer, rejectsAsTransportError } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 

@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError } from '../../errors.ts';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import {
   defineTransportCase,
   eventually,

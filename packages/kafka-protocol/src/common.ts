@@ -1,0 +1,37 @@
+/** What the sendonce packages share. Applications import the errors and types from those packages. */
+
+export {
+  ConfigError,
+  ProtocolError,
+  recognise,
+  SendonceError,
+  TransportError,
+  type TransportErrorKind,
+} from './errors/errors.ts';
+export { guarded, runWrapped } from './hooks/guarded.ts';
+export { inOneLine } from './log/in-one-line.ts';
+export { type LoggedError, loggedError } from './log/logged-error.ts';
+export {
+  type AnyLogger,
+  isLogger,
+  type LogDetails,
+  type LogEntry,
+  type LogFields,
+  log,
+  writeLog,
+} from './log/logger.ts';
+export { reasonOf } from './log/reason.ts';
+export {
+  afterMicrotasks,
+  channel,
+  createCallerContext,
+  emitWarning,
+  endOfTurn,
+  type OutsideCallers,
+  outsideCallers,
+} from './runtime/platform-calls.ts';
+export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';
+export { allEnded } from './time/all-ended.ts';
+export { scheduleLastCall } from './time/last-call.ts';
+export { backoffMs, type RetryPolicyOptions } from './time/retry-policy.ts';
+export { within } from './time/within.ts';

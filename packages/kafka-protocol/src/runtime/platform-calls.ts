@@ -1,0 +1,31 @@
+import * as platform from '#platform';
+
+// Not re-exported: the declarations would then name `#platform`, which TypeScript's node10 resolution cannot find.
+
+export type OutsideCallers = <T>(work: () => T) => T;
+
+/** Runs `work` outside the caller's async context, such as its trace. */
+export const outsideCallers: OutsideCallers = platform.outsideCallers;
+
+/** As `process.nextTick`, also under fake timers. */
+export const afterMicrotasks: (callback: () => void) => void = platform.afterMicrotasks;
+
+/** As `setImmediate`, also under fake timers. */
+export const endOfTurn: (callback: () => void) => void = platform.endOfTurn;
+
+/** A value that goes with some work through all that it awaits. */
+export interface CallerContext<Value> {
+  run<T>(value: Value, work: () => T): T;
+  getStore(): Value | undefined;
+  /** Before Node 24 every promise of the process pays for a context, until this. */
+  disable(): void;
+}
+
+export const createCallerContext: <Value>() => CallerContext<Value> = platform.createCallerContext;
+
+/** A `diagnostics_channel`. In a browser it has no subscribers. */
+export const channel: (name: string) => { readonly hasSubscribers: boolean; publish(message: unknown): void } =
+  platform.channel;
+
+/** As `process.emitWarning`, with the type `SendonceWarning`. */
+export const emitWarning: (message: string, code: string) => void = platform.warn;

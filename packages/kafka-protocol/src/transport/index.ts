@@ -1,0 +1,23 @@
+/** The transport contract. */
+
+export { type CoordinatorKey, lookUpCoordinator } from './coordinator-lookup.ts';
+export { type NextStartAttempt, StartAttempts, type StartAttemptsOptions } from './start-attempts.ts';
+export type {
+  Acks,
+  BrokerMetadata,
+  ClusterMetadata,
+  MetadataOptions,
+  PartitionMetadata,
+  PartitionResult,
+  ProducePartition,
+  ProduceRequest,
+  ProducerIdentity,
+  ProduceTransaction,
+  ProtocolAnswer,
+  ProtocolRequestOptions,
+  ProtocolResponse,
+  ProtocolTransport,
+  TopicMetadata,
+  Transport,
+} from './transport.ts';
+export { maxPartitions } from './transport.ts';

@@ -1,0 +1,1 @@
+export * from '@sendonce/kafka-protocol/option-reader';

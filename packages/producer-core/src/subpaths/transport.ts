@@ -1,0 +1,54 @@
+/** The transport contract, for implementers of transports. */
+
+export { type ProtocolErrorName, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+export type { LoggedError } from '@sendonce/kafka-protocol/common';
+export {
+  type AnyLogger,
+  afterMicrotasks,
+  backoffMs,
+  ConfigError,
+  inOneLine,
+  type LogDetails,
+  type LogEntry,
+  type LogFields,
+  outsideCallers,
+  ProtocolError,
+  platformRuntime,
+  type RetryPolicyOptions,
+  type Runtime,
+  SendonceError,
+  scheduleLastCall,
+  type TimerHandle,
+  TransportError,
+  type TransportErrorKind,
+  writeLog,
+} from '@sendonce/kafka-protocol/common';
+export type {
+  Acks,
+  BrokerMetadata,
+  ClusterMetadata,
+  MetadataOptions,
+  PartitionMetadata,
+  PartitionResult,
+  ProducePartition,
+  ProduceRequest,
+  ProducerIdentity,
+  ProduceTransaction,
+  ProtocolAnswer,
+  ProtocolRequestOptions,
+  ProtocolResponse,
+  ProtocolTransport,
+  TopicMetadata,
+  Transport,
+} from '@sendonce/kafka-protocol/transport';
+export {
+  type CoordinatorKey,
+  lookUpCoordinator,
+  maxPartitions,
+  type NextStartAttempt,
+  StartAttempts,
+  type StartAttemptsOptions,
+} from '@sendonce/kafka-protocol/transport';
+export { forwarded, isForwarded, withFixedKey } from '../forwarded.ts';
+export { withIdempotencyKey } from '../idempotency-key.ts';
+export { checkRecord } from '../record.ts';
