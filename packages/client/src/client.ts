@@ -1,8 +1,8 @@
 import type { Consumer } from '@sendonce/consumer';
 import type { LeaseStore } from '@sendonce/consumer-dedup';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Outbox, OutboxRelay } from '@sendonce/outbox';
 import type { Producer } from '@sendonce/producer-core';
-import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import type { ConsumeOptions } from './consuming/options.ts';
 import type { ClientHealth } from './health.ts';
 import type { Topics } from './kafka/topics.ts';

@@ -1,7 +1,7 @@
 import type { ClientOf, PGliteDatabaseLike, PostgresPool } from '@sendonce/consumer-dedup/postgres';
 import type { RedisClient } from '@sendonce/consumer-dedup/redis';
+import { outsideCallers } from '@sendonce/kafka-protocol/common';
 import type { OutboxRelay } from '@sendonce/outbox';
-import { outsideCallers } from '@sendonce/producer-core/transport';
 import type { Client } from './client.ts';
 import { openDatabases } from './database/open.ts';
 import type { Postgres } from './database/postgres.ts';

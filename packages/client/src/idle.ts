@@ -1,6 +1,7 @@
 import type { Consumer } from '@sendonce/consumer';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Outbox } from '@sendonce/outbox';
-import { type Producer, SendonceError } from '@sendonce/producer-core';
+import { type Producer } from '@sendonce/producer-core';
 import { reasonOf } from './model/log.ts';
 import { Deadline, pause } from './model/time.ts';
 

@@ -2,7 +2,7 @@
 
 export { type Consumer, type ConsumerMessage, UnprocessableError } from '@sendonce/consumer';
 export { prismaPool, transactionPool, typeormManager, withPrisma } from '@sendonce/consumer-dedup/postgres';
-export { ConfigError, SendonceError } from '@sendonce/producer-core';
+export { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 export type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
 export type { ConsumeOptions } from './consuming/options.ts';
 export { createClient, type KeyStoreOf, type SqlClientOf } from './create-client.ts';

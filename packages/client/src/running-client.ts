@@ -1,8 +1,9 @@
 import type { Consumer } from '@sendonce/consumer';
+import { outsideCallers, SendonceError } from '@sendonce/kafka-protocol/common';
+import { callback, duration, readOptions } from '@sendonce/kafka-protocol/option-reader';
+import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxRelay } from '@sendonce/outbox';
-import { type Producer, SendonceError } from '@sendonce/producer-core';
-import { callback, duration, readOptions } from '@sendonce/producer-core/option-reader';
-import { outsideCallers, type ProtocolTransport } from '@sendonce/producer-core/transport';
+import { type Producer } from '@sendonce/producer-core';
 import type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
 import { consumingGuarantees, type RunningConsumer, startConsumer } from './consuming/consume.ts';
 import { type ConsumeOptions, readConsumeOptions } from './consuming/options.ts';

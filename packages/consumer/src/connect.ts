@@ -1,4 +1,5 @@
-import { type ProtocolTransport, type Runtime, StartAttempts } from '@sendonce/producer-core/transport';
+import { type Runtime } from '@sendonce/kafka-protocol/common';
+import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Observer } from './observe/observer.ts';
 import { Alarm } from './time/alarm.ts';
 

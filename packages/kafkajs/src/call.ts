@@ -1,6 +1,6 @@
+import { describe, longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
+import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
-import { describe, longestTimerMs } from '@sendonce/producer-core/option-reader';
-import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
 import { isForwarded } from '@sendonce/producer-core/transport';
 import type { ICustomPartitioner, Message, ProducerBatch } from 'kafkajs-original';
 import { nonRetriable } from './errors.ts';

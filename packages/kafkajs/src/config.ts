@@ -1,4 +1,3 @@
-import type { ProducerOptions } from '@sendonce/producer-core';
 import {
   callback,
   duration,
@@ -13,7 +12,8 @@ import {
   text,
   wholeNumber,
   withDefault,
-} from '@sendonce/producer-core/option-reader';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { ProducerOptions } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import type { ICustomPartitioner, KafkaConfig, ProducerConfig, RetryOptions } from 'kafkajs-original';
 import { nonRetriable, toKafkajsError } from './errors.ts';

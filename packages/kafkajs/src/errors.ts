@@ -1,5 +1,6 @@
-import { DeliveryError, ProtocolError, SendBatchError, SendonceError, TransportError } from '@sendonce/producer-core';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
+import { DeliveryError, SendBatchError } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { createErrorFromCode, errors } from './original.ts';
 

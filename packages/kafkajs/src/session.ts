@@ -1,3 +1,5 @@
+import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import {
   createProducer,
   type Partitioner,
@@ -5,8 +7,6 @@ import {
   type ProducerOptions,
   type TransactionalProducer,
 } from '@sendonce/producer-core';
-import { longestTimerMs } from '@sendonce/producer-core/option-reader';
-import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
 import type { Logger, RecordMetadata } from 'kafkajs-original';
 import type { Call } from './call.ts';

@@ -1,11 +1,11 @@
-import { compressBatch } from '@sendonce/producer-core/record-batch';
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import { compressBatch } from '@sendonce/kafka-protocol/record-batch';
 import {
   type PartitionResult,
   type ProducePartition,
   type ProduceRequest,
   type ProtocolTransport,
-  TransportError,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/transport';
 import type { TopicLane } from './topic-lane.ts';
 
 /**

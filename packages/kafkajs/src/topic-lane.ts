@@ -1,5 +1,5 @@
+import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { RecordMetadata } from '@sendonce/producer-core';
-import type { PartitionResult } from '@sendonce/producer-core/transport';
 import type { RecordMetadata as KafkajsMetadata, PartitionMetadata } from 'kafkajs-original';
 import type { CallOptions, MessageRecord } from './call.ts';
 import type { Sink } from './on-demand.ts';

@@ -1,5 +1,5 @@
+import { describe } from '@sendonce/kafka-protocol/option-reader';
 import { type BegunTransaction, type TransactionalProducer, TransactionError } from '@sendonce/producer-core';
-import { describe } from '@sendonce/producer-core/option-reader';
 import type { Offsets, Transaction } from 'kafkajs-original';
 import { invalid, readCall, readInteger } from './call.ts';
 import type { Config } from './config.ts';

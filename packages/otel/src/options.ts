@@ -1,5 +1,4 @@
 import type { MeterProvider, TextMapPropagator, TracerProvider } from '@opentelemetry/api';
-import type { RecordBytes } from '@sendonce/producer-core';
 import {
   callback,
   type FieldReader,
@@ -10,7 +9,8 @@ import {
   wholeNumber,
   withDefault,
   withMethods,
-} from '@sendonce/producer-core/option-reader';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { RecordBytes } from '@sendonce/producer-core';
 
 /** When a batch's attempts get their own spans: once one of them has failed, always, or never. */
 export type AttemptSpans = 'on-retry' | 'always' | 'never';

@@ -1,10 +1,4 @@
-import {
-  ConfigError,
-  type IdempotencyKeyReader,
-  type Producer,
-  type ProducerOptions,
-  type Runtime,
-} from '@sendonce/producer-core';
+import { ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   checkFields,
@@ -16,7 +10,8 @@ import {
   runtime,
   wholeNumber,
   withMethods,
-} from '@sendonce/producer-core/option-reader';
+} from '@sendonce/kafka-protocol/option-reader';
+import { type IdempotencyKeyReader, type Producer, type ProducerOptions } from '@sendonce/producer-core';
 import type { OutboxHooks } from './model/hooks.ts';
 import { isTopicName, type RecordRules } from './model/record.ts';
 import type { RowSelector } from './model/rows.ts';

@@ -1,6 +1,6 @@
 import { isIPv6 } from 'node:net';
-import { listFromText } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { listFromText } from '@sendonce/kafka-protocol/option-reader';
 import type { BrokerAddress } from './connection/connection-opener.ts';
 
 /** Whether a listener uses TLS and SASL; undefined where that is not known. */

@@ -1,4 +1,5 @@
-import { type BrokerMetadata, TransportError } from '@sendonce/producer-core/transport';
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import { type BrokerMetadata } from '@sendonce/kafka-protocol/transport';
 import type { BrokerLink } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 import { maxBrokers } from './protocol/broker-addresses.ts';

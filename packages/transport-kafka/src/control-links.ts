@@ -1,4 +1,4 @@
-import { type Runtime, type TimerHandle, TransportError } from '@sendonce/producer-core/transport';
+import { type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
 import { type BrokerLink, closedError } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 

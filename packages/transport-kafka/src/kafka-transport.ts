@@ -1,17 +1,22 @@
-import { type Api, type Fields, type Given, metadata, type ValueOf } from '@sendonce/kafka-protocol';
+import {
+  type Api,
+  type Fields,
+  type Given,
+  metadata,
+  protocolErrorCodes,
+  type ValueOf,
+} from '@sendonce/kafka-protocol';
+import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
   type MetadataOptions,
   type PartitionResult,
   type ProduceRequest,
   type ProducerIdentity,
-  ProtocolError,
   type ProtocolRequestOptions,
   type ProtocolResponse,
   type ProtocolTransport,
-  protocolErrorCodes,
-  TransportError,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/transport';
 import { BrokerLinks } from './broker-links.ts';
 import { ApiCall } from './connection/api-call.ts';
 import { BrokerLink, closedError } from './connection/broker-link.ts';

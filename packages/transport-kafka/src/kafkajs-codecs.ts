@@ -1,6 +1,6 @@
-import { type Resolved, readOptions, wholeNumber } from '@sendonce/producer-core/option-reader';
-import { type CompressionCodec, loadAvailableCodecs, RecordBatchError } from '@sendonce/producer-core/record-batch';
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { type Resolved, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { type CompressionCodec, loadAvailableCodecs, RecordBatchError } from '@sendonce/kafka-protocol/record-batch';
 
 export interface KafkajsCodecsOptions {
   /**

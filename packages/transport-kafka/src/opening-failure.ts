@@ -1,5 +1,5 @@
 import { MalformedMessageError } from '@sendonce/kafka-protocol';
-import { TransportError } from '@sendonce/producer-core/transport';
+import { TransportError } from '@sendonce/kafka-protocol/common';
 import type { DialOptions } from './dial.ts';
 import { FrameLengthError } from './protocol/frame-reader.ts';
 import type { TextGuard } from './text-guard.ts';

@@ -1,5 +1,6 @@
 import { isIP } from 'node:net';
 import type { ConnectionOptions } from 'node:tls';
+import { ConfigError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   duration,
@@ -15,8 +16,7 @@ import {
   unquoted,
   withDefault,
   withMethods,
-} from '@sendonce/producer-core/option-reader';
-import { ConfigError, type Runtime, TransportError } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
 import {
   type BootstrapBroker,
   checkSchemes,

@@ -1,4 +1,4 @@
-import { TransportError } from '@sendonce/producer-core/transport';
+import { TransportError } from '@sendonce/kafka-protocol/common';
 import {
   addressText,
   type BrokerAddress,

@@ -1,7 +1,7 @@
 import type { Socket } from 'node:net';
 import type { ConnectionOptions, TLSSocket } from 'node:tls';
-import { flagFromText, tlsFromText, unquoted } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { flagFromText, tlsFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
 
 /** Returns the TLS options for one connection. */
 export type TlsProvider = () => true | ConnectionOptions | Promise<true | ConnectionOptions>;

@@ -1,5 +1,5 @@
 import { alignedRows, type Connection, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { howToSetPostgres, openPostgres, type PostgresFlags, readPostgres } from '../databases/postgres.ts';
 import { howToSetRedis, openRedis, readRedis } from '../databases/redis.ts';
 import { judgePostgres, judgeRedis } from '../doctor/database-checks.ts';

@@ -1,5 +1,5 @@
 import { alignedRows, type ConnectionFlags, connectionOf } from '@sendonce/consumer/program';
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { Cluster } from '../kafka/cluster.ts';
 import { groupOffsets, type PartitionOffsets } from '../kafka/offsets.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';

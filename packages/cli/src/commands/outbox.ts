@@ -1,7 +1,7 @@
 import { locateTables } from '@sendonce/client/tables';
 import { alignedRows } from '@sendonce/consumer/program';
+import { ConfigError, inOneLine } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type RowSelector } from '@sendonce/outbox';
-import { ConfigError, inOneLine } from '@sendonce/producer-core/transport';
 import { howToSetPostgres, openPostgres, type PostgresFlags } from '../databases/postgres.ts';
 import { exitCodes, type Report, type Session } from '../model/session.ts';
 import { counted, durationText } from '../model/text.ts';

@@ -1,6 +1,6 @@
 import type { Environment } from '@sendonce/consumer/program';
-import { unquoted } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { unquoted } from '@sendonce/kafka-protocol/option-reader';
 
 /** A blank variable is unset. `node --env-file` takes a byte order mark for a part of the first name. */
 export function variableOf(environment: Environment, name: string): string | undefined {

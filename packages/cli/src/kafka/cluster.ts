@@ -1,13 +1,20 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { type Api, type Fields, type Given, metadata, type ValueOf, type VersionRange } from '@sendonce/kafka-protocol';
+import {
+  type Api,
+  type Fields,
+  type Given,
+  metadata,
+  protocolErrorCodes,
+  protocolErrorName,
+  type ValueOf,
+  type VersionRange,
+} from '@sendonce/kafka-protocol';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
   type ProtocolTransport,
-  protocolErrorCodes,
-  protocolErrorName,
-  SendonceError,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/transport';
 import { type PartitionLayout, type TopicLayout, Unknown } from '../model/facts.ts';
 import type { Session } from '../model/session.ts';
 import { reasonOf } from '../model/text.ts';

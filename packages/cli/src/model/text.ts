@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 
 const unitsMs = { d: 86_400_000, h: 3_600_000, m: 60_000, s: 1_000 };
 const namesShown = 5;

@@ -1,5 +1,5 @@
 import { type ConnectionFlags, connectionFlags, connectionUsage } from '@sendonce/consumer/program';
-import { listFromText, longestTimerMs, text, wholeNumber } from '@sendonce/producer-core/option-reader';
+import { listFromText, longestTimerMs, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import { type Command, Option } from 'commander';
 import { doctor } from '../commands/doctor.ts';
 import { lag } from '../commands/lag.ts';

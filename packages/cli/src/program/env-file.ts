@@ -1,7 +1,7 @@
 import { readFileSync } from 'node:fs';
 import { parseEnv } from 'node:util';
 import type { Environment } from '@sendonce/consumer/program';
-import { ConfigError } from '@sendonce/producer-core';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { reasonOf } from '../model/text.ts';
 
 /** Adds to `environment` itself, because `pg` reads its variables from the process. */

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import { jsonLine, print, type Surroundings } from '@sendonce/consumer/program';
-import { inOneLine } from '@sendonce/producer-core/transport';
+import { inOneLine } from '@sendonce/kafka-protocol/common';
 import type { Report, Session } from '../model/session.ts';
 
 export interface OutputFlags {

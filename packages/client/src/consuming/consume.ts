@@ -14,8 +14,8 @@ import {
   type DedupStore,
   StoreUnavailableError,
 } from '@sendonce/consumer-dedup';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Producer } from '@sendonce/producer-core';
-import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { ignoreOutageAtStart } from '../kafka/outage.ts';
 import type { Topics } from '../kafka/topics.ts';
 import type { KeyStore } from '../model/context.ts';

@@ -1,7 +1,7 @@
 import type { BatchMarks, ConsumerMessage, ConsumerOptions, FailureAction } from '@sendonce/consumer';
 import type { DeduplicatorOptions, LeaseStore } from '@sendonce/consumer-dedup';
-import { ConfigError } from '@sendonce/producer-core';
-import { arrayOf, duration, isPlainObject, optional, text, wholeNumber } from '@sendonce/producer-core/option-reader';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { arrayOf, duration, isPlainObject, optional, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import type { BatchContext, HandlerContext, KeyStore, SqlClient } from '../model/context.ts';
 import { partOptions } from '../settings/options.ts';
 

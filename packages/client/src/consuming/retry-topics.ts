@@ -1,6 +1,6 @@
 import type { RetryTopic } from '@sendonce/consumer';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { Topics } from '../kafka/topics.ts';
 import type { Log } from '../model/log.ts';
 

@@ -1,8 +1,8 @@
 import type { DedupStore } from '@sendonce/consumer-dedup';
 import { pgliteStore, postgresStore } from '@sendonce/consumer-dedup/postgres';
 import { type RedisClient, redisStore } from '@sendonce/consumer-dedup/redis';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { createOutbox, type Outbox, type OutboxOptions } from '@sendonce/outbox';
-import { SendonceError } from '@sendonce/producer-core';
 import { mergedOutboxHooks } from '../model/hooks.ts';
 import type { Log } from '../model/log.ts';
 import { isPool, type Postgres, selectRow } from './postgres.ts';

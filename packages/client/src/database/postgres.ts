@@ -1,7 +1,7 @@
 import type { PGliteDatabaseLike, PGliteTransaction, PostgresPool } from '@sendonce/consumer-dedup/postgres';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import type { FieldReader } from '@sendonce/kafka-protocol/option-reader';
 import type { OutboxPGlite, OutboxPool } from '@sendonce/outbox';
-import { ConfigError } from '@sendonce/producer-core';
-import type { FieldReader } from '@sendonce/producer-core/option-reader';
 
 type Pool = PostgresPool & OutboxPool;
 type PGlite = PGliteDatabaseLike<PGliteTransaction> & OutboxPGlite & { query(sql: string): Promise<unknown> };

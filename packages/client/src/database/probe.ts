@@ -1,4 +1,4 @@
-import { platformRuntime } from '@sendonce/producer-core/transport';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { reasonOf } from '../model/log.ts';
 import { Deadline } from '../model/time.ts';
 

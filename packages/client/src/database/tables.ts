@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { reasonOf } from '../model/log.ts';
 import { type Postgres, selectRow } from './postgres.ts';
 

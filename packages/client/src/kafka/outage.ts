@@ -1,5 +1,5 @@
-import { TransportError } from '@sendonce/producer-core';
-import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 /** Waiting may help, unlike with wrong credentials. */
 export function isOutage(error: unknown): error is TransportError {

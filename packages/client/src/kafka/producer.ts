@@ -1,10 +1,5 @@
-import {
-  combineHooks,
-  createProducer,
-  createProducerPool,
-  type Producer,
-  SendonceError,
-} from '@sendonce/producer-core';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { combineHooks, createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
 import { type Log, reasonOf } from '../model/log.ts';
 import { Deadline } from '../model/time.ts';
 import type { Settings } from '../settings/options.ts';

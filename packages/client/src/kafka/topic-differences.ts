@@ -1,5 +1,5 @@
 import { describeConfigs } from '@sendonce/kafka-protocol';
-import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 const topicResource = 2;
 

@@ -1,12 +1,7 @@
 import { createTopics, metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { ConfigError, SendonceError } from '@sendonce/producer-core';
-import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/producer-core/option-reader';
-import {
-  maxPartitions,
-  type ProtocolTransport,
-  platformRuntime,
-  StartAttempts,
-} from '@sendonce/producer-core/transport';
+import { ConfigError, platformRuntime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import { maxPartitions, type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Log } from '../model/log.ts';
 import { Deadline, pause } from '../model/time.ts';
 import { differingSettings } from './topic-differences.ts';

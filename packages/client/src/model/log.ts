@@ -1,4 +1,4 @@
-import { type AnyLogger, inOneLine, type LogDetails, writeLog } from '@sendonce/producer-core/transport';
+import { type AnyLogger, inOneLine, type LogDetails, writeLog } from '@sendonce/kafka-protocol/common';
 
 /** A line with a code is a warning. */
 export type Log = (message: string, details?: LogDetails) => void;

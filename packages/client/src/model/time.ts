@@ -1,5 +1,5 @@
-import { longestTimerMs } from '@sendonce/producer-core/option-reader';
-import { platformRuntime } from '@sendonce/producer-core/transport';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
 
 /** On the platform's runtime, which a test's fake timers do not stop. */
 export class Deadline {

@@ -1,8 +1,9 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { randomUUID } from 'node:crypto';
+import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { deriveIdempotencyKey, type OutboxClient } from '@sendonce/outbox';
-import { ConfigError, type IdempotencyKeyReader, type Producer, SendonceError } from '@sendonce/producer-core';
-import { checkFields } from '@sendonce/producer-core/option-reader';
+import { type IdempotencyKeyReader, type Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
 import type { Publish, PublishOptions, TransactionContext } from '../model/context.ts';

@@ -2,8 +2,7 @@ import type { ConsumerHooks } from '@sendonce/consumer';
 import type { DedupHooks } from '@sendonce/consumer-dedup';
 import type { PostgresPoolOptions, PostgresStoreOptions } from '@sendonce/consumer-dedup/postgres';
 import type { RedisClient, RedisStoreOptions } from '@sendonce/consumer-dedup/redis';
-import type { OutboxHooks, OutboxOptions, RelayOptions } from '@sendonce/outbox';
-import { type AnyLogger, ConfigError, type ProducerHooks, type ProducerOptions } from '@sendonce/producer-core';
+import { type AnyLogger, ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   duration,
   type FieldReader,
@@ -15,8 +14,10 @@ import {
   readOptions,
   withDefault,
   withMethods,
-} from '@sendonce/producer-core/option-reader';
-import type { ProtocolTransport } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { OutboxHooks, OutboxOptions, RelayOptions } from '@sendonce/outbox';
+import { type ProducerHooks, type ProducerOptions } from '@sendonce/producer-core';
 import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
 import { type Postgres, readPostgres } from '../database/postgres.ts';

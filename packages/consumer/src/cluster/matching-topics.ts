@@ -1,10 +1,6 @@
-import { metadata } from '@sendonce/kafka-protocol';
-import {
-  type ProtocolTransport,
-  protocolErrorCodes,
-  protocolErrorName,
-  SendonceError,
-} from '@sendonce/producer-core/transport';
+import { metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 const timeoutMs = 10_000;
 

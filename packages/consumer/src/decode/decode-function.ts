@@ -1,4 +1,4 @@
-import { type FieldReader, fail } from '@sendonce/producer-core/option-reader';
+import { type FieldReader, fail } from '@sendonce/kafka-protocol/option-reader';
 import type { DecodeFunction, SchemaIssue, SchemaResult, ValueSchema } from '../model/decoder.ts';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';

@@ -1,4 +1,5 @@
-import { type ProtocolTransport, protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { FailureAction, FailurePolicy } from '../model/failure-policy.ts';
 
 /** The topic does not exist, or its name is invalid. */

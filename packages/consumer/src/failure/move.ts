@@ -1,4 +1,5 @@
-import { forwarded, SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { forwarded } from '@sendonce/producer-core/transport';
 import type { Failure, Redactor } from '../model/failure-policy.ts';
 import type { DeadLetterProducer, MovedRecord } from '../model/moved-record.ts';
 import { causesOf, fieldOf } from '../model/thrown.ts';

@@ -1,4 +1,4 @@
-import { callback, type FieldReader, optional } from '@sendonce/producer-core/option-reader';
+import { callback, type FieldReader, optional } from '@sendonce/kafka-protocol/option-reader';
 import type { Redactor } from '../model/failure-policy.ts';
 import { causesOf, messageOf, namedMessageOf } from '../model/thrown.ts';
 import { reasonMax, textOf } from '../observe/error-text.ts';

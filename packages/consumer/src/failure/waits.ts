@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { Failure, FailureAction, FailurePolicy } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { backoffMs } from '../time/backoff.ts';

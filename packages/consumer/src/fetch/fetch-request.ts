@@ -1,5 +1,5 @@
 import { fetch } from '@sendonce/kafka-protocol';
-import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { groupByTopic } from '../model/topic-partition.ts';
 import type { FetchTarget, SessionRequest } from './fetch-session.ts';
 

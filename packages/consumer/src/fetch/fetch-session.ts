@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { TopicPartition } from '../model/topic-partition.ts';
 
 /** What a request says about a partition. */

@@ -4,7 +4,7 @@ import {
   type RecordBatchHeader,
   readBatchHeader,
   recordBatchMagic,
-} from '@sendonce/producer-core/record-batch';
+} from '@sendonce/kafka-protocol/record-batch';
 import { type FetchedBatch, withOwnMemory } from '../partition/fetched-batch.ts';
 
 export interface AbortedTransaction {

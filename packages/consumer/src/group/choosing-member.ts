@@ -1,5 +1,5 @@
-import { consumerGroupDescribe, describeGroups } from '@sendonce/kafka-protocol';
-import { ProtocolError, protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { consumerGroupDescribe, describeGroups, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';
 import { groupActionFor } from './group-errors.ts';

@@ -1,5 +1,5 @@
-import { consumerGroupHeartbeat } from '@sendonce/kafka-protocol';
-import { ProtocolError, protocolErrorCodes, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { consumerGroupHeartbeat, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
 import type { Coordinator } from './coordinator.ts';

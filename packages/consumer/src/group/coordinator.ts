@@ -1,14 +1,12 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { type Runtime, SendonceError, TransportError } from '@sendonce/kafka-protocol/common';
 import {
   lookUpCoordinator,
   type ProtocolRequestOptions,
   type ProtocolResponse,
   type ProtocolTransport,
-  protocolErrorCodes,
-  type Runtime,
-  SendonceError,
-  TransportError,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/transport';
 import { Alarm } from '../time/alarm.ts';
 import { groupActionFor, groupErrorText } from './group-errors.ts';
 import { GroupError } from './group-member.ts';

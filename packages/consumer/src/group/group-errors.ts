@@ -1,4 +1,4 @@
-import { protocolErrorCodes, protocolErrorName } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 
 /**
  * - `fine`: success.

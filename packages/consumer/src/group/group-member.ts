@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { type GroupAction, groupActionFor, groupErrorText } from './group-errors.ts';
 

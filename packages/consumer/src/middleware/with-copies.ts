@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { retryForever } from '../model/failure-policy.ts';
 import type { BatchMarks, MessageContext } from '../model/handler.ts';
 import {

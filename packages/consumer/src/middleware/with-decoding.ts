@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { invalidValueError } from '../decode/decode-function.ts';
 import { isOutage } from '../decode/outage.ts';
 import { originalPositionOf } from '../failure/dead-letter-record.ts';

@@ -1,4 +1,4 @@
-import { maxPartitions } from '@sendonce/producer-core/transport';
+import { maxPartitions } from '@sendonce/kafka-protocol/transport';
 
 /** One partition of a topic. */
 export interface TopicPartition {

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { fieldOf } from './thrown.ts';
 
 export interface UnprocessableErrorOptions extends ErrorOptions {

@@ -1,4 +1,4 @@
-import { inOneLine } from '@sendonce/producer-core/transport';
+import { inOneLine } from '@sendonce/kafka-protocol/common';
 import { causesOf, fieldOf, messageOf } from '../model/thrown.ts';
 
 export const reasonMax = 500;

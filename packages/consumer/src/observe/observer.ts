@@ -1,4 +1,4 @@
-import { type AnyLogger, inOneLine, type LogDetails, writeLog } from '@sendonce/producer-core/transport';
+import { type AnyLogger, inOneLine, type LogDetails, writeLog } from '@sendonce/kafka-protocol/common';
 import { guarded } from '../model/guarded.ts';
 import type { ConsumerEvent, EventHooks } from './events.ts';
 

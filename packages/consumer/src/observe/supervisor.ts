@@ -1,4 +1,4 @@
-import { type Runtime, SendonceError, type TimerHandle } from '@sendonce/producer-core/transport';
+import { type Runtime, SendonceError, type TimerHandle } from '@sendonce/kafka-protocol/common';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { consumerPlace } from './error-sources.ts';

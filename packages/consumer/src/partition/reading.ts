@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { EffectOffset } from '../model/deduplicator.ts';
 
 /** What the database of a deduplicator is known to have stored for a partition. It is committed to Kafka, so that the next owner knows it too. */

@@ -1,5 +1,5 @@
-import { fail } from '@sendonce/producer-core/option-reader';
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { fail } from '@sendonce/kafka-protocol/option-reader';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { AssignedPartitions } from './assigned-partitions.ts';
 import type { StartFinder } from './start-finder.ts';

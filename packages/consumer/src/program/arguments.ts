@@ -1,7 +1,7 @@
 import { parseArgs } from 'node:util';
-import { longestTimerMs, oneOf, text, wholeNumber } from '@sendonce/producer-core/option-reader';
-import type { CompressionName } from '@sendonce/producer-core/record-batch';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { longestTimerMs, oneOf, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
+import type { CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { ConsumerMessage } from '../model/message.ts';
 import { messageOf } from '../model/thrown.ts';
 import { type ConnectionFlags, connectionFlags, connectionUsage } from './connection.ts';

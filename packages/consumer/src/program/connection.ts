@@ -1,4 +1,5 @@
-import { ConfigError, type ProtocolTransport } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { fieldOf } from '../model/thrown.ts';
 

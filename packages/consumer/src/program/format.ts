@@ -1,5 +1,5 @@
 import { isUtf8 } from 'node:buffer';
-import { inOneLine } from '@sendonce/producer-core/transport';
+import { inOneLine } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../model/message.ts';
 import { deadLetterHeader } from './filter.ts';
 

@@ -1,6 +1,6 @@
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
-import { ConfigError, inOneLine, platformRuntime } from '@sendonce/producer-core/transport';
+import { ConfigError, inOneLine, platformRuntime } from '@sendonce/kafka-protocol/common';
 import { fieldOf, messageOf } from '../model/thrown.ts';
 import { within } from '../time/within.ts';
 import { type Arguments, readArguments, usageOf } from './arguments.ts';

@@ -1,5 +1,4 @@
-import { consumerGroupDescribe } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { consumerGroupDescribe, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Coordinator } from '../group/coordinator.ts';
 import type { GroupMember } from '../group/group-member.ts';
 import type { Still } from './partition-progress.ts';

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 
 /**
  * A condition variable. `while (!condition()) await alarm.wait()` misses no wake-up, since nothing

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { Deadline } from './deadline.ts';
 
 /** What the last commit and leaving the group normally need at most, with retries. */

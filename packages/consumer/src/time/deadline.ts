@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { Alarm } from './alarm.ts';
 
 /** Timers overflow at about 25 days. */

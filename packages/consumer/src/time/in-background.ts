@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 
 /**
  * For a task that nobody awaits. If it rejects, the error is thrown from a callback of `runtime`, where the consumer's `Supervisor` catches

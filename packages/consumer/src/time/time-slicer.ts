@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 
 const turnMs = 10;
 /** Reading the clock costs more than handling a small message. */

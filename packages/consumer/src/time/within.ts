@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 
 /** Waits for `work` for at most `timeoutMs`. Resolves with whether it finished in time, and passes on its rejection. */
 export function within(timeoutMs: number, work: Promise<unknown>, runtime: Runtime): Promise<boolean> {

@@ -1,4 +1,4 @@
-import { platformRuntime } from '@sendonce/producer-core/transport';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import { createConsumer } from '../consumer.ts';
 import type { FailurePolicy } from '../model/failure-policy.ts';
 import type { MessageContext } from '../model/handler.ts';

@@ -1,12 +1,7 @@
-import { fetch } from '@sendonce/kafka-protocol';
-import { decodeRecordBatch, loadAvailableCodecs, readBatchHeader } from '@sendonce/producer-core/record-batch';
-import {
-  type ProtocolTransport,
-  protocolErrorCodes,
-  protocolErrorName,
-  type Runtime,
-  SendonceError,
-} from '@sendonce/producer-core/transport';
+import { fetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { decodeRecordBatch, loadAvailableCodecs, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
+import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { splitBatches } from '../fetch/split-batches.ts';
 import { Coordinator } from '../group/coordinator.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { matchingTopics } from '../cluster/matching-topics.ts';
 import type { Consumer } from '../consumer.ts';

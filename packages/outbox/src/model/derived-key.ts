@@ -1,7 +1,7 @@
 import { hash } from 'node:crypto';
+import { checkFields, fail } from '@sendonce/kafka-protocol/option-reader';
+import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
-import { checkFields, fail } from '@sendonce/producer-core/option-reader';
-import { headerPairs } from '@sendonce/producer-core/record-batch';
 import { type HandlerCall, handlerCalls } from './handler-calls.ts';
 
 export interface AddOptions {

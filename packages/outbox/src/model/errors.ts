@@ -1,5 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core';
-import { inOneLine } from '@sendonce/producer-core/transport';
+import { inOneLine, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { FailedRow } from './rows.ts';
 
 export function noTransactionError(): SendonceError {

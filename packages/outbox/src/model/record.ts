@@ -1,19 +1,19 @@
 import { randomUUID } from 'node:crypto';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { checkFields, describe } from '@sendonce/kafka-protocol/option-reader';
 import {
-  ConfigError,
+  batchHeaderBytes,
+  encodedRecordSize,
+  type HeaderPairs,
+  headerPairs,
+} from '@sendonce/kafka-protocol/record-batch';
+import {
   type IdempotencyKeyReader,
   type ProducerRecord,
   type RecordBytes,
   type RecordHeaders,
   RecordTooLargeError,
 } from '@sendonce/producer-core';
-import { checkFields, describe } from '@sendonce/producer-core/option-reader';
-import {
-  batchHeaderBytes,
-  encodedRecordSize,
-  type HeaderPairs,
-  headerPairs,
-} from '@sendonce/producer-core/record-batch';
 import { checkRecord, withIdempotencyKey } from '@sendonce/producer-core/transport';
 import { type OutboxHooks, observed } from './hooks.ts';
 

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/producer-core';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { noTransactionError } from '../model/errors.ts';
 import type { Row } from './database.ts';
 

@@ -1,4 +1,4 @@
-import { fail } from '@sendonce/producer-core/option-reader';
+import { fail } from '@sendonce/kafka-protocol/option-reader';
 
 /** Quoted and schema-qualified, so that no search_path can redirect them. */
 export interface TableNames {

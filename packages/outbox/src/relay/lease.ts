@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import type { Runtime } from '@sendonce/producer-core';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { OutboxTable } from '../postgres/table.ts';
 
 const renewalsPerLease = 3;

@@ -1,5 +1,4 @@
-import type { Runtime, TimerHandle } from '@sendonce/producer-core';
-import { backoffMs } from '@sendonce/producer-core/transport';
+import { backoffMs, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
 import { observed } from '../model/hooks.ts';
 import { retryPolicy } from './row-buffer.ts';
 

@@ -1,5 +1,6 @@
 import { setMaxListeners } from 'node:events';
-import type { Producer, RecordMetadata, Runtime } from '@sendonce/producer-core';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { Producer, RecordMetadata } from '@sendonce/producer-core';
 import { withFixedKey } from '@sendonce/producer-core/transport';
 import { around, type OutboxHooks } from '../model/hooks.ts';
 import type { StoredRow } from '../model/rows.ts';

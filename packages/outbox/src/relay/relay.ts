@@ -1,12 +1,12 @@
-import type { TimerHandle } from '@sendonce/producer-core';
-import { duration, readOptions } from '@sendonce/producer-core/option-reader';
 import {
   type AnyLogger,
   inOneLine,
   type LogDetails,
   outsideCallers,
+  type TimerHandle,
   writeLog,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/common';
+import { duration, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import { flushTimeoutError, reasonOf, relayClosedError } from '../model/errors.ts';
 import type { BlockedTopic, RelayHealth, RelayState } from '../model/health.ts';
 import { around, observed, type RelayInfo } from '../model/hooks.ts';

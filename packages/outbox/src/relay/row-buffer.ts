@@ -1,4 +1,4 @@
-import { backoffMs } from '@sendonce/producer-core/transport';
+import { backoffMs } from '@sendonce/kafka-protocol/common';
 import { beforeAllIds, type Outcomes, type ReadRequest, type StoredRow, type TopicKey } from '../model/rows.ts';
 import { blameOf, Lane, TopicQueue } from './topic-queue.ts';
 

@@ -1,4 +1,4 @@
-import { ProtocolError, SendonceError } from '@sendonce/producer-core';
+import { ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { StoredRow } from '../model/rows.ts';
 
 /** The buffered rows of one key, or one row without a key. Only its first row is ever sent, so none can overtake another. */

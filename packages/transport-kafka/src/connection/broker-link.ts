@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/producer-core/transport';
+import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
 import type { Call } from './call.ts';
 import { Connection } from './connection.ts';
 import { addressText, type BrokerAddress, type ConnectionOpener } from './connection-opener.ts';

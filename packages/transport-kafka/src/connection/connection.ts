@@ -1,5 +1,5 @@
 import { apiVersions } from '@sendonce/kafka-protocol';
-import { afterMicrotasks, type Runtime, type TimerHandle, TransportError } from '@sendonce/producer-core/transport';
+import { afterMicrotasks, type Runtime, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
 import type { BrokerVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxFrameBytes } from '../protocol/frame-reader.ts';
 import type { Call, EncodeTarget } from './call.ts';

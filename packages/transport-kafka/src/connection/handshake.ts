@@ -1,10 +1,14 @@
-import { type Api, type Fields, initProducerId, metadata, produce, type VersionRange } from '@sendonce/kafka-protocol';
 import {
-  ProtocolError,
+  type Api,
+  type Fields,
+  initProducerId,
+  metadata,
+  produce,
   protocolErrorCodes,
   protocolErrorName,
-  TransportError,
-} from '@sendonce/producer-core/transport';
+  type VersionRange,
+} from '@sendonce/kafka-protocol';
+import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
 import { apiVersionsRequest, type BrokerVersions } from '../protocol/api-versions.ts';
 import { producerIdVersions } from '../protocol/init-producer-id.ts';
 import { metadataRequest, metadataVersions } from '../protocol/metadata.ts';

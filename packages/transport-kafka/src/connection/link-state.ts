@@ -1,4 +1,4 @@
-import type { TransportError } from '@sendonce/producer-core/transport';
+import type { TransportError } from '@sendonce/kafka-protocol/common';
 import type { Connection } from './connection.ts';
 
 /**

@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { Call } from './call.ts';
 
 /** A request that was written to a connection. */

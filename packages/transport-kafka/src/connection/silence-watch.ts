@@ -1,4 +1,4 @@
-import { type Runtime, scheduleLastCall } from '@sendonce/producer-core/transport';
+import { type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
 import { AdaptiveTimeout } from './adaptive-timeout.ts';
 import type { Connection } from './connection.ts';
 

@@ -1,5 +1,5 @@
 import { type Api, type Fields, fetch, type Given, produce, type ValueOf } from '@sendonce/kafka-protocol';
-import type { ProtocolRequestOptions, ProtocolResponse } from '@sendonce/producer-core/transport';
+import type { ProtocolRequestOptions, ProtocolResponse } from '@sendonce/kafka-protocol/transport';
 import type { RequestSpec } from './request-spec.ts';
 
 type FetchRequest = Given<ValueOf<typeof fetch.request>>;

@@ -1,5 +1,5 @@
 import { type Api, fetch, findCoordinator, MalformedMessageError, metadata, produce } from '@sendonce/kafka-protocol';
-import type { BrokerMetadata } from '@sendonce/producer-core/transport';
+import type { BrokerMetadata } from '@sendonce/kafka-protocol/transport';
 
 /** A broker endpoint as it appears in responses. */
 interface Node {

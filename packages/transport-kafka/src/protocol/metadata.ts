@@ -1,12 +1,18 @@
-import { MalformedMessageError, metadata, type ValueOf, type VersionRange, zeroUuid } from '@sendonce/kafka-protocol';
+import {
+  MalformedMessageError,
+  metadata,
+  protocolErrorCodes,
+  type ValueOf,
+  type VersionRange,
+  zeroUuid,
+} from '@sendonce/kafka-protocol';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import {
   type ClusterMetadata,
   maxPartitions,
   type PartitionMetadata,
-  ProtocolError,
-  protocolErrorCodes,
   type TopicMetadata,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/transport';
 import { clusterBrokers } from './broker-addresses.ts';
 import { maxFrameBytes } from './frame-reader.ts';
 import type { RequestSpec } from './request-spec.ts';

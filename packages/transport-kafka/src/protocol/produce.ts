@@ -1,5 +1,5 @@
 import { MalformedMessageError, produce, type ValueOf, type VersionRange } from '@sendonce/kafka-protocol';
-import type { Acks, BrokerMetadata, PartitionResult, ProduceRequest } from '@sendonce/producer-core/transport';
+import type { Acks, BrokerMetadata, PartitionResult, ProduceRequest } from '@sendonce/kafka-protocol/transport';
 import type { TextGuard } from '../text-guard.ts';
 import { brokersIn } from './broker-addresses.ts';
 import type { RequestSpec } from './request-spec.ts';

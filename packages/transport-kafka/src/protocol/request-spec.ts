@@ -1,5 +1,6 @@
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
-import { ProtocolError, protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
 
 /** A request and how to interpret its response. */
 export interface RequestSpec<Q extends Fields, R extends Fields, T> {

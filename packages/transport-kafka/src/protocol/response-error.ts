@@ -1,4 +1,5 @@
-import { ProtocolError, protocolErrorCodes, protocolErrorName } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
 
 const retriableErrors = new Set<number>([
   protocolErrorCodes.LEADER_NOT_AVAILABLE,

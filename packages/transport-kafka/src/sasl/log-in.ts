@@ -4,11 +4,12 @@ import {
   type Fields,
   type Given,
   MalformedMessageError,
+  protocolErrorCodes,
+  protocolErrorName,
   saslAuthenticate,
   saslHandshake,
   type ValueOf,
 } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes, protocolErrorName } from '@sendonce/producer-core/transport';
 import type { OpenConnection } from '../connection/connection-opener.ts';
 import { offeredVersions } from '../protocol/api-versions.ts';
 import { FrameReader, maxShortFrameBytes } from '../protocol/frame-reader.ts';

@@ -1,7 +1,7 @@
 import { dirname } from 'node:path';
 import { fileURLToPath } from 'node:url';
-import { checkFields, duration, listFromText, unquoted } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { checkFields, duration, listFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
 import type { KafkaTransportOptions } from '../options.ts';
 import { fileSettings } from './file-settings.ts';
 import { readFileOf, textOf } from './files.ts';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 
 /** The settings that have a variable: `SSL_CA` is `KAFKA_SSL_CA`. */
 export const variableNames = [

@@ -1,5 +1,5 @@
 import type { ConnectionOptions } from 'node:tls';
-import { flag, unquoted } from '@sendonce/producer-core/option-reader';
+import { flag, unquoted } from '@sendonce/kafka-protocol/option-reader';
 import { readFileOf, textOf } from './files.ts';
 import { refuse, required, type Setting, type Settings, withoutUnset } from './setting.ts';
 

@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Codecs } from '../config/codecs.ts';
 import type { EventLog } from '../config/events.ts';
 import type { FaultPlan } from '../config/fault-plan.ts';

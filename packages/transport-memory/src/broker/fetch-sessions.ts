@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { int32Max } from '../config/config-definition.ts';
 import type { FetchedPartition, FetchPartition, FetchRequest, FetchTarget } from './requests.ts';
 

@@ -1,5 +1,6 @@
-import { decodeRecords } from '@sendonce/producer-core/record-batch';
-import { protocolErrorCodes, type Runtime, type TimerHandle } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import type { Codecs } from '../config/codecs.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { Controller } from '../replication/controller.ts';

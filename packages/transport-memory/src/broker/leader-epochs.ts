@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { type FindPartition, leaderFor } from './fetching.ts';
 import type { EpochQuery, FoundEpochEnd } from './requests.ts';
 

@@ -1,4 +1,4 @@
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Controller } from '../replication/controller.ts';
 import { noLeader } from '../replication/leadership.ts';
 import { isMoving } from '../replication/placement.ts';

@@ -3,7 +3,7 @@ import type {
   PartitionResult,
   ProduceRequest,
   ProducerIdentity,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { GroupReply, GroupRequest, ListedGroup } from '../group/group-requests.ts';
 import type { ProducedPartition } from '../replication/partition.ts';

@@ -1,4 +1,4 @@
-import type { CodecName } from '@sendonce/producer-core/record-batch';
+import type { CodecName } from '@sendonce/kafka-protocol/record-batch';
 
 /**
  * Packages for the codecs that Node does not bring. They are optional dependencies of this package, so they must be imported from here: a

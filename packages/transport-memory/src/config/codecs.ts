@@ -1,4 +1,4 @@
-import { batchHeaderBytes, type CompressionCodec, headerAt, loadCodec } from '@sendonce/producer-core/record-batch';
+import { batchHeaderBytes, type CompressionCodec, headerAt, loadCodec } from '@sendonce/kafka-protocol/record-batch';
 import { codecPackages } from '#codec-packages';
 
 const names = ['gzip', 'snappy', 'lz4', 'zstd'] as const;

@@ -1,3 +1,4 @@
+import { ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
 import {
   arrayOf,
   codec,
@@ -14,9 +15,8 @@ import {
   text,
   wholeNumber,
   withDefault,
-} from '@sendonce/producer-core/option-reader';
-import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
-import { ConfigError, type Runtime } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import { type Configs, int32Max } from './config-definition.ts';
 import type { DelayRange } from './delay-line.ts';
 import { type DelayOption, delay } from './delay-option.ts';

@@ -1,3 +1,4 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   type FieldReaders,
   limit,
@@ -6,9 +7,8 @@ import {
   readOptions,
   text,
   wholeNumber,
-} from '@sendonce/producer-core/option-reader';
-import { batchHeaderBytes, headerAt } from '@sendonce/producer-core/record-batch';
-import { ConfigError } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
+import { batchHeaderBytes, headerAt } from '@sendonce/kafka-protocol/record-batch';
 import { type ClusterRequest, partitionsOf } from '../broker/requests.ts';
 import { type ApiName, apiNames } from '../config/api-names.ts';
 import type { FaultTarget } from '../config/fault-plan.ts';

@@ -1,3 +1,5 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
 import {
   describe,
   duration,
@@ -6,8 +8,7 @@ import {
   oneOf,
   optional,
   readOptions,
-} from '@sendonce/producer-core/option-reader';
-import { ConfigError, protocolErrorCodes, type Runtime } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
 import type { ClusterRequest } from '../broker/requests.ts';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import { type DelayOption, delay } from '../config/delay-option.ts';

@@ -1,4 +1,4 @@
-import type { TimerHandle } from '@sendonce/producer-core/transport';
+import type { TimerHandle } from '@sendonce/kafka-protocol/common';
 import type { RecordEvent } from '../config/events.ts';
 import {
   internalTopicOptions,

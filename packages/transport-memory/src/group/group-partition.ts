@@ -1,6 +1,7 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { decodeRecords } from '@sendonce/producer-core/record-batch';
-import type { ProducerIdentity, Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { type CoordinatorRecord, encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
 import { decodeMarker } from '../log/marker.ts';
 import type { Partition } from '../replication/partition.ts';

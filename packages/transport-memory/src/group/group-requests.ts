@@ -1,4 +1,4 @@
-import type { ProducerIdentity, ProduceTransaction } from '@sendonce/producer-core/transport';
+import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { JoinRequest, JoinResponse, MemberIdentity, SyncRequest, SyncResponse } from './classic-messages.ts';
 import type { ConsumerGroup } from './consumer-group.ts';

@@ -1,3 +1,4 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   arrayOf,
   type FieldReader,
@@ -6,9 +7,8 @@ import {
   type Resolved,
   readOptions,
   text,
-} from '@sendonce/producer-core/option-reader';
-import type { DecodedRecord } from '@sendonce/producer-core/record-batch';
-import { SendonceError } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { DecodedRecord } from '@sendonce/kafka-protocol/record-batch';
 import type { PartitionName } from '../broker/requests.ts';
 import type { Codecs } from '../config/codecs.ts';
 import type { RecordEvent } from '../config/events.ts';

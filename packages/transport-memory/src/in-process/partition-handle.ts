@@ -1,5 +1,5 @@
-import { type FieldReader, optional, text, wholeNumber } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { type FieldReader, optional, text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import { type DumpRow, dumpLog, dumpNewest } from '../log/dump.ts';
 import type { ProducerBatchMetadata, ProducerEntry } from '../log/producer-state.ts';
 import type { Controller } from '../replication/controller.ts';

@@ -1,4 +1,4 @@
-import { type DecodedRecord, decodeRecords } from '@sendonce/producer-core/record-batch';
+import { type DecodedRecord, decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import type { Codecs } from '../config/codecs.ts';
 import type { Replica } from '../log/replica.ts';
 

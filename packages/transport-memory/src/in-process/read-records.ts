@@ -1,5 +1,5 @@
-import { oneOf, readOptions } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { oneOf, readOptions } from '@sendonce/kafka-protocol/option-reader';
 import type { Codecs } from '../config/codecs.ts';
 import type { Partition } from '../replication/partition.ts';
 import type { ConsumedRecord } from './consumer.ts';

@@ -1,20 +1,17 @@
 import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-protocol';
-import { type Resolved, readOptions, wholeNumber } from '@sendonce/producer-core/option-reader';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { ProtocolError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
+import { type Resolved, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import {
   type ClusterMetadata,
   type MetadataOptions,
   type PartitionResult,
   type ProduceRequest,
   type ProducerIdentity,
-  ProtocolError,
   type ProtocolRequestOptions,
   type ProtocolResponse,
   type ProtocolTransport,
-  protocolErrorCodes,
-  protocolErrorName,
-  type Runtime,
-  TransportError,
-} from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/transport';
 import type { Broker } from '../broker/broker.ts';
 import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';
 import type { ClusterReply, ClusterRequest } from '../broker/requests.ts';

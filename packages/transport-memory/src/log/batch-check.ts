@@ -1,3 +1,4 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   batchHeaderBytes,
   batchLengthOverheadBytes,
@@ -6,8 +7,7 @@ import {
   type RecordBatchHeader,
   readBatchHeader,
   recordBatchMagic,
-} from '@sendonce/producer-core/record-batch';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/record-batch';
 import { hasProducerId } from './log-batch.ts';
 import { findRecordFault, type RawRecord, splitRecords } from './record-walk.ts';
 

@@ -3,7 +3,7 @@ import {
   batchLengthOverheadBytes,
   headerAt,
   writeBatchCrc,
-} from '@sendonce/producer-core/record-batch';
+} from '@sendonce/kafka-protocol/record-batch';
 import { codecMask } from '../config/codecs.ts';
 import { type Decompress, recordsOf } from './batch-check.ts';
 import { LogBatch } from './log-batch.ts';

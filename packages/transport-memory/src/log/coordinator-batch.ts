@@ -6,7 +6,7 @@ import {
   RecordBatchWriter,
   stampBatch,
   writeBatchCrc,
-} from '@sendonce/producer-core/record-batch';
+} from '@sendonce/kafka-protocol/record-batch';
 
 /** A record in a coordinator's log. A null value is a tombstone. */
 export interface CoordinatorRecord {

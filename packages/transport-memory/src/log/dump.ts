@@ -1,4 +1,4 @@
-import { crc32c, headerAt } from '@sendonce/producer-core/record-batch';
+import { crc32c, headerAt } from '@sendonce/kafka-protocol/record-batch';
 import type { LogBatch } from './log-batch.ts';
 import { decodeMarker } from './marker.ts';
 import type { PartitionLog } from './partition-log.ts';

@@ -1,4 +1,4 @@
-import { type RecordBatchHeader, readBatchHeader, sequenceAfter } from '@sendonce/producer-core/record-batch';
+import { type RecordBatchHeader, readBatchHeader, sequenceAfter } from '@sendonce/kafka-protocol/record-batch';
 import type { SpareBuffers } from './spare-buffers.ts';
 
 /** A stored batch: its immutable bytes and parsed header. */

@@ -5,7 +5,7 @@ import {
   type RecordBatchHeader,
   RecordBatchWriter,
   stampBatch,
-} from '@sendonce/producer-core/record-batch';
+} from '@sendonce/kafka-protocol/record-batch';
 
 /** What the coordinator writes into each partition of a transaction when it ends. */
 export interface TransactionMarker {

@@ -1,5 +1,5 @@
-import { batchHeaderBytes, headerAt, type RecordBatchHeader } from '@sendonce/producer-core/record-batch';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { batchHeaderBytes, headerAt, type RecordBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import type { LogConfig } from '../config/cluster-configs.ts';
 import { type BatchFault, type Decompress, recordsOf } from './batch-check.ts';
 

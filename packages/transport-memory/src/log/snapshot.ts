@@ -1,4 +1,4 @@
-import { crc32c } from '@sendonce/producer-core/record-batch';
+import { crc32c } from '@sendonce/kafka-protocol/record-batch';
 import { type ProducerBatchMetadata, ProducerEntry, rememberedBatches } from './producer-state.ts';
 
 /**

@@ -1,5 +1,5 @@
-import { sequenceAfter } from '@sendonce/producer-core/record-batch';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { sequenceAfter } from '@sendonce/kafka-protocol/record-batch';
 import type { ProfileRules } from '../config/profile.ts';
 import type { ProducerBatchMetadata, ProducerEntry } from './producer-state.ts';
 

@@ -1,5 +1,5 @@
-import type { RecordBatchHeader } from '@sendonce/producer-core/record-batch';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import type { RecordBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerEntry } from './producer-state.ts';
 
 /** A leader's state for a transaction from its verification request until the first batch is appended. */

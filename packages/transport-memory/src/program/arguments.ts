@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
-import { listFromText, optional, wholeNumber } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { listFromText, optional, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import type { MemoryClusterOptions, TopicOptions } from '../config/options.ts';
 import type { Profile } from '../config/profile.ts';
 import { type ListenOptions, readHost } from '../wire/listen-options.ts';

@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { BrokerHandle, MemoryCluster } from '../cluster.ts';
 import type { TopicOptions } from '../config/options.ts';
 import type { FaultMatch, RequestMatch } from '../faults/fault-match.ts';

@@ -1,5 +1,5 @@
 #!/usr/bin/env node
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { runBroker } from './run.ts';
 
 const { argv, stdout, stderr } = process;

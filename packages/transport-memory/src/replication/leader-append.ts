@@ -1,4 +1,4 @@
-import { headerAt, placeBatch, type RecordBatchHeader, writeBatchCrc } from '@sendonce/producer-core/record-batch';
+import { headerAt, placeBatch, type RecordBatchHeader, writeBatchCrc } from '@sendonce/kafka-protocol/record-batch';
 import type { ProfileRules } from '../config/profile.ts';
 import { type BatchFault, checkBatch, type Decompress, isFault } from '../log/batch-check.ts';
 import { hasProducerId, LogBatch, lastSequenceOf } from '../log/log-batch.ts';

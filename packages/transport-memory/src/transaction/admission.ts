@@ -1,5 +1,6 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { ProducerIdentity, ProduceTransaction, Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 import type { Partition, ProduceDone, ProduceTerms } from '../replication/partition.ts';

@@ -1,4 +1,6 @@
-import { type ProducerIdentity, protocolErrorCodes, type Runtime } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { type Runtime } from '@sendonce/kafka-protocol/common';
+import { type ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import type { RecordEvent } from '../config/events.ts';
 import type { PartitionName } from '../config/partition-name.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';

@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { ProducerIdentity, ProduceTransaction } from '@sendonce/producer-core/transport';
+import type { ProducerIdentity, ProduceTransaction } from '@sendonce/kafka-protocol/transport';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { RecordEvent } from '../config/events.ts';
 import { hashOf, internalTopicOptions, stateTopic } from '../config/internal-topics.ts';

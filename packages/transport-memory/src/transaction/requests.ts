@@ -1,4 +1,4 @@
-import type { ProducerIdentity } from '@sendonce/producer-core/transport';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import type { TransactionMarker } from '../log/marker.ts';
 import type { Transaction, TransactionVersion } from './transaction.ts';

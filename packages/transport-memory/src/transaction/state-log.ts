@@ -1,5 +1,5 @@
 import { transactionLogKey, transactionLogValue } from '@sendonce/kafka-protocol';
-import { decodeRecords } from '@sendonce/producer-core/record-batch';
+import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import { encodeCoordinatorBatch } from '../log/coordinator-batch.ts';
 import type { PartitionLog } from '../log/partition-log.ts';
 import type { Transaction, TransactionState } from './transaction.ts';

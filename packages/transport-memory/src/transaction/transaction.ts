@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { ProducerIdentity } from '@sendonce/producer-core/transport';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import type { PartitionName } from '../config/partition-name.ts';
 import { lastUsableEpoch } from '../config/profile.ts';
 

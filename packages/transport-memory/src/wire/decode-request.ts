@@ -1,5 +1,4 @@
-import { apiVersions, MalformedMessageError, peekRequest } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { apiVersions, MalformedMessageError, peekRequest, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { type ClusterReply, type ClusterRequest, isSilent } from '../broker/requests.ts';
 import type { ApiName } from '../config/api-names.ts';
 import type { WireContext } from './served/served-api.ts';

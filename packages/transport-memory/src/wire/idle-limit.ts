@@ -1,4 +1,4 @@
-import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
+import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
 import { scheduleQuietly } from '../config/quiet-timer.ts';
 
 export interface IdleLimitOptions {

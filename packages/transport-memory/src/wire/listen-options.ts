@@ -1,4 +1,5 @@
 import type { TlsOptions } from 'node:tls';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   type FieldReader,
   fail,
@@ -10,8 +11,7 @@ import {
   unquoted,
   wholeNumber,
   withDefault,
-} from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
 
 export interface ListenOptions {
   /**

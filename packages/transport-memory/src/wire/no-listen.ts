@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type * as node from './listen.ts';
 
 /** Replaces `listen.ts` under the `browser` condition. */

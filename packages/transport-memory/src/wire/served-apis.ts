@@ -1,5 +1,4 @@
-import { apiVersions } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { apiVersions, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { servedAlterConfigs, servedDescribeConfigs, servedIncrementalAlterConfigs } from './served/configs.ts';
 import { servedFetch, servedListOffsets, servedOffsetForLeaderEpoch } from './served/fetch.ts';
 import { servedFindCoordinator } from './served/find-coordinator.ts';

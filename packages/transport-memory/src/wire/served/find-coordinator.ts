@@ -1,5 +1,4 @@
-import { findCoordinator } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { findCoordinator, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { standardMessages } from '../../broker/standard-messages.ts';
 import { errorOf, serve } from './served-api.ts';
 

@@ -4,8 +4,8 @@ import {
   deleteGroups,
   describeGroups,
   listGroups,
+  protocolErrorCodes,
 } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { type Assignment, byTopic, noPartitions, toAssignment } from '../../group/assignment.ts';
 import { type ConsumerGroup, stateOf } from '../../group/consumer-group.ts';
 import { clientHost } from '../../group/group-log.ts';

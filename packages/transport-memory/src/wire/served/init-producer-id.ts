@@ -1,5 +1,4 @@
-import { initProducerId } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { initProducerId, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { errorOf, serve } from './served-api.ts';
 import { fencedAs } from './transactions.ts';
 

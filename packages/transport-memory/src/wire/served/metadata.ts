@@ -1,5 +1,4 @@
-import { metadata, zeroUuid } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { metadata, protocolErrorCodes, zeroUuid } from '@sendonce/kafka-protocol';
 import type { TopicReference } from '../../broker/admin-messages.ts';
 import { isInternal } from '../../config/internal-topics.ts';
 import { errorOf, nameOf, serve } from './served-api.ts';

@@ -1,5 +1,4 @@
-import { offsetCommit, offsetDelete, offsetFetch, txnOffsetCommit } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { offsetCommit, offsetDelete, offsetFetch, protocolErrorCodes, txnOffsetCommit } from '@sendonce/kafka-protocol';
 import type { ClusterReply } from '../../broker/requests.ts';
 import { toInt64 } from '../../config/int64.ts';
 import type { GroupReply } from '../../group/group-requests.ts';

@@ -1,6 +1,6 @@
 import { protocolErrorCodes as code, produce, type ValueOf, zeroUuid } from '@sendonce/kafka-protocol';
-import { headerAt } from '@sendonce/producer-core/record-batch';
-import type { Acks } from '@sendonce/producer-core/transport';
+import { headerAt } from '@sendonce/kafka-protocol/record-batch';
+import type { Acks } from '@sendonce/kafka-protocol/transport';
 import { codecMask } from '../../config/codecs.ts';
 import { isOneBatch } from '../../log/batch-check.ts';
 import type { ProducedPartition } from '../../replication/partition.ts';

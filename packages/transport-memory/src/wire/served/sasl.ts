@@ -1,5 +1,4 @@
-import { saslAuthenticate, saslHandshake } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes, saslAuthenticate, saslHandshake } from '@sendonce/kafka-protocol';
 import { errorOf, serve } from './served-api.ts';
 
 const { ILLEGAL_SASL_STATE, NONE } = protocolErrorCodes;

@@ -1,5 +1,12 @@
-import { type Api, type Fields, type Given, type ValueOf, type VersionRange, zeroUuid } from '@sendonce/kafka-protocol';
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import {
+  type Api,
+  type Fields,
+  type Given,
+  protocolErrorCodes,
+  type ValueOf,
+  type VersionRange,
+  zeroUuid,
+} from '@sendonce/kafka-protocol';
 import type { ClusterReply, ClusterRequest } from '../../broker/requests.ts';
 import type { ApiName } from '../../config/api-names.ts';
 import type { GroupReply } from '../../group/group-requests.ts';
