@@ -10,8 +10,8 @@ export default defineConfig({
     execArgv: ['--conditions=@sendonce/source'],
     include: [
       'packages/kafka-protocol/src/time/*.test.ts',
-      'packages/producer-core/src/{partition,protocol,sender,time,transaction}/*.test.ts',
-      'packages/producer-core/src/{producer*,health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
+      'packages/producer-core/src/{partition,pool,producer,protocol,sender,time,transaction}/*.test.ts',
+      'packages/producer-core/src/{observe,scenarios}/{health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
       'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',
       'packages/transport-memory/src/scenarios/{kafka-vectors,worked-example,restart}.test.ts',
     ],

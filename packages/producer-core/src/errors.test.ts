@@ -23,7 +23,7 @@ describe('errors of another copy of this package', () => {
   });
 
   it.each([
-    ['SendBatchError', SendBatchError, () => import(`./send-batch.ts?copy=${'other'}`)],
+    ['SendBatchError', SendBatchError, () => import(`./api/send-batch.ts?copy=${'other'}`)],
     ['RecordBatchError', RecordBatchError, () => copyOfFoundation('record-batch/record-batch-error.ts')],
     ['SendonceError', SendonceError, () => copyOfFoundation('errors/errors.ts')],
   ])('%s is recognised, too', async (name, own, load) => {

@@ -145,3 +145,19 @@ const errorClasses = {
   TransactionError,
 };
 for (const [name, errorClass] of Object.entries(errorClasses)) recognise(name, errorClass);
+
+/** Names what a value is, for messages: never what it holds. */
+export function kindOf(value: unknown): string {
+  if (value === null) return 'null';
+  if (Array.isArray(value)) return 'an array';
+  if (value === undefined) return 'undefined';
+  if (typeof value === 'object') return `an object (${value.constructor?.name ?? 'no prototype'})`;
+  return `a ${typeof value}`;
+}
+
+/** Anything can be thrown, or be a signal’s reason; `String` itself throws on an object that has no prototype. */
+export function asError(reason: unknown): Error {
+  if (reason instanceof Error) return reason;
+  const isObject = typeof reason === 'object' && reason !== null;
+  return new Error(isObject ? kindOf(reason) : String(reason), { cause: reason });
+}

@@ -16,9 +16,9 @@ export {
   type TransportErrorKind,
 } from '@sendonce/kafka-protocol/common';
 export type { CompressionCodec, CompressionName } from '@sendonce/kafka-protocol/record-batch';
-export { Producer } from './abstract-producer.ts';
-export type { CloseOptions, CreateProducerOptions, SendOptions } from './call-options.ts';
-export { createProducer } from './create-producer.ts';
+export { Producer } from './api/abstract-producer.ts';
+export type { CloseOptions, CreateProducerOptions, SendOptions } from './api/call-options.ts';
+export { SendBatchError, type SendBatchResult } from './api/send-batch.ts';
 export {
   AuthorizationError,
   BufferFullError,
@@ -32,9 +32,6 @@ export {
   TransactionError,
   type TransactionOutcome,
 } from './errors.ts';
-export { forwarded } from './forwarded.ts';
-export type { Guarantees } from './guarantees.ts';
-export type { BlockedPlace, BlockedSource, ProducerHealth } from './health.ts';
 export { channelHooks, type RecordMessage } from './hooks/channel-hooks.ts';
 export { combineHooks } from './hooks/combine-hooks.ts';
 export type {
@@ -52,14 +49,22 @@ export type {
   TransactionEnd,
   TransactionInfo,
 } from './hooks/hooks.ts';
-export type { IdempotencyKeyReader } from './idempotency-key.ts';
+export type { BlockedPlace, BlockedSource, ProducerHealth } from './observe/health.ts';
 export type { Partitioner, ProducerOptions, TransactionalProducerOptions } from './options.ts';
 export type { OnSettled } from './partition/settler.ts';
 export { partitionForKey } from './partitioner/murmur2.ts';
-export { createProducerPool, type ProducerPool, type ProducerPoolOptions } from './producer-pool.ts';
-export type { ProducerRecord, RecordBytes, RecordHeaders, RecordMetadata } from './record.ts';
-export { SendBatchError, type SendBatchResult } from './send-batch.ts';
-export type { ProducerState, ProducerStats } from './stats/stats.ts';
+export { createProducerPool, type ProducerPool, type ProducerPoolOptions } from './pool/producer-pool.ts';
+export {
+  createTransactionPool,
+  type TransactionPool,
+  type TransactionPoolOptions,
+} from './pool/transaction-pool.ts';
+export { createProducer } from './producer/create-producer.ts';
+export { forwarded } from './record/forwarded.ts';
+export type { IdempotencyKeyReader } from './record/idempotency-key.ts';
+export type { ProducerRecord, RecordBytes, RecordHeaders, RecordMetadata } from './record/record.ts';
+export type { Guarantees } from './status/guarantees.ts';
+export type { ProducerState, ProducerStats } from './status/stats.ts';
 export {
   type BegunTransaction,
   type Transaction,
@@ -67,8 +72,3 @@ export {
   type TransactionOptions,
 } from './transaction/abstract-transactional-producer.ts';
 export type { ConsumedRecord, ConsumerGroupMetadata } from './transaction/consumed-offsets.ts';
-export {
-  createTransactionPool,
-  type TransactionPool,
-  type TransactionPoolOptions,
-} from './transaction/transaction-pool.ts';

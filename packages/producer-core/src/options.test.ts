@@ -1,8 +1,8 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import type { Transport } from '@sendonce/kafka-protocol/transport';
 import { describe, expect, test } from 'vitest';
-import { guaranteesOf, startupReport } from './guarantees.ts';
 import { type ProducerOptions, resolveOptions } from './options.ts';
+import { guaranteesOf, startupReport } from './status/guarantees.ts';
 import { bench } from './testkit/producer.testkit.ts';
 
 const transport: Transport = {

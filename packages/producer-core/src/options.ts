@@ -23,8 +23,8 @@ import {
 import type { CompressionCodec, CompressionName } from '@sendonce/kafka-protocol/record-batch';
 import type { Acks, ProtocolTransport, Transport } from '@sendonce/kafka-protocol/transport';
 import { hookNames, type ProducerHooks, type ProducerLogger } from './hooks/hooks.ts';
-import type { IdempotencyKeyReader } from './idempotency-key.ts';
-import type { ProducerRecord } from './record.ts';
+import type { IdempotencyKeyReader } from './record/idempotency-key.ts';
+import type { ProducerRecord } from './record/record.ts';
 
 /** Picks a partition from 0 to `partitionCount - 1`. Called synchronously, once per record. */
 export type Partitioner = (record: ProducerRecord, partitionCount: number) => number;

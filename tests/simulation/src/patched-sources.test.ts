@@ -28,8 +28,8 @@ test.each([...brokenProducers, ...brokenTransports, ...brokenTransactions, ...br
 );
 
 test('a patch that no longer fits its file is an error', () => {
-  const stale: Patch = { file: 'producer-core/src/record.ts', find: 'text that is not there', replace: '' };
+  const stale: Patch = { file: 'producer-core/src/record/record.ts', find: 'text that is not there', replace: '' };
   expect(() => patchSource('stale', sourceOf(stale), stale)).toThrow(
-    '"stale" no longer fits producer-core/src/record.ts: 0 places read "text that is not there"',
+    '"stale" no longer fits producer-core/src/record/record.ts: 0 places read "text that is not there"',
   );
 });

@@ -10,7 +10,7 @@ import type { FlushTracker } from '../partition/flush-tracker.ts';
 import type { Partition } from '../partition/partition.ts';
 import { notifyFailure, type RejectOrIndex, type Settler } from '../partition/settler.ts';
 import { StickyPartition } from '../partitioner/sticky-partition.ts';
-import { abortReason, type ProducerRecord } from '../record.ts';
+import { abortReason, type ProducerRecord } from '../record/record.ts';
 import type { Sender } from '../sender/sender.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';

@@ -1,8 +1,9 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { isForwarded } from '../forwarded.ts';
+import { kindOf } from '../errors.ts';
 import type { Partitioner, ResolvedOptions } from '../options.ts';
 import { partitionForKey } from '../partitioner/murmur2.ts';
-import { kindOf, type ProducerRecord } from '../record.ts';
+import { isForwarded } from '../record/forwarded.ts';
+import type { ProducerRecord } from '../record/record.ts';
 import type { TopicState } from './topic-state.ts';
 
 /** Where a record goes: its own partition, the application's choice, its key's, or the sticky one. The topic's partitions are known. */

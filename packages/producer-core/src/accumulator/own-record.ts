@@ -1,5 +1,5 @@
-import { forwarded, isForwarded } from '../forwarded.ts';
-import type { ProducerRecord, RecordBytes, RecordHeaders } from '../record.ts';
+import { forwarded, isForwarded } from '../record/forwarded.ts';
+import type { ProducerRecord, RecordBytes, RecordHeaders } from '../record/record.ts';
 
 function ownBytes(bytes: RecordBytes): RecordBytes {
   return bytes instanceof Uint8Array ? Uint8Array.prototype.slice.call(bytes) : bytes;

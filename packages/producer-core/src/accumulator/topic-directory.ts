@@ -1,6 +1,11 @@
 import { protocolErrorCodes as code, protocolErrorName } from '@sendonce/kafka-protocol';
 import { inOneLine, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
-import type { ClusterMetadata, TopicMetadata } from '@sendonce/kafka-protocol/transport';
+import {
+  type ClusterMetadata,
+  maxPartitions,
+  type PartitionMetadata,
+  type TopicMetadata,
+} from '@sendonce/kafka-protocol/transport';
 import { AuthorizationError, type DeliveryDetails, DeliveryError } from '../errors.ts';
 import type { MetadataListener } from '../metadata/metadata-refresher.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
@@ -11,7 +16,6 @@ import { unknownTopicLimit } from '../sender/attempt-outcomes.ts';
 import { detailsOf } from '../sender/failures.ts';
 import type { Sender } from '../sender/sender.ts';
 import type { Accumulator } from './accumulator.ts';
-import { partitionsFault } from './partitions-fault.ts';
 import type { TopicState } from './topic-state.ts';
 
 /** Turns metadata into partitions with leaders, and into errors for what waits for a topic that can't be used. */
@@ -258,4 +262,16 @@ export class TopicDirectory implements MetadataListener {
     this.#sender.failTopic(topic.allPartitions(), (batch) => error(detailsOf(batch, null)));
     this.#accumulator.forget(topic);
   }
+}
+
+/**
+ * What is wrong with a topic's partitions, if anything. A key's partition is counted among them, so a cluster that names one that does not
+ * exist, or leaves one out, would send records where nobody reads them.
+ */
+function partitionsFault(partitions: readonly PartitionMetadata[]): string | null {
+  if (partitions.length === 0) return 'it has no partitions';
+  if (partitions.length > maxPartitions)
+    return `it has ${partitions.length} partitions, and the limit is ${maxPartitions}`;
+  const at = partitions.findIndex(({ partition }, index) => partition !== index);
+  return at < 0 ? null : `partition ${partitions[at]!.partition} is listed in place of partition ${at}`;
 }

@@ -3,7 +3,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { RejectOrIndex, Settler } from '../partition/settler.ts';
 import { Topic } from '../partition/topic.ts';
 import type { StickyPartition } from '../partitioner/sticky-partition.ts';
-import type { ProducerRecord } from '../record.ts';
+import type { ProducerRecord } from '../record/record.ts';
 import { type CallbackDeadline, Deadline } from '../time/deadline.ts';
 import { Fifo } from './fifo.ts';
 

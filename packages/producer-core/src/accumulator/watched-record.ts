@@ -1,5 +1,4 @@
 import { RecordTooLargeError } from '../errors.ts';
-import { forwarded, isForwarded, permittedHeaders } from '../forwarded.ts';
 import type { RecordWatch } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import {
@@ -9,7 +8,8 @@ import {
   type RejectOrIndex,
   type Settler,
 } from '../partition/settler.ts';
-import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record.ts';
+import { forwarded, isForwarded, permittedHeaders } from '../record/forwarded.ts';
+import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record/record.ts';
 import type { Accumulator, TakeMode } from './accumulator.ts';
 import { ownRecord } from './own-record.ts';
 

@@ -1,5 +1,5 @@
 import { channel } from '@sendonce/kafka-protocol/common';
-import type { ProducerRecord } from '../record.ts';
+import type { ProducerRecord } from '../record/record.ts';
 import type { ProducerHooks, ProducerInfo, RecordWatch } from './hooks.ts';
 import { joinWatches } from './join-watches.ts';
 

@@ -1,4 +1,4 @@
-import { checkHeaders, type ProducerRecord } from '../record.ts';
+import { checkHeaders, type ProducerRecord } from '../record/record.ts';
 import { hookNames, type ProducerHooks, type ProducerInfo, type RecordWatch } from './hooks.ts';
 import { callAll, joinWatches } from './join-watches.ts';
 

@@ -1,8 +1,8 @@
 import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import type { DeliveryStatus, TransactionOutcome } from '../errors.ts';
-import type { Guarantees } from '../guarantees.ts';
-import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record.ts';
-import type { ProducerStats } from '../stats/stats.ts';
+import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record/record.ts';
+import type { Guarantees } from '../status/guarantees.ts';
+import type { ProducerStats } from '../status/stats.ts';
 
 /** Identifies the producer that calls a hook. Every call from one producer passes the same object. */
 export interface ProducerInfo {

@@ -1,4 +1,4 @@
-import type { RecordHeaders } from '../record.ts';
+import type { RecordHeaders } from '../record/record.ts';
 import type { RecordWatch } from './hooks.ts';
 
 /** Calls each, whatever the others do, and then throws the first error. */

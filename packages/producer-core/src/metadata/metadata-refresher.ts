@@ -1,8 +1,8 @@
 import { backoffMs, type RetryPolicyOptions, type Runtime } from '@sendonce/kafka-protocol/common';
-import type { ClusterMetadata, Transport } from '@sendonce/kafka-protocol/transport';
+import type { ClusterMetadata, MetadataOptions, Transport } from '@sendonce/kafka-protocol/transport';
+import { asError } from '../errors.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import { requestMetadata } from './request-metadata.ts';
 
 export interface MetadataListener {
   /** Handles a response; returns the topics to request again after a backoff. */
@@ -156,4 +156,21 @@ export class MetadataRefresher {
   #pauseMs(failures: number): number {
     return backoffMs(this.#options, failures, this.#runtime.random());
   }
+}
+
+/** Requests metadata from any transport. A synchronous throw or a rejection with a non-error counts as an ordinary failure. */
+export function requestMetadata(
+  transport: Transport,
+  topics: readonly string[],
+  options: MetadataOptions | undefined,
+  onAnswer: (metadata: ClusterMetadata) => void,
+  onFailure: (error: Error) => void,
+): void {
+  let response: Promise<ClusterMetadata>;
+  try {
+    response = transport.metadata(topics, options);
+  } catch (error) {
+    response = Promise.reject(error);
+  }
+  response.then(onAnswer, (reason: unknown) => onFailure(asError(reason)));
 }

@@ -14,7 +14,7 @@ import type {
   TransactionInfo,
 } from '../hooks/hooks.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
-import { checkHeaders, type ProducerRecord, type RecordHeaders, type RecordMetadata } from '../record.ts';
+import { checkHeaders, type ProducerRecord, type RecordHeaders, type RecordMetadata } from '../record/record.ts';
 import { BatchView } from './batch-view.ts';
 
 /** Calls hooks and the logger, isolating their failures: those are only counted (`hookFailures`). */

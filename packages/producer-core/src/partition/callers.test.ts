@@ -1,5 +1,5 @@
 import { describe, expect, it } from 'vitest';
-import type { RecordMetadata } from '../record.ts';
+import type { RecordMetadata } from '../record/record.ts';
 import { Callers } from './callers.ts';
 
 /** Of a batch of ten records. A record's timestamp is its index. */

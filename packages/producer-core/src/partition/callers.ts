@@ -1,5 +1,5 @@
 import type { RecordWatch } from '../hooks/hooks.ts';
-import { type BatchAcknowledgement, RecordMetadata } from '../record.ts';
+import { type BatchAcknowledgement, RecordMetadata } from '../record/record.ts';
 import { type CallSettler, notifyFailure, notifySuccess, type RejectOrIndex, type Settler } from './settler.ts';
 
 // A caller's slots, after the first: its record's offset delta.

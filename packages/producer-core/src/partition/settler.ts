@@ -1,5 +1,5 @@
 import type { RecordWatch } from '../hooks/hooks.ts';
-import type { RecordMetadata } from '../record.ts';
+import type { RecordMetadata } from '../record/record.ts';
 
 /** Called once per record of a `sendBatch` call, and of a record that hooks watch. */
 export interface CallSettler {

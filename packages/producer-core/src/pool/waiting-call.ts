@@ -1,5 +1,5 @@
-import type { Producer } from '../abstract-producer.ts';
-import { abortReason, type ProducerRecord } from '../record.ts';
+import type { Producer } from '../api/abstract-producer.ts';
+import { abortReason, type ProducerRecord } from '../record/record.ts';
 import { Deadline } from '../time/deadline.ts';
 
 /** The pool, as its waiting calls see it. */

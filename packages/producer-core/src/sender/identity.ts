@@ -7,14 +7,13 @@ import {
   TransportError,
 } from '@sendonce/kafka-protocol/common';
 import type { ProducerIdentity, Transport } from '@sendonce/kafka-protocol/transport';
-import { asError } from '../as-error.ts';
+import { asError } from '../errors.ts';
 import type { ProducerIdRequest } from '../hooks/hooks.ts';
 import type { Observer } from '../observe/observer.ts';
 import { lastEpoch } from '../partition/partition.ts';
 import { isRetriableForIdentity } from '../protocol/reply-table.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import { pause } from '../time/pause.ts';
 import type { IdentitySource } from './sender-ports.ts';
 
 /** Without idempotence, batches carry these. */
@@ -88,7 +87,7 @@ export class Identity implements IdentitySource {
         const pauseMs = backoffMs(this.#retries, failures, this.#runtime.random());
         const isLate = this.#runtime.monotonicMs() + pauseMs > untilMs;
         if (!isTransient(error) || isLate) throw this.#failed(error, isLate);
-        await pause(pauseMs, signal, this.#runtime, this.#deadlines);
+        await this.#deadlines.pause(pauseMs, signal);
       }
     }
   }

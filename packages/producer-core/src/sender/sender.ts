@@ -1,8 +1,8 @@
 import { outsideCallers, TransportError } from '@sendonce/kafka-protocol/common';
 import { compressBatch, markTransactional, stampBatch } from '@sendonce/kafka-protocol/record-batch';
 import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
-import { asError } from '../as-error.ts';
 import type { DeliveryError } from '../errors.ts';
+import { asError } from '../errors.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import { Partition, type PartitionTimes } from '../partition/partition.ts';
 import type { ResolutionTrigger } from '../partition/resolution.ts';

@@ -6,7 +6,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { ProducerBatch } from '../partition/batch.ts';
 import type { BufferPool } from '../partition/buffer-pool.ts';
 import type { FlushTracker } from '../partition/flush-tracker.ts';
-import type { SenderStats } from '../stats/sender-stats.ts';
+import type { SenderStats } from '../status/sender-stats.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
 
 export interface SettlementPorts {

@@ -49,6 +49,6 @@ export {
   StartAttempts,
   type StartAttemptsOptions,
 } from '@sendonce/kafka-protocol/transport';
-export { forwarded, isForwarded, withFixedKey } from '../forwarded.ts';
-export { withIdempotencyKey } from '../idempotency-key.ts';
-export { checkRecord } from '../record.ts';
+export { forwarded, isForwarded, withFixedKey } from '../record/forwarded.ts';
+export { withIdempotencyKey } from '../record/idempotency-key.ts';
+export { checkRecord } from '../record/record.ts';

@@ -1,8 +1,8 @@
 import { onTestFinished } from 'vitest';
-import type { Producer } from '../abstract-producer.ts';
-import { createProducer } from '../create-producer.ts';
+import type { Producer } from '../api/abstract-producer.ts';
 import type { ProducerEvent } from '../hooks/hooks.ts';
 import type { ProducerOptions } from '../options.ts';
+import { createProducer } from '../producer/create-producer.ts';
 import { createSimulatedRuntime, type SimulatedRuntime } from '../testing/index.ts';
 import { ScriptedTransport } from './scripted-transport.testkit.ts';
 

@@ -1,5 +1,5 @@
 import { type OutsideCallers, type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
-import type { Deadline } from './deadline.ts';
+import { CallbackDeadline, type Deadline } from './deadline.ts';
 import { DeadlineLine } from './deadline-line.ts';
 import { Heap } from './heap.ts';
 
@@ -46,6 +46,41 @@ export class DeadlineQueue {
     if (!deadline.isSet) return;
     this.#takeOut(deadline);
     if (this.size === 0) this.#disarm();
+  }
+
+  /** Resolves after `ms`, or rejects with the signal's reason if that aborts first. */
+  pause(ms: number, signal: AbortSignal): Promise<void> {
+    return new Promise((resolve, reject) => {
+      signal.throwIfAborted();
+      const onAbort = (): void => {
+        this.remove(deadline);
+        reject(signal.reason);
+      };
+      const deadline = new CallbackDeadline(() => {
+        signal.removeEventListener('abort', onAbort);
+        resolve();
+      });
+      this.set(deadline, this.#runtime.monotonicMs() + ms);
+      signal.addEventListener('abort', onAbort, { once: true });
+    });
+  }
+
+  /** Waits for `work` for at most `timeoutMs`, and passes on its rejection. */
+  within(timeoutMs: number, work: Promise<unknown>): Promise<void> {
+    return new Promise((resolve, reject) => {
+      const deadline = new CallbackDeadline(() => resolve());
+      this.set(deadline, this.#runtime.monotonicMs() + timeoutMs);
+      work.then(
+        () => {
+          this.remove(deadline);
+          resolve();
+        },
+        (error: unknown) => {
+          this.remove(deadline);
+          reject(error);
+        },
+      );
+    });
   }
 
   close(): void {

@@ -1,8 +1,8 @@
-import type { CloseOptions, SendOptions } from '../call-options.ts';
-import type { Guarantees } from '../guarantees.ts';
-import type { ProducerHealth } from '../health.ts';
-import type { ProducerRecord, RecordMetadata } from '../record.ts';
-import type { ProducerState, ProducerStats } from '../stats/stats.ts';
+import type { CloseOptions, SendOptions } from '../api/call-options.ts';
+import type { ProducerHealth } from '../observe/health.ts';
+import type { ProducerRecord, RecordMetadata } from '../record/record.ts';
+import type { Guarantees } from '../status/guarantees.ts';
+import type { ProducerState, ProducerStats } from '../status/stats.ts';
 import type { ConsumedRecord, ConsumerGroupMetadata } from './consumed-offsets.ts';
 
 /** The handle through which a transaction's callback produces records and commits offsets. */

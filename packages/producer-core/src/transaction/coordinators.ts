@@ -12,7 +12,6 @@ import {
 import { type CoordinatorKey, lookUpCoordinator, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { describeErrorCode, markersPauseMs } from '../protocol/reply-table.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import { pause } from '../time/pause.ts';
 import { actionFor, decidingCode, type ErrorAction, type Operation } from './error-actions.ts';
 import type { CoordinatorRequest } from './requests.ts';
 
@@ -67,7 +66,7 @@ export class Coordinators {
       }
       const pauseMs = attempt.action === 'soon' ? markersPauseMs : backoffMs(this.#options, failures, runtime.random());
       if (runtime.monotonicMs() + pauseMs >= untilMs) return { action: 'late', error: attempt.error };
-      await pause(pauseMs, signal, runtime, this.#deadlines);
+      await this.#deadlines.pause(pauseMs, signal);
     }
   }
 

@@ -1,6 +1,6 @@
 import type { Fields } from '@sendonce/kafka-protocol';
-import { asError } from '../as-error.ts';
 import type { TransactionOutcome } from '../errors.ts';
+import { asError } from '../errors.ts';
 import type { TransactionInfo } from '../hooks/hooks.ts';
 import type { Partition } from '../partition/partition.ts';
 import { ConsumedPositions } from './consumed-offsets.ts';

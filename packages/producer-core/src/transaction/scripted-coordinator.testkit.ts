@@ -3,9 +3,9 @@ import { type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-prot
 import { TransportError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolAnswer, ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { expect, onTestFinished } from 'vitest';
-import { createProducer } from '../create-producer.ts';
 import type { ProducerEvent } from '../hooks/hooks.ts';
 import type { TransactionalProducerOptions } from '../options.ts';
+import { createProducer } from '../producer/create-producer.ts';
 import { createSimulatedRuntime, type SimulatedRuntime } from '../testing/index.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 import type { Transaction, TransactionalProducer } from './abstract-transactional-producer.ts';

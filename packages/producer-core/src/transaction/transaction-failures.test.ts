@@ -1,8 +1,8 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { watch } from '@sendonce/test-services/outcome';
 import { describe, expect, test } from 'vitest';
-import { createProducer } from '../create-producer.ts';
 import { TransactionError } from '../errors.ts';
+import { createProducer } from '../producer/create-producer.ts';
 import { createSimulatedRuntime } from '../testing/index.ts';
 import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 import { CoordinatedTransport, failureOf, run, transactionBench } from './scripted-coordinator.testkit.ts';

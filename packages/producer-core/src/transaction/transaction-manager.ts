@@ -7,7 +7,6 @@ import { internalError } from '../sender/failures.ts';
 import type { TransactionRules } from '../sender/sender-ports.ts';
 import { CallbackDeadline } from '../time/deadline.ts';
 import type { DeadlineQueue } from '../time/deadline-queue.ts';
-import { within } from '../time/within.ts';
 import type { CoordinatedSession, End, Gone } from './coordinated-session.ts';
 import { OpenTransaction } from './open-transaction.ts';
 import {
@@ -302,7 +301,7 @@ export class TransactionManager implements TransactionRules {
   async close(timeoutMs: number): Promise<void> {
     this.#stoppedBy ??= new ProducerClosedError('The producer was closed.');
     if (this.#is('open', 'abortOnly')) this.#cutOff(closedError(this.#id));
-    await within(timeoutMs, this.#ending, this.#options.runtime, this.#deadlines);
+    await this.#deadlines.within(timeoutMs, this.#ending);
     this.stop(this.#stoppedBy);
   }
 

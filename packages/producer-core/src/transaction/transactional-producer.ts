@@ -1,13 +1,13 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { describe } from '@sendonce/kafka-protocol/option-reader';
-import type { Producer } from '../abstract-producer.ts';
-import { asError } from '../as-error.ts';
-import type { CloseOptions, SendOptions } from '../call-options.ts';
-import { Closing } from '../closing.ts';
-import type { Guarantees } from '../guarantees.ts';
-import type { ProducerHealth } from '../health.ts';
-import type { ProducerRecord, RecordMetadata } from '../record.ts';
-import type { ProducerState, ProducerStats } from '../stats/stats.ts';
+import type { Producer } from '../api/abstract-producer.ts';
+import type { CloseOptions, SendOptions } from '../api/call-options.ts';
+import { Closing } from '../api/closing.ts';
+import { asError } from '../errors.ts';
+import type { ProducerHealth } from '../observe/health.ts';
+import type { ProducerRecord, RecordMetadata } from '../record/record.ts';
+import type { Guarantees } from '../status/guarantees.ts';
+import type { ProducerState, ProducerStats } from '../status/stats.ts';
 import {
   type BegunTransaction,
   type Transaction,

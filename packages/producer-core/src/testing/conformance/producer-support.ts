@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
-import type { Producer } from '../../abstract-producer.ts';
-import { createProducer } from '../../create-producer.ts';
+import type { Producer } from '../../api/abstract-producer.ts';
 import type { ProducerOptions } from '../../options.ts';
-import type { RecordMetadata } from '../../record.ts';
+import { createProducer } from '../../producer/create-producer.ts';
+import type { RecordMetadata } from '../../record/record.ts';
 import { defineCase } from './case-support.ts';
 import type { ConformanceCapability, ConformanceCase, ConformanceEnvironment } from './environment.ts';
 

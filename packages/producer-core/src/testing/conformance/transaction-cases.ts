@@ -1,8 +1,8 @@
 import assert from 'node:assert/strict';
 import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
-import { createProducer } from '../../create-producer.ts';
 import { TransactionError } from '../../errors.ts';
 import type { TransactionalProducerOptions } from '../../options.ts';
+import { createProducer } from '../../producer/create-producer.ts';
 import type { TransactionalProducer } from '../../transaction/abstract-transactional-producer.ts';
 import { defineTransportCase } from './case-support.ts';
 import { CommittedReader } from './committed-reader.ts';

@@ -1,0 +1,429 @@
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import { watch } from '@sendonce/test-services/outcome';
+import { describe, expect, test } from 'vitest';
+import type { ProducerOptions } from '../options.ts';
+import { createProducerPool } from '../pool/producer-pool.ts';
+import { createProducer } from '../producer/create-producer.ts';
+import { createSimulatedRuntime } from '../testing/index.ts';
+import { bench } from '../testkit/producer.testkit.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+
+const record = (value: string, partition = 0) => ({ topic: 'payments', partition, value });
+const healthy = { state: 'ready', canSend: true, since: null, reason: null, blocked: [] };
+
+async function working(
+  options: Partial<ProducerOptions> = {},
+  topics: Record<string, number[]> = { payments: [1, 2] },
+) {
+  const log: string[] = [];
+  const transport = new ScriptedTransport(topics);
+  const logger = { info: (text: string) => log.push(text), warn: (text: string) => log.push(text) };
+  const all = await bench({ logger, ...options }, transport);
+  transport.onProduce = (request) => request.answer();
+  await Promise.all([all.producer.send(record('warm')), all.runtime.advance(100)]);
+  log.length = 0;
+  return { ...all, log };
+}
+
+describe('health()', () => {
+  test('is plain JSON, and says that all is well', async () => {
+    const { producer } = await working();
+    expect(producer.health()).toEqual({ ...healthy, pendingRecords: 0 });
+    expect(JSON.parse(JSON.stringify(producer.health()))).toEqual(producer.health());
+  });
+
+  test('says within seconds that no broker answers, since when, why and what waits; the log hears the beginning and the end, once each', async () => {
+    const { producer, runtime, transport, log, events } = await working();
+    const lost = (): never => {
+      throw new TransportError('The connection was refused.', { sent: 'no' });
+    };
+    transport.onMetadata = async () => lost();
+    transport.onProduce = (request) => request.lose('no');
+    const began = new Date(runtime.wallClockMs()).toISOString().slice(0, 19);
+    const sent = watch(producer.send(record('a')));
+    await runtime.advance(4_000);
+    expect(producer.health().canSend).toBe(true);
+    expect(log).toEqual([]);
+    await runtime.advance(16_000);
+    const { since, reason, ...rest } = producer.health();
+    expect(rest).toMatchObject({ state: 'ready', canSend: false, pendingRecords: 1 });
+    expect(rest.blocked.map(({ name }) => name).sort()).toEqual(['partition payments-0', 'the cluster']);
+    expect(since).toContain(began);
+    expect(reason).toMatch(/refused|reset/);
+    expect(log).toHaveLength(1);
+    expect(log[0]).toContain('Unable to write');
+
+    transport.onMetadata = null;
+    transport.onProduce = (request) => request.answer();
+    await runtime.advance(2_000);
+    expect(sent.value).toBeDefined();
+    expect(producer.health()).toMatchObject(healthy);
+    expect(log).toHaveLength(2);
+    expect(log[1]).toContain('The outage ended');
+    expect(events.map(({ type }) => type).filter((type) => type.startsWith('outage'))).toEqual([
+      'outage-began',
+      'outage-ended',
+    ]);
+  });
+
+  test('names the partition that gets nothing through while others work', async () => {
+    const { producer, runtime, transport, log } = await working();
+    transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.answer());
+    watch(producer.send(record('a', 1)));
+    await runtime.advance(10_000);
+    watch(producer.send(record('b', 0)));
+    await runtime.advance(10);
+    expect(producer.health()).toMatchObject({
+      canSend: true,
+      blocked: [{ name: 'partition payments-1', reason: 'The connection was reset.' }],
+    });
+    expect(log).toHaveLength(1);
+  });
+
+  test('brokers that fail one after the other: it can’t send, since the last record was stored', async () => {
+    const { producer, runtime, transport } = await working();
+    transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.answer());
+    watch(producer.send(record('a', 1)));
+    await runtime.advance(2_000);
+    const since = new Date(runtime.wallClockMs()).toISOString();
+    await runtime.runUntilSettled(producer.send(record('b', 0)));
+    transport.onProduce = (request) => request.lose();
+    watch(producer.send(record('c', 0)));
+    await runtime.advance(20_000);
+    expect(producer.health()).toMatchObject({ canSend: false, since });
+  });
+
+  test('an outage that ended because nobody waits any more does not hide the next one', async () => {
+    const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
+    transport.onProduce = (request) => request.lose('no');
+    const first = watch(producer.send(record('a', 0)));
+    await runtime.advance(9_000);
+    expect(first.error).toBeDefined();
+    expect(producer.health()).toMatchObject(healthy);
+    watch(producer.send(record('b', 1)));
+    await runtime.advance(7_000);
+    expect(log.filter((text) => text.startsWith('Unable to write'))).toHaveLength(2);
+  });
+
+  test('nothing is asked, and no process kept alive, once nobody waits for brokers that are down; their return is told of all the same', async () => {
+    const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 30_000, requestTimeoutMs: 1_000 });
+    transport.onMetadata = async () => {
+      throw new TransportError('No broker could be reached.', { sent: 'no' });
+    };
+    transport.onProduce = (request) => request.lose('no');
+    const lost = watch(producer.send(record('a')));
+    await runtime.advance(60_000);
+    expect(lost.error).toBeDefined();
+    transport.metadataQuestions = [];
+    await runtime.advance(60_000);
+    expect(transport.metadataQuestions).toEqual([]);
+    expect(producer.stats().deadlines).toBe(0);
+
+    transport.onMetadata = null;
+    transport.onProduce = (request) => request.answer();
+    watch(producer.send(record('b', 1)));
+    watch(producer.send(record('b', 0)));
+    await runtime.advance(2_000);
+    expect(log.at(-1)).toContain('The outage ended');
+    expect(producer.health()).toMatchObject(healthy);
+  });
+
+  test('an idle producer that is asked for its health asks its brokers, and tells when none answers', async () => {
+    const { producer, runtime, transport } = await working();
+    transport.metadataQuestions = [];
+    producer.health();
+    expect(transport.metadataQuestions).toEqual([]);
+    transport.onMetadata = async () => {
+      throw new TransportError('No broker could be reached.', { sent: 'no' });
+    };
+    await runtime.advance(10_000);
+    producer.health();
+    await runtime.advance(10_000);
+    expect(transport.metadataQuestions).toEqual([[], []]);
+    expect(producer.health()).toMatchObject({ canSend: false, reason: 'the cluster: No broker could be reached.' });
+    expect(producer.stats().deadlines).toBe(0);
+    transport.onMetadata = null;
+    await runtime.advance(10_000);
+    producer.health();
+    await runtime.settle();
+    expect(producer.health()).toMatchObject(healthy);
+  });
+
+  test('a broker that is frozen for twenty seconds is told of, although no request has timed out', async () => {
+    const { producer, runtime, transport, log } = await working({ requestTimeoutMs: 30_000 });
+    transport.onProduce = (request) => void runtime.schedule(20_000, () => request.answer());
+    watch(producer.send(record('a')));
+    await runtime.advance(4_900);
+    expect(producer.health()).toMatchObject({ ...healthy, pendingRecords: 1 });
+    await runtime.advance(200);
+    expect(log).toEqual([expect.stringContaining('to partition payments-0 for 5.0 s: Broker 1 is not responding.')]);
+    expect(producer.health()).toMatchObject({
+      canSend: false,
+      reason: 'partition payments-0: Broker 1 is not responding.',
+      blocked: [{ name: 'partition payments-0' }],
+    });
+    await runtime.advance(15_000);
+    expect(log.slice(1)).toEqual(['The outage ended after 20.0 s.']);
+    expect(producer.stats().deadlines).toBe(0);
+  });
+
+  test('a broker that always has a request, and answers each within three seconds, is no outage', async () => {
+    const { producer, runtime, transport, log } = await working();
+    transport.onProduce = (request) => void runtime.schedule(3_000, () => request.answer());
+    for (let second = 0; second < 30; second++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(1_000);
+    }
+    expect(log).toEqual([]);
+  });
+
+  test('a broker that takes six seconds for each request, and answers all the time, is no outage again and again', async () => {
+    const { producer, runtime, transport, log } = await working();
+    transport.onProduce = (request) => void runtime.schedule(6_000, () => request.answer());
+    for (let count = 0; count < 150; count++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(400);
+      // Until its answers have spread out, it really is silent for six seconds.
+      if (count < 50) log.length = 0;
+    }
+    expect(log).toEqual([]);
+  });
+
+  test('an outage whose end was told does not come back with the next record', async () => {
+    const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
+    transport.onMetadata = () => Promise.reject(new TransportError('No broker could be reached.', { sent: 'no' }));
+    transport.onProduce = (request) => request.lose('no');
+    watch(producer.send(record('a')));
+    await runtime.advance(70_000);
+    transport.onMetadata = null;
+    producer.health();
+    await runtime.settle();
+    watch(producer.send(record('b')));
+    await runtime.advance(1_000);
+    expect(producer.health()).toMatchObject(healthy);
+    expect(log).toEqual([expect.stringContaining('Unable to write'), expect.stringContaining('The outage ended')]);
+  });
+
+  test('records that come rarely and all time out within seconds are one outage', async () => {
+    const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 4_000, requestTimeoutMs: 1_000 });
+    transport.onProduce = (request) => request.lose('no');
+    for (let count = 0; count < 6; count++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(10_000);
+    }
+    expect(log).toEqual([expect.stringContaining('Unable to write')]);
+  });
+
+  test('a partition that no broker leads is told of, in the record’s error too, until it stores again', async () => {
+    const { producer, runtime, transport, log } = await working(
+      { deliveryTimeoutMs: 30_000, requestTimeoutMs: 10_000 },
+      { payments: [1, -1] },
+    );
+    const lost = watch(producer.send(record('a', 1)));
+    await runtime.advance(10_000);
+    const reason = 'Partition payments-1 has no leader.';
+    expect(producer.health()).toMatchObject({ canSend: false, blocked: [{ name: 'partition payments-1', reason }] });
+    expect(log).toEqual([expect.stringContaining(reason)]);
+    await runtime.advance(20_001);
+    expect(lost.error).toMatchObject({
+      name: 'DeliveryTimeoutError',
+      fate: 'not-stored',
+      cause: { code: 'NO_LEADER' },
+    });
+    expect((lost.error as Error).message).toContain(reason);
+
+    transport.topics = { payments: [1, 1] };
+    const next = watch(producer.send(record('b', 1)));
+    await runtime.advance(2_000);
+    expect(next.value).toBeDefined();
+    expect(producer.health()).toMatchObject(healthy);
+    expect(log.at(-1)).toContain('The outage ended');
+  });
+
+  test('one question that nobody answered is told of while it is out; an idle producer does not take one failure for an outage', async () => {
+    const { producer, runtime, transport } = await working();
+    let fail = (_error: Error): void => {};
+    transport.onMetadata = () => new Promise((_resolve, reject) => (fail = reject));
+    await runtime.advance(60_000);
+    producer.health();
+    await runtime.advance(1_000);
+    expect(producer.health()).toMatchObject(healthy);
+    fail(new TransportError('The connection was reset.', { sent: 'maybe' }));
+    await runtime.advance(7_000);
+    expect(producer.health()).toMatchObject(healthy);
+    await runtime.advance(3_000);
+    expect(producer.health()).toMatchObject({
+      canSend: false,
+      reason: 'the cluster: No broker has responded for 6.0 s.',
+    });
+  });
+
+  test('one failed question for metadata does not make the cluster blocked while records get through', async () => {
+    const { producer, runtime, transport } = await working();
+    transport.onMetadata = async () => {
+      throw new TransportError('The connection was reset.', { sent: 'maybe' });
+    };
+    await runtime.advance(10_000);
+    producer.health();
+    await runtime.settle();
+    transport.onMetadata = null;
+    for (let second = 0; second < 10; second++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(1_000);
+    }
+    expect(producer.health()).toMatchObject(healthy);
+  });
+
+  test('metadata that can’t be had is no outage while records get through', async () => {
+    const { producer, runtime, transport, log } = await working();
+    transport.onMetadata = async () => {
+      throw new TransportError('no answer', { sent: 'maybe' });
+    };
+    const elsewhere = watch(producer.send({ topic: 'orders', value: 'a' }));
+    for (let second = 0; second < 10; second++) {
+      watch(producer.send(record('a')));
+      await runtime.advance(1_000);
+    }
+    expect(log).toEqual([]);
+    expect(producer.health()).toMatchObject(healthy);
+    await runtime.advance(10_000);
+    expect(log).toEqual([
+      expect.stringMatching(/^Unable to write to the cluster for 5\.\d s: no answer\. Pending records are/),
+    ]);
+    expect(elsewhere.error).toBeUndefined();
+  });
+
+  test.each([
+    ['rejects with what is no error', () => Promise.reject('no answer')],
+    [
+      'throws',
+      () => {
+        throw new Error('no answer');
+      },
+    ],
+  ])('a transport that %s has not answered, and is asked again', async (_, metadata) => {
+    const { producer, runtime, transport } = await working();
+    let asked = 0;
+    transport.metadata = () => {
+      asked++;
+      return metadata();
+    };
+    for (let probe = 0; probe < 12; probe++) {
+      await runtime.advance(1_000);
+      producer.health();
+    }
+    expect(asked).toBeGreaterThan(5);
+    expect(producer.health()).toMatchObject({ state: 'ready', canSend: false, reason: 'the cluster: no answer' });
+  });
+
+  test('a producer that has stopped says why', async () => {
+    const { producer, runtime, transport } = await working();
+    transport.onProduce = (request) => request.refuse('INVALID_PRODUCER_EPOCH');
+    watch(producer.send(record('a')));
+    await runtime.advance(10);
+    const { state, canSend, reason } = producer.health();
+    expect({ state, canSend }).toEqual({ state: 'fenced', canSend: false });
+    expect(reason).not.toBeNull();
+    await producer.close();
+    expect(producer.health()).toMatchObject({ state: 'closed', canSend: false });
+  });
+
+  test('a producer that has stopped says since when, and so does a pool that has none', async () => {
+    const { producer, runtime, transport } = await working();
+    const now = () => new Date(runtime.wallClockMs()).toISOString();
+    const createdAt = now();
+    const never = createProducerPool({ runtime, create: () => Promise.reject(new Error('no broker')) });
+    const once = createProducerPool({ runtime, create: async () => producer });
+    await once.start();
+    await runtime.advance(10_000);
+    const stoppedAt = now();
+    transport.onProduce = (request) => request.refuse('INVALID_PRODUCER_EPOCH');
+    watch(producer.send(record('a')));
+    await runtime.advance(10_000);
+    expect([producer, once, never].map((each) => each.health().since)).toEqual([stoppedAt, stoppedAt, createdAt]);
+  });
+
+  test('a pool says why it has no producer', async () => {
+    const pool = createProducerPool({ create: () => Promise.reject(new Error('no broker')) });
+    expect(pool.health()).toMatchObject({ state: 'initializing', canSend: false });
+    await expect(pool.start()).rejects.toThrow('no broker');
+    expect(pool.health().reason).toContain('no broker');
+    await pool.close();
+  });
+
+  test('a pool without a producer makes one when it is asked: a service that is not ready gets no calls that would', async () => {
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    let isUp = false;
+    let tries = 0;
+    const pool = createProducerPool({
+      runtime,
+      create: () => {
+        tries++;
+        if (!isUp) return Promise.reject(new Error('no broker'));
+        return createProducer({ transport: new ScriptedTransport(), runtime, logger: { info() {}, warn() {} } });
+      },
+    });
+    for (let probe = 0; probe < 10; probe++) {
+      expect(pool.health().canSend).toBe(false);
+      await runtime.advance(1_000);
+    }
+    expect(tries).toBe(2);
+    isUp = true;
+    pool.health();
+    await runtime.settle();
+    expect(pool.health()).toMatchObject(healthy);
+    await pool.close();
+    expect(pool.health().canSend).toBe(false);
+  });
+});
+
+describe('waitForBrokersMs', () => {
+  const starting = (options: Partial<ProducerOptions>, upAfterMs: number, error?: TransportError) => {
+    const transport = new ScriptedTransport();
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const log: string[] = [];
+    transport.onConnect = async () => {
+      if (runtime.monotonicMs() < upAfterMs) {
+        throw error ?? new TransportError('No broker could be reached.', { sent: 'no', code: 'NO_BROKER_REACHABLE' });
+      }
+    };
+    const logger = { info: () => {}, warn: (text: string) => log.push(text) };
+    return { runtime, log, outcome: watch(createProducer({ transport, runtime, logger, ...options })) };
+  };
+
+  test('absent, the start rejects at once, and names it', async () => {
+    const { runtime, outcome, log } = starting({}, 1_000);
+    await runtime.settle();
+    expect(outcome.error).toMatchObject({ code: 'NO_BROKER_REACHABLE', retriable: true });
+    expect((outcome.error as Error).message).toContain('set waitForBrokersMs');
+    expect(log).toEqual([]);
+  });
+
+  test('lets the start wait for brokers, and says so once', async () => {
+    const { runtime, outcome, log } = starting({ waitForBrokersMs: 60_000 }, 30_000);
+    await runtime.advance(29_000);
+    expect(outcome).toEqual({});
+    await runtime.advance(3_000);
+    expect(outcome.value?.state).toBe('ready');
+    expect(log).toHaveLength(1);
+    expect(log[0]).toContain('is waiting up to 60000 ms for its brokers');
+    await outcome.value?.close();
+  });
+
+  test('is a bound', async () => {
+    const { runtime, outcome } = starting({ waitForBrokersMs: 5_000 }, 30_000);
+    await runtime.advance(5_000);
+    expect((outcome.error as Error).message).toContain('5000 ms');
+  });
+
+  test('does not repeat a login with credentials that are wrong', async () => {
+    const refused = new TransportError('Wrong password.', {
+      sent: 'no',
+      code: 'AUTHENTICATION_FAILED',
+      retriable: false,
+    });
+    const { runtime, outcome } = starting({ waitForBrokersMs: 60_000 }, 30_000, refused);
+    await runtime.settle();
+    expect(outcome.error).toBe(refused);
+  });
+});

@@ -1,0 +1,380 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { watch } from '@sendonce/test-services/outcome';
+import { describe, expect, onTestFinished, test } from 'vitest';
+import { Producer } from '../api/abstract-producer.ts';
+import type { ProducerInfo } from '../hooks/hooks.ts';
+import { Observer } from '../observe/observer.ts';
+import { resolveOptions } from '../options.ts';
+import { ChurnWatch } from '../producer/churn.ts';
+import { createProducer } from '../producer/create-producer.ts';
+import { guaranteesOf } from '../status/guarantees.ts';
+import { createSimulatedRuntime } from '../testing/index.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+import { createProducerPool, type ProducerPoolOptions } from './producer-pool.ts';
+
+interface SetUp extends Partial<Omit<ProducerPoolOptions, 'create' | 'runtime'>> {
+  /** Replaces how the nth producer, from 0, is made. */
+  readonly create?: (made: number, usual: () => Promise<Producer>) => unknown;
+}
+
+function setUp({ create, ...options }: SetUp = {}) {
+  const runtime = createSimulatedRuntime({ seed: 3 });
+  const transports: ScriptedTransport[] = [];
+  const stored: string[] = [];
+  const usual = (): Promise<Producer> => {
+    const transport = new ScriptedTransport({ payments: [1, 1, 1, 1] });
+    transport.nextProducerId = BigInt(transports.push(transport) - 1);
+    transport.onProduce = (request) => {
+      for (const { values } of request.batches) stored.push(...values);
+      request.answer();
+    };
+    return createProducer({ transport, runtime, logger: { info: () => {}, warn: () => {} } });
+  };
+  let made = 0;
+  const pool = createProducerPool({
+    runtime,
+    ...options,
+    create: () => (create === undefined ? usual() : (create(made++, usual) as Promise<Producer>)),
+  });
+  onTestFinished(async () => {
+    const closed = pool.close({ timeoutMs: 0 });
+    await runtime.advance(1);
+    await closed;
+  });
+  return { runtime, transports, stored, pool };
+}
+
+const record = (value: string) => ({ topic: 'payments', partition: 0, value });
+const never = new Promise<never>(() => {});
+
+/** A create that waits until the test lets it go on. */
+function gate() {
+  const { promise, resolve } = Promise.withResolvers<void>();
+  const create = async (_made: number, usual: () => Promise<Producer>): Promise<Producer> => {
+    await promise;
+    return await usual();
+  };
+  return { create, open: resolve };
+}
+
+describe('C16: the pool', () => {
+  test('accepts the deprecated size, and waits without limit for maxBlockMs: Infinity', async () => {
+    const { create, open } = gate();
+    const { pool, runtime, stored, transports } = setUp({ create, size: 4, maxBlockMs: Number.POSITIVE_INFINITY });
+    watch(pool.send(record('a')));
+    await runtime.advance(2 ** 32);
+    open();
+    await runtime.advance(10);
+    expect(stored).toEqual(['a']);
+    expect(transports).toHaveLength(1);
+  });
+
+  test('is a producer, for types and for containers that inject by class', async () => {
+    const { pool, runtime } = setUp();
+    const producer: Producer = pool;
+    expect(producer).toBeInstanceOf(Producer);
+    const sent = watch(producer.sendBatch([record('a'), record('b')]));
+    await runtime.advance(10);
+    expect(sent.value).toHaveLength(2);
+  });
+
+  test('makes its producer before the first send when it is started, once, and tries again after a failure', async () => {
+    const { pool, runtime, transports } = setUp();
+    expect(pool.stats()).toMatchObject({ state: 'initializing', producerId: null, recordsAcknowledged: 0 });
+    expect(() => pool.guarantees).toThrow('start()');
+    const started = watch(Promise.all([pool.start(), pool.start()]));
+    await runtime.advance(100);
+    expect(started.value).toEqual([undefined, undefined]);
+    expect(transports).toHaveLength(1);
+    expect(pool.state).toBe('ready');
+    expect(pool.stats()).toMatchObject({ state: 'ready', producerId: '0' });
+    expect(pool.guarantees.exactlyOncePerSession).toBe(true);
+    await pool.close();
+    expect(pool.state).toBe('closed');
+    await expect(pool.start()).rejects.toThrow('The pool is closed.');
+
+    const failing = setUp({ create: (made) => Promise.reject(new Error(`try ${made}`)) });
+    await expect(failing.pool.start()).rejects.toThrow('try 0');
+    await expect(failing.pool.start()).rejects.toThrow('try 1');
+  });
+
+  test('makes a new producer in place of one that was fenced', async () => {
+    const { pool, runtime, transports } = setUp();
+    expect(transports).toHaveLength(0);
+    const first = watch(pool.send(record('a')));
+    await runtime.advance(10);
+    expect(first.value).toBeDefined();
+    transports[0]!.onProduce = (request) => request.refuse('INVALID_PRODUCER_EPOCH');
+    const fenced = watch(pool.send(record('b')));
+    await runtime.advance(10);
+    expect(fenced.error).toMatchObject({ name: 'ProducerFencedError' });
+    expect(pool.state).toBe('initializing');
+    const next = watch(pool.send(record('c')));
+    await runtime.advance(10);
+    expect(next.value).toBeDefined();
+    expect(transports).toHaveLength(2);
+  });
+});
+
+describe('C16: while no producer is up', () => {
+  test('calls wait for it in their order, and nothing passes them', async () => {
+    const { create, open } = gate();
+    const { pool, runtime, stored } = setUp({ create });
+    const sends = [
+      pool.send(record('0')),
+      pool.sendBatch([record('1'), record('2')]),
+      pool.partitionFor({ topic: 'payments', key: 'k', value: '' }),
+      pool.send(record('3')),
+    ];
+    const all = watch(Promise.all(sends));
+    await runtime.advance(10);
+    expect(all).toEqual({});
+    open();
+    await runtime.settle();
+    watch(pool.send(record('4')));
+    await runtime.advance(10);
+    expect(all.value).toHaveLength(4);
+    expect(stored).toEqual(['0', '1', '2', '3', '4']);
+  });
+
+  test('a record has the bytes that it had at the call', async () => {
+    const { pool, runtime, transports } = setUp();
+    const buffers = ['key', 'value', 'header'].map((text) => Buffer.from(text));
+    const [key, value, header] = buffers;
+    const headers = { header: header! };
+    const sent = watch(pool.send({ topic: 'payments', key: key!, value: value!, headers }));
+    for (const buffer of buffers) buffer.fill('X');
+    headers.header = Buffer.from('Y');
+    await runtime.advance(10);
+    expect(sent.value).toBeDefined();
+    const text = Buffer.from(transports[0]!.only().batch.hex, 'hex').toString('latin1');
+    for (const field of ['key', 'value', 'header']) expect(text).toContain(field);
+    expect(text).not.toMatch(/X|Y/);
+  });
+
+  test('a record may have its fields from its class', async () => {
+    class Payment {
+      get topic(): string {
+        return 'payments';
+      }
+      get value(): string {
+        return '20.00 EUR';
+      }
+    }
+    const { pool, runtime, stored } = setUp();
+    watch(pool.send(new Payment()));
+    await runtime.advance(10);
+    expect(stored).toEqual(['20.00 EUR']);
+  });
+
+  test('enqueue, which waits for nothing, keeps nothing and says so; ready waits for the producer', async () => {
+    const { pool, runtime, stored } = setUp();
+    expect(() => pool.enqueue(record('a'))).toThrow(expect.objectContaining({ code: 'BUFFER_FULL' }));
+    const ready = watch(pool.ready());
+    await runtime.advance(10);
+    expect(ready).toHaveProperty('value');
+    expect(pool.enqueue(record('a'))).toBe(true);
+    await runtime.advance(10);
+    expect(stored).toEqual(['a']);
+  });
+
+  test('a producer that can’t be made fails the sends that needed it, with their fate, and is tried again for the next', async () => {
+    const noBroker = new Error('no broker');
+    const { pool, runtime } = setUp({ create: (made, usual) => (made === 0 ? Promise.reject(noBroker) : usual()) });
+    const sent = watch(pool.send(record('a')));
+    const batch = watch(pool.sendBatch([record('b')]));
+    await runtime.settle();
+    const expected = {
+      name: 'DeliveryError',
+      code: 'NO_PRODUCER',
+      fate: 'not-stored',
+      retriable: true,
+      topic: 'payments',
+      partition: 0,
+      cause: noBroker,
+    };
+    expect(sent.error).toMatchObject(expected);
+    expect(batch.error).toMatchObject({ code: 'SEND_BATCH', results: [{ error: expected }] });
+    const second = watch(pool.send(record('b')));
+    await runtime.advance(10);
+    expect(second.value).toBeDefined();
+  });
+
+  test.each([
+    ['nothing', undefined, 'undefined'],
+    ['an object', {}, 'an object (Object)'],
+  ])('a create that returns %s is named as the mistake, and close is none the worse', async (_what, made, named) => {
+    const { pool, runtime } = setUp({ create: () => made });
+    const sent = watch(pool.send(record('a')));
+    await runtime.advance(1);
+    expect(sent.error).toMatchObject({ code: 'NO_PRODUCER', retriable: false, cause: { fields: ['create'] } });
+    expect((sent.error as Error).message).toContain(named);
+    await pool.close();
+  });
+
+  test('a create that throws, or gives a producer that is closed already, is told to the sends once', async () => {
+    const throwing = setUp({
+      create: () => {
+        throw new Error('no configuration');
+      },
+    });
+    const sent = watch(throwing.pool.send(record('a')));
+    await throwing.runtime.advance(1);
+    expect((sent.error as Error).message).toContain('no configuration');
+    let creates = 0;
+    const closed = setUp({
+      create: async (_made, usual) => {
+        creates++;
+        const producer = await usual();
+        await producer.close();
+        return producer;
+      },
+    });
+    const refused = watch(closed.pool.send(record('a')));
+    await closed.runtime.advance(10);
+    expect((refused.error as Error).message).toContain('one that is closed');
+    expect(creates).toBe(1);
+  });
+
+  test('C14: a send waits maxBlockMs at the longest', async () => {
+    const { pool, runtime } = setUp({ create: () => never, maxBlockMs: 500 });
+    const sent = watch(pool.send(record('a')));
+    await runtime.advance(400);
+    const later = watch(pool.send(record('b')));
+    await runtime.advance(99);
+    expect(sent).toEqual({});
+    await runtime.advance(1);
+    expect(sent.error).toMatchObject({ code: 'NO_PRODUCER', fate: 'not-stored', retriable: true });
+    expect(later).toEqual({});
+    await runtime.advance(400);
+    expect(later.error).toMatchObject({ code: 'NO_PRODUCER' });
+  });
+
+  test('an aborted signal ends the wait', async () => {
+    const { pool, runtime } = setUp({ create: () => never });
+    const abort = new AbortController();
+    const sent = watch(pool.send(record('a'), { signal: abort.signal }));
+    await runtime.advance(10);
+    expect(sent).toEqual({});
+    abort.abort(new Error('enough'));
+    await runtime.settle();
+    expect(sent.error).toMatchObject({ message: 'enough' });
+    await expect(pool.send(record('a'), { signal: abort.signal })).rejects.toThrow('enough');
+  });
+});
+
+describe('C16: closing and flushing the pool', () => {
+  test('close takes timeoutMs at the longest while sends wait for a producer', async () => {
+    const { pool, runtime } = setUp({ create: () => never });
+    const sent = watch(pool.send(record('a')));
+    const closed = watch(pool.close({ timeoutMs: 100 }));
+    await runtime.advance(99);
+    expect(sent).toEqual({});
+    await runtime.advance(2);
+    expect(sent.error).toMatchObject({ code: 'PRODUCER_CLOSED', fate: 'not-stored' });
+    expect(closed).toHaveProperty('value');
+  });
+
+  test('what waits when close is called is sent if it can be', async () => {
+    const { pool, runtime, stored } = setUp();
+    const sent = watch(pool.send(record('a')));
+    const closed = watch(pool.close());
+    await runtime.advance(100);
+    expect(sent.value).toBeDefined();
+    expect(closed).toHaveProperty('value');
+    expect(stored).toEqual(['a']);
+    await expect(pool.send(record('b'))).rejects.toMatchObject({ code: 'PRODUCER_CLOSED' });
+  });
+
+  test('a producer that is made after all is closed at once', async () => {
+    const { create, open } = gate();
+    const { pool, runtime, transports } = setUp({ create });
+    watch(pool.start());
+    const closed = watch(pool.close({ timeoutMs: 10 }));
+    await runtime.advance(10);
+    expect(closed).toHaveProperty('value');
+    open();
+    await runtime.advance(10);
+    expect(transports.map(({ isClosed }) => isClosed)).toEqual([true]);
+  });
+
+  test('flush and close do not reject with what an earlier create threw', async () => {
+    const { pool, runtime } = setUp({ create: () => Promise.reject(new Error('no broker')) });
+    const sent = watch(pool.send(record('a')));
+    await runtime.advance(1);
+    expect(sent.error).toMatchObject({ code: 'NO_PRODUCER' });
+    await pool.flush();
+    await pool.close();
+  });
+
+  test('flush waits for what waits in the pool', async () => {
+    const { pool, runtime, stored } = setUp();
+    watch(pool.send(record('a')));
+    const flushed = watch(pool.flush());
+    await runtime.settle();
+    await runtime.advance(100);
+    expect(flushed).toHaveProperty('value');
+    expect(stored).toEqual(['a']);
+  });
+});
+
+describe('C15: what is wrong is a ConfigError, whether a producer is up or not', () => {
+  const unreadable = {
+    get topic(): string {
+      throw new Error('boom');
+    },
+    value: 'a',
+  };
+
+  test.each([false, true])('of a call (a producer is up: %s)', async (isUp) => {
+    const { pool, runtime } = setUp();
+    if (isUp) await Promise.all([pool.start(), runtime.advance(10)]);
+    for (const options of [null, { timeoutMs: 1 }, { signal: 'x' }]) {
+      await expect(pool.send(record('a'), options as never)).rejects.toBeInstanceOf(ConfigError);
+    }
+    for (const options of [null, { timeoutMs: 'x' }, { timeout: 1 }]) {
+      await expect(pool.close(options as never)).rejects.toBeInstanceOf(ConfigError);
+    }
+    await expect(pool.send(unreadable)).rejects.toMatchObject({ code: 'CONFIG', fields: ['record'] });
+    await expect(pool.send(null as never)).rejects.toMatchObject({ code: 'CONFIG' });
+    await expect(pool.sendBatch('a' as never)).rejects.toMatchObject({ code: 'CONFIG' });
+  });
+
+  test.each([
+    [{}, 'create'],
+    [{ create: () => never, size: 0 }, 'size'],
+    [{ create: () => never, maxBlockMs: -1 }, 'maxBlockMs'],
+    [{ create: () => never, maxBlockMs: 'x' }, 'maxBlockMs'],
+    [{ create: () => never, runtime: null }, 'runtime'],
+    [{ create: () => never, runtime: {} }, 'runtime'],
+  ])('of createProducerPool: %j', (options, field) => {
+    expect(() => createProducerPool(options as never)).toThrow(expect.objectContaining({ fields: [field] }));
+  });
+});
+
+const producerInfo: ProducerInfo = {
+  clientId: 'payments',
+  guarantees: guaranteesOf(resolveOptions({ transport: new ScriptedTransport() })),
+  stats: () => expect.unreachable(),
+};
+
+describe('C16: churn', () => {
+  test('many short-lived producers warn once, with the count and the way to share one', () => {
+    const warnings: string[] = [];
+    const observer = new Observer({}, { info: () => {}, warn: (message) => warnings.push(message) }, producerInfo);
+    const churn = new ChurnWatch();
+    for (let index = 0; index < 30; index++) churn.closed(index * 1_000, index * 1_000 + 10, observer);
+    expect(warnings).toHaveLength(1);
+    expect(warnings[0]).toContain('10 producers');
+    expect(warnings[0]).toContain('createProducerPool');
+  });
+
+  test('producers that live long, or come seldom, do not', () => {
+    const warnings: string[] = [];
+    const observer = new Observer({}, { info: () => {}, warn: (message) => warnings.push(message) }, producerInfo);
+    const churn = new ChurnWatch();
+    for (let index = 0; index < 30; index++) churn.closed(0, 100_000 + index, observer);
+    for (let index = 0; index < 30; index++) churn.closed(index * 100_000, index * 100_000 + 10, observer);
+    expect(warnings).toEqual([]);
+  });
+});

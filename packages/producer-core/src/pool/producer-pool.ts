@@ -1,0 +1,326 @@
+import { ConfigError, outsideCallers, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
+import {
+  callback,
+  duration,
+  type Resolved,
+  readOptions,
+  runtime as readRuntime,
+  wholeNumber,
+} from '@sendonce/kafka-protocol/option-reader';
+import { ownRecord } from '../accumulator/own-record.ts';
+import { Producer } from '../api/abstract-producer.ts';
+import { type CloseOptions, readSignal, type SendOptions } from '../api/call-options.ts';
+import { Closing } from '../api/closing.ts';
+import { gatherResults } from '../api/send-batch.ts';
+import { BufferFullError, DeliveryError, kindOf, ProducerClosedError } from '../errors.ts';
+import type { ProducerHealth } from '../observe/health.ts';
+import type { OnSettled } from '../partition/settler.ts';
+import { checkRecord, type ProducerRecord, type RecordMetadata, refusalOf } from '../record/record.ts';
+import type { Guarantees } from '../status/guarantees.ts';
+import { type ProducerState, type ProducerStats, statsBeforeStart } from '../status/stats.ts';
+import { DeadlineQueue } from '../time/deadline-queue.ts';
+import { WaitingCall, type WaitingCallOwner } from './waiting-call.ts';
+
+/** The minimum interval between attempts to create a producer that health checks trigger. */
+const makeForHealthEveryMs = 5_000;
+
+export interface ProducerPoolOptions {
+  /** Creates the producer. Called on first use, and again to replace one that has stopped permanently. */
+  readonly create: () => Promise<Producer>;
+  /**
+   * How long a call waits for the producer to be created, in milliseconds, or `Infinity`. After that, the producer's own
+   * `maxBlockMs` applies.
+   * @defaultValue `60000`
+   */
+  readonly maxBlockMs?: number | undefined;
+  /**
+   * A whole number from 1 to 64.
+   * @deprecated Has no effect: a pool has one producer, which serves all partitions concurrently.
+   */
+  readonly size?: number | undefined;
+  /**
+   * The clock and timers (rule C17).
+   * @defaultValue `platformRuntime`
+   */
+  readonly runtime?: Runtime | undefined;
+}
+
+/**
+ * A long-lived producer for a whole process to share (rule C16). It is created on first use and recreated after being fenced. Use
+ * it wherever a {@link Producer} is expected.
+ *
+ * While no producer is ready, `send` and `sendBatch` wait in call order, and fail with `NO_PRODUCER` if it cannot be created.
+ * `enqueue` never waits, and throws a `BufferFullError`.
+ */
+export interface ProducerPool extends Producer {
+  /**
+   * Creates the producer now instead of at the first send, so that a service fails at start-up if it cannot reach its cluster.
+   * Rejects with the error from `create`.
+   */
+  start(): Promise<void>;
+}
+
+/**
+ * Creates a {@link ProducerPool}. Nothing is connected until the first call that needs a producer, or the first health check.
+ * @throws {ConfigError} naming the invalid option.
+ */
+export function createProducerPool(options: ProducerPoolOptions): ProducerPool {
+  const { create, maxBlockMs, runtime } = readOptions<Resolved<ProducerPoolOptions>>('createProducerPool', options, {
+    create: callback('that creates a producer: { create: () => createProducer(…) }'),
+    maxBlockMs: duration(60_000, { maxMs: Number.POSITIVE_INFINITY }),
+    size: wholeNumber(1, { min: 1, max: 64 }),
+    runtime: readRuntime,
+  });
+  return new SharedProducer(create, maxBlockMs, runtime);
+}
+
+class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner {
+  readonly #create: () => Promise<Producer>;
+  readonly #maxBlockMs: number;
+  readonly #runtime: Runtime;
+  readonly #deadlines: DeadlineQueue;
+  readonly #createdAt: string;
+  /** In the order of the calls. Empty while the producer is up: nothing may pass what waits. */
+  readonly #waiting = new Set<WaitingCall>();
+  /** The last one made, whatever its state. */
+  #made: Producer | null = null;
+  #making: Promise<Producer> | null = null;
+  readonly #closing = new Closing();
+  #isClosed = false;
+  /** Why the last one could not be made. */
+  #lastProblem: string | null = null;
+  /** When one was last made for somebody who asked for the pool's health. */
+  #madeForHealthAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(create: () => Promise<Producer>, maxBlockMs: number, runtime: Runtime) {
+    super();
+    this.#create = create;
+    this.#maxBlockMs = maxBlockMs;
+    this.#runtime = runtime;
+    this.#createdAt = new Date(runtime.wallClockMs()).toISOString();
+    this.#deadlines = new DeadlineQueue(runtime, outsideCallers);
+  }
+
+  get state(): ProducerState {
+    if (this.#closing.hasBegun) return this.#isClosed ? 'closed' : 'closing';
+    return this.#up === null ? 'initializing' : 'ready';
+  }
+
+  get guarantees(): Guarantees {
+    if (this.#made !== null) return this.#made.guarantees;
+    throw new SendonceError(
+      'The guarantees depend on the producer, which has not been created yet. Await start() first.',
+      {
+        code: 'NOT_STARTED',
+        retriable: true,
+      },
+    );
+  }
+
+  async start(): Promise<void> {
+    this.#checkOpen();
+    await this.#make();
+  }
+
+  send(record: ProducerRecord, options?: SendOptions): Promise<RecordMetadata> {
+    let signal: AbortSignal | undefined;
+    try {
+      this.#checkOpen();
+      const ready = this.#ready;
+      if (ready !== null) return ready.send(record, options);
+      signal = readSignal('send', options);
+      signal?.throwIfAborted();
+      checkRecord(record);
+      const own = ownRecord(record, record.timestamp ?? this.#runtime.wallClockMs());
+      return this.#wait(own, signal, (producer) => producer.send(own, { signal }));
+    } catch (error) {
+      return Promise.reject(refusalOf(error, signal));
+    }
+  }
+
+  sendBatch(records: readonly ProducerRecord[], options?: SendOptions): Promise<RecordMetadata[]> {
+    const ready = this.#ready;
+    if (ready !== null) return ready.sendBatch(records, options);
+    return gatherResults(records, (record, index, call) => {
+      this.send(record, options).then(
+        (metadata) => call.settle(index, null, metadata),
+        (error: Error) => call.settle(index, error, null),
+      );
+    });
+  }
+
+  enqueue(record: ProducerRecord, onSettled?: OnSettled): boolean {
+    this.#checkOpen();
+    const ready = this.#ready;
+    if (ready !== null) return ready.enqueue(record, onSettled);
+    throw new BufferFullError(
+      'No producer is ready and enqueue does not block, so the record was not sent. Await ready() first.',
+    );
+  }
+
+  /** As a producer's, and when one is up. Rejects as `create` does when there is none. */
+  async ready(): Promise<void> {
+    if (!this.#closing.hasBegun) await (await this.#make()).ready();
+  }
+
+  partitionFor(record: ProducerRecord): number | Promise<number> {
+    this.#checkOpen();
+    const ready = this.#ready;
+    if (ready !== null) return ready.partitionFor(record);
+    checkRecord(record);
+    return this.#wait(record, undefined, (producer) => producer.partitionFor(record));
+  }
+
+  async flush(): Promise<void> {
+    await Promise.all(Array.from(this.#waiting, (call) => call.left));
+    await this.#made?.flush();
+  }
+
+  /**
+   * `timeoutMs` bounds all of it; what is left rejects. Without it what waits for a producer has its `maxBlockMs`, and the producer then
+   * its `deliveryTimeoutMs`.
+   */
+  close(options?: CloseOptions): Promise<void> {
+    return this.#closing.begin(options, (timeoutMs) => this.#close(timeoutMs));
+  }
+
+  /** Those of the producer that is there now; all zero before the first. */
+  stats(): ProducerStats {
+    return this.#made?.stats() ?? statsBeforeStart();
+  }
+
+  health(): ProducerHealth {
+    const { state } = this;
+    if (state === 'ready') return this.#made!.health();
+    if (!this.#closing.hasBegun) this.#makeForHealth();
+    const reason = this.#closing.hasBegun
+      ? `The pool is ${state}.`
+      : (this.#lastProblem ?? 'A producer is being created.');
+    const since = this.#made?.health().since ?? this.#createdAt;
+    return { state, canSend: false, since, reason, pendingRecords: this.#waiting.size, blocked: [] };
+  }
+
+  /** A service that is not ready gets no traffic, so the health check itself must trigger creating the producer. */
+  #makeForHealth(): void {
+    const nowMs = this.#runtime.monotonicMs();
+    if (this.#making !== null || nowMs - this.#madeForHealthAtMs < makeForHealthEveryMs) return;
+    this.#madeForHealthAtMs = nowMs;
+    this.#make().catch(() => {});
+  }
+
+  /** The producer, if it takes records. */
+  get #up(): Producer | null {
+    return this.#made !== null && this.#made.state === 'ready' ? this.#made : null;
+  }
+
+  /** The producer, if it takes records and none has to go first. */
+  get #ready(): Producer | null {
+    return this.#waiting.size === 0 && !this.#closing.hasBegun ? this.#up : null;
+  }
+
+  #checkOpen(): void {
+    if (this.#closing.hasBegun) throw new ProducerClosedError('The pool is closed. The record was not sent.');
+  }
+
+  /** Makes the producer when there is none that takes records. Rejects as `create` does; the next call tries again. */
+  #make(): Promise<Producer> {
+    const up = this.#up;
+    if (up !== null) return Promise.resolve(up);
+    this.#making ??= this.#replace().then(
+      (producer) => {
+        this.#made = producer;
+        this.#making = null;
+        this.#lastProblem = null;
+        for (const call of this.#waiting) call.handTo(producer);
+        if (this.#isClosed) producer.close({ timeoutMs: 0 }).catch(() => {});
+        return producer;
+      },
+      (error: unknown) => {
+        this.#making = null;
+        const problem = `Could not create a producer: ${error instanceof Error ? error.message : kindOf(error)}`;
+        this.#lastProblem = problem;
+        const retriable = !(error instanceof SendonceError) || error.retriable;
+        for (const call of this.#waiting) {
+          call.fail(notSent(call.record, problem, { code: 'NO_PRODUCER', retriable, cause: error }));
+        }
+        throw error;
+      },
+    );
+    return this.#making;
+  }
+
+  async #replace(): Promise<Producer> {
+    await this.#made?.close();
+    const producer: unknown = await this.#create();
+    // By what it can do, and not by its class: the application's copy of this package may be another one.
+    const isProducer = typeof (producer as Producer | null | undefined)?.sendBatch === 'function';
+    if (isProducer && (producer as Producer).state === 'ready') return producer as Producer;
+    const given = isProducer ? `one that is ${(producer as Producer).state}` : kindOf(producer);
+    throw new ConfigError(`Option create must resolve with a new producer from createProducer, not with ${given}.`, [
+      'create',
+    ]);
+  }
+
+  /** C14: as in a producer, a send that waits holds its own record, until `maxBlockMs` at the latest. */
+  #wait<T>(
+    record: ProducerRecord,
+    signal: AbortSignal | undefined,
+    call: (producer: Producer) => T | Promise<T>,
+  ): Promise<T> {
+    const { promise, resolve, reject } = Promise.withResolvers<T>();
+    // What the call throws rejects.
+    const goOn = (producer: Producer): void => resolve((async () => call(producer))());
+    const waiting = new WaitingCall(record, goOn, reject, signal, this);
+    this.#waiting.add(waiting);
+    this.#deadlines.set(waiting, this.#runtime.monotonicMs() + this.#maxBlockMs);
+    // Those that wait are told of a failure.
+    this.#make().catch(() => {});
+    return promise;
+  }
+
+  onLeft(call: WaitingCall): void {
+    this.#waiting.delete(call);
+    this.#deadlines.remove(call);
+  }
+
+  onWaitedTooLong(call: WaitingCall): void {
+    call.fail(
+      notSent(call.record, `Could not create a producer within maxBlockMs (${this.#maxBlockMs} ms).`, {
+        code: 'NO_PRODUCER',
+        retriable: true,
+      }),
+    );
+  }
+
+  async #close(timeoutMs: number | undefined): Promise<void> {
+    const startedAtMs = this.#runtime.monotonicMs();
+    if (this.#making !== null) {
+      const made = this.#making.catch(() => {});
+      await this.#deadlines.within(timeoutMs ?? this.#maxBlockMs, made);
+    }
+    for (const call of this.#waiting) {
+      call.fail(
+        notSent(call.record, 'The pool was closed before the record could be sent.', { code: 'PRODUCER_CLOSED' }),
+      );
+    }
+    this.#deadlines.close();
+    const tookMs = this.#runtime.monotonicMs() - startedAtMs;
+    this.#isClosed = true;
+    await this.#made?.close(timeoutMs === undefined ? undefined : { timeoutMs: Math.max(0, timeoutMs - tookMs) });
+  }
+}
+
+/** The error of a record that no producer ever had. */
+function notSent(
+  { topic, partition = -1 }: ProducerRecord,
+  problem: string,
+  more: { readonly code: string; readonly retriable?: boolean; readonly cause?: unknown },
+): DeliveryError {
+  return new DeliveryError(`${problem} Nothing was sent.`, {
+    deliveryStatus: 'not-stored',
+    attempts: 0,
+    topic,
+    partition,
+    ...more,
+  });
+}

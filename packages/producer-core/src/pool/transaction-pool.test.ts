@@ -1,0 +1,231 @@
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import { watch } from '@sendonce/test-services/outcome';
+import { describe, expect, onTestFinished, test, vi } from 'vitest';
+import type { ProducerHooks } from '../hooks/hooks.ts';
+import { createProducer } from '../producer/create-producer.ts';
+import { createSimulatedRuntime } from '../testing/index.ts';
+import { CoordinatedTransport } from '../transaction/scripted-coordinator.testkit.ts';
+import { createTransactionPool, type TransactionPoolOptions } from './transaction-pool.ts';
+
+const payment = { topic: 'payments', value: 'a' };
+
+async function bench(options: Partial<TransactionPoolOptions> = {}, hooks: ProducerHooks = {}) {
+  const runtime = createSimulatedRuntime({ seed: 3 });
+  const transports = new Map<string, CoordinatedTransport>();
+  const made: string[] = [];
+  const brokers = { connect: async (): Promise<void> => {} };
+  const pool = await runtime.runUntilSettled(
+    createTransactionPool({
+      transactionalIdPrefix: 'billing',
+      size: 2,
+      runtime,
+      create: (transactionalId) => {
+        made.push(transactionalId);
+        const transport = new CoordinatedTransport(1);
+        transport.onConnect = () => brokers.connect();
+        transports.set(transactionalId, transport);
+        const logger = { info: () => {}, warn: () => {} };
+        return createProducer({ transport, runtime, transactionalId, transactionTimeoutMs: 10_000, logger, hooks });
+      },
+      ...options,
+    }),
+  );
+  onTestFinished(async () => {
+    await runtime.runUntilSettled(pool.close({ timeoutMs: 0 }));
+  });
+  return { runtime, pool, transports, made, brokers };
+}
+
+type Bench = Awaited<ReturnType<typeof bench>>;
+
+/** Runs a transaction of one record to its end: `committed`, or the error's code. */
+function outcomeOf({ runtime, pool }: Bench, work = (): void => {}): Promise<string> {
+  const done = pool.transaction(async (tx) => {
+    await tx.send(payment);
+    work();
+  });
+  return runtime.runUntilSettled(done).then(
+    () => 'committed',
+    (error) => error.code,
+  );
+}
+
+/** The process stands still for longer than its transaction may be open. */
+function freeze({ runtime, transports }: Bench, successor: 'newer' | 'nobody'): void {
+  transports.get('billing-0')!.fence(successor);
+  runtime.stall(11_000);
+}
+
+/** Its transaction was open for too long: the producer has stopped, and no newer one has its id. */
+async function benchWithStopped(): Promise<Bench> {
+  const stopped = await bench({ size: 1 });
+  expect(await outcomeOf(stopped, () => freeze(stopped, 'nobody'))).toBe('TRANSACTION_TIMEOUT');
+  return stopped;
+}
+
+describe('X6: several transactions at a time', () => {
+  test('every id is taken over at the start, and each transaction has a producer of its own', async () => {
+    const { runtime, pool, transports, made } = await bench();
+    expect(made).toEqual(['billing-0', 'billing-1']);
+    for (const transport of transports.values()) expect(transport.said()).toEqual(['InitProducerId']);
+    const gate = Promise.withResolvers<void>();
+    const running = [1, 2, 3].map((value) =>
+      watch(
+        pool.transaction(async (tx) => {
+          await tx.send(payment);
+          await gate.promise;
+          return value;
+        }),
+      ),
+    );
+    await runtime.advance(100);
+    for (const transport of transports.values()) expect(transport.said()).toEqual(['AddPartitionsToTxn', 'Produce']);
+    gate.resolve();
+    await runtime.advance(100);
+    expect(running).toEqual([{ value: 1 }, { value: 2 }, { value: 3 }]);
+  });
+
+  test('who waits too long is told, and nothing was begun', async () => {
+    const { runtime, pool } = await bench({ size: 1, maxBlockMs: 1_000 });
+    const gate = Promise.withResolvers<void>();
+    const first = watch(pool.transaction(() => gate.promise));
+    const second = watch(pool.transaction(() => 'never'));
+    await runtime.advance(1_100);
+    expect(second.error).toMatchObject({ code: 'POOL_BUSY', outcome: 'aborted', retriable: true });
+    gate.resolve();
+    await runtime.advance(10);
+    expect(first).toEqual({ value: undefined });
+    const third = watch(pool.transaction(() => 'soon'));
+    await runtime.advance(10);
+    expect(third).toEqual({ value: 'soon' });
+  });
+
+  test('a producer that stopped for the age of its transaction is replaced; one that a newer process fenced is not', async () => {
+    const stopped = await benchWithStopped();
+    expect(await outcomeOf(stopped)).toBe('committed');
+    expect(stopped.made).toEqual(['billing-0', 'billing-0']);
+    expect(await outcomeOf(stopped, () => freeze(stopped, 'newer'))).toBe('PRODUCER_FENCED');
+    expect(await outcomeOf(stopped)).toBe('PRODUCER_FENCED');
+    expect(stopped.made).toHaveLength(2);
+    expect(stopped.pool.health()['billing-0']).toMatchObject({ state: 'fenced' });
+  });
+
+  test('a newer process keeps the id, although the last transaction here sent nothing and is long over', async () => {
+    const each = await bench({ size: 1 });
+    const failed = each.pool.transaction(() => Promise.reject(new Error('no such account')));
+    await expect(each.runtime.runUntilSettled(failed)).rejects.toThrow('no such account');
+    await each.runtime.advance(11_000);
+    each.transports.get('billing-0')!.next('InitProducerId', 'PRODUCER_FENCED');
+    expect(await outcomeOf(each)).toBe('PRODUCER_FENCED');
+    expect(await outcomeOf(each)).toBe('PRODUCER_FENCED');
+    expect(each.made).toEqual(['billing-0']);
+  });
+
+  test('one that can’t be replaced while the brokers are away is replaced by the next call, once', async () => {
+    const stopped = await benchWithStopped();
+    const { brokers, made, pool, runtime } = stopped;
+    const { connect } = brokers;
+    brokers.connect = () => Promise.reject(new TransportError('No broker answers.', { sent: 'no', code: 'AWAY' }));
+    expect(await outcomeOf(stopped)).toBe('AWAY');
+    expect(await outcomeOf(stopped)).toBe('AWAY');
+    expect(pool.health()['billing-0']!.reason).toContain('transactionTimeoutMs');
+    brokers.connect = connect;
+    made.length = 0;
+    const both = ['a', 'b'].map((value) => pool.transaction((tx) => tx.send({ topic: 'payments', value })));
+    await runtime.runUntilSettled(Promise.all(both));
+    expect(made).toEqual(['billing-0']);
+  });
+
+  test('close waits for one that is being replaced, and closes the new one', async () => {
+    const { brokers, pool, runtime, transports } = await benchWithStopped();
+    const { promise, resolve } = Promise.withResolvers<void>();
+    brokers.connect = () => promise;
+    const work = vi.fn();
+    const waiting = watch(pool.transaction(work));
+    await runtime.advance(10);
+    const closed = watch(pool.close());
+    await runtime.advance(10);
+    expect(closed).toStrictEqual({});
+    resolve();
+    await runtime.advance(10);
+    expect(closed).toStrictEqual({ value: undefined });
+    expect(waiting.error).toMatchObject({ code: 'PRODUCER_CLOSED', outcome: 'aborted' });
+    expect(work).not.toHaveBeenCalled();
+    expect(transports.get('billing-0')!.isClosed).toBe(true);
+  });
+
+  test('when one of them can’t be made there is no pool, and nothing is left open', async () => {
+    const transports: CoordinatedTransport[] = [];
+    const broken = new Error('no cluster');
+    await expect(
+      bench({
+        create: async (transactionalId) => {
+          if (transactionalId === 'billing-1') throw broken;
+          const transport = new CoordinatedTransport(1);
+          transports.push(transport);
+          return await createProducer({ transport, transactionalId });
+        },
+      }),
+    ).rejects.toBe(broken);
+    expect(transports.map(({ isClosed }) => isClosed)).toEqual([true]);
+    await expect(bench({ create: async () => ({}) as never })).rejects.toMatchObject({ name: 'ConfigError' });
+  });
+
+  test('a hook may close the pool while it is being closed', async () => {
+    const closings: Promise<void>[] = [];
+    const onSettled = (): void => void closings.push(each.pool.close());
+    const each = await bench({ size: 1 }, { onRecord: () => ({ onSettled }) });
+    each.transports.get('billing-0')!.onProduce = () => {};
+    const sent = watch(each.pool.transaction((tx) => tx.send(payment)));
+    await each.runtime.advance(10);
+    closings.push(each.pool.close());
+    await each.runtime.runUntilSettled(Promise.all(closings));
+    expect(sent.error).toMatchObject({ code: 'PRODUCER_CLOSED' });
+    expect(closings).toHaveLength(2);
+    expect(closings[0]).toBe(closings[1]);
+  });
+
+  test('close ends what waits', async () => {
+    const { runtime, pool } = await bench({ size: 1 });
+    const running = watch(pool.transaction(() => new Promise(() => {})));
+    const waiting = watch(pool.transaction(() => {}));
+    await runtime.settle();
+    await runtime.runUntilSettled(pool.close());
+    expect([running.error, waiting.error]).toMatchObject([{ code: 'PRODUCER_CLOSED' }, { code: 'PRODUCER_CLOSED' }]);
+    await expect(pool.transaction(() => {})).rejects.toMatchObject({ code: 'PRODUCER_CLOSED' });
+  });
+});
+
+describe('X6: a transaction inside a transaction of the pool', () => {
+  test.each([1, 2])('is refused at once with size %i, and the outer one goes on', async (size) => {
+    const all = await bench({ size });
+    const inner = vi.fn();
+    const outer = all.pool.transaction(async (tx) => {
+      await tx.send(payment);
+      return await all.pool.transaction(inner).catch((error: unknown) => error);
+    });
+    expect(await all.runtime.runUntilSettled(outer)).toMatchObject({ code: 'TRANSACTION_OPEN', outcome: 'aborted' });
+    expect(await outcomeOf(all)).toBe('committed');
+    expect(inner).not.toHaveBeenCalled();
+  });
+
+  test('is none when the work that planned it has ended', async () => {
+    const all = await bench();
+    const later = Promise.withResolvers<void>();
+    let planned: Promise<string> | undefined;
+    await outcomeOf(all, () => {
+      planned = later.promise.then(() => all.pool.transaction(() => 'done'));
+    });
+    later.resolve();
+    expect(await all.runtime.runUntilSettled(planned!)).toBe('done');
+  });
+});
+
+test('a send without the right on the transactional id says which right is missing', async () => {
+  const { runtime, pool, transports } = await bench({ size: 1 });
+  transports.get('billing-0')!.onProduce = (request) => request.refuse('TRANSACTIONAL_ID_AUTHORIZATION_FAILED');
+  await expect(runtime.runUntilSettled(pool.transaction((tx) => tx.send(payment)))).rejects.toMatchObject({
+    outcome: 'aborted',
+    message: expect.stringContaining('on the transactional ID'),
+  });
+});

@@ -1,0 +1,52 @@
+import { outsideCallers } from '@sendonce/kafka-protocol/common';
+import { type CompressionCodec, loadCodec } from '@sendonce/kafka-protocol/record-batch';
+import type { Producer } from '../api/abstract-producer.ts';
+import { type CreateProducerOptions, readSignal } from '../api/call-options.ts';
+import {
+  type ProducerOptions,
+  type ResolvedOptions,
+  resolveOptions,
+  type TransactionalProducerOptions,
+} from '../options.ts';
+import type { TransactionalProducer } from '../transaction/abstract-transactional-producer.ts';
+import { SessionTransactionalProducer } from '../transaction/transactional-producer.ts';
+import { processChurn } from './churn.ts';
+import { SessionProducer } from './producer.ts';
+
+async function codecOf({ compression }: ResolvedOptions): Promise<CompressionCodec | null> {
+  if (compression === 'none') return null;
+  return typeof compression === 'string' ? await loadCodec(compression) : compression;
+}
+
+/**
+ * Connects a transactional producer. It fences any previous producer with the same `transactionalId` and aborts its open
+ * transaction.
+ *
+ * Rejects as for a non-transactional producer, and with `TransactionError` if the transactional ID cannot be used.
+ */
+export function createProducer(
+  options: TransactionalProducerOptions,
+  creating?: CreateProducerOptions,
+): Promise<TransactionalProducer>;
+/**
+ * Connects a producer and, if idempotence is on, obtains its producer ID.
+ *
+ * One producer is enough for a process: share it, or use {@link createProducerPool}.
+ *
+ * Rejects with {@link ConfigError} naming the invalid options, with `TransportError` if no broker is reachable within
+ * `waitForBrokersMs`, or with `SendonceError` (`NO_PRODUCER_ID`) if the cluster assigns no producer ID within `maxBlockMs`.
+ */
+export function createProducer(options: ProducerOptions, creating?: CreateProducerOptions): Promise<Producer>;
+export async function createProducer(
+  options: ProducerOptions | TransactionalProducerOptions,
+  creating?: CreateProducerOptions,
+): Promise<Producer | TransactionalProducer> {
+  const signal = readSignal('createProducer', creating);
+  const resolved = resolveOptions(options);
+  const codec = await codecOf(resolved);
+  const producer = new SessionProducer(resolved, codec, processChurn);
+  await outsideCallers(() => producer.start(signal));
+  const { transactions } = producer;
+  if (transactions === null) return producer;
+  return new SessionTransactionalProducer(producer, transactions, resolved.deliveryTimeoutMs);
+}

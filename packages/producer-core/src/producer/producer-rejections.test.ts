@@ -1,0 +1,191 @@
+import { loadCodec, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
+import { watch } from '@sendonce/test-services/outcome';
+import { describe, expect, test } from 'vitest';
+import { bench, benchWithOpenGate } from '../testkit/producer.testkit.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+
+const record = (value: string) => ({ topic: 'payments', value });
+
+describe('C11: refusals', () => {
+  test('a record that waits while its topic is deleted and made again goes to the new one, under new numbers if need be', async () => {
+    const { producer, runtime, transport } = await bench({ lingerMs: 0 });
+    watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().answer();
+    const waiting = watch(producer.send(record('b')));
+    await runtime.settle();
+    for (const answer of ['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_PRODUCER_ID', 'UNKNOWN_PRODUCER_ID'] as const) {
+      transport.only().refuse(answer);
+      await runtime.advance(2_000);
+    }
+    const again = transport.only();
+    expect(again.batch).toMatchObject({ epoch: 1, baseSequence: 0, values: ['b'] });
+    again.answer();
+    await runtime.settle();
+    expect(waiting.value).toMatchObject({ partition: 0 });
+  });
+
+  test('a leader hint is followed without a question', async () => {
+    const { producer, runtime, transport } = await bench();
+    watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.metadataQuestions = [];
+    transport.only().refuse('NOT_LEADER_OR_FOLLOWER', { currentLeader: { brokerId: 2, leaderEpoch: 9 } });
+    await runtime.settle();
+    expect(transport.only()).toMatchObject({ brokerId: 2 });
+    expect(transport.metadataQuestions).toEqual([]);
+  });
+
+  test('a stale leader hint is not followed', async () => {
+    const { producer, runtime, transport } = await bench();
+    transport.leaderEpoch = 5;
+    watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().refuse('NOT_LEADER_OR_FOLLOWER', { currentLeader: { brokerId: 2, leaderEpoch: 4 } });
+    await runtime.advance(300);
+    expect(transport.only()).toMatchObject({ brokerId: 1 });
+  });
+
+  test('without a hint the metadata is asked before the next attempt, which then goes at once', async () => {
+    const { producer, runtime, transport } = await bench({ retryBackoffMs: 100 });
+    watch(producer.send(record('a')));
+    await runtime.advance(500);
+    transport.topics = { payments: [3] };
+    transport.leaderEpoch = 1;
+    transport.only().refuse('NOT_LEADER_OR_FOLLOWER');
+    await runtime.settle();
+    expect(transport.only()).toMatchObject({ brokerId: 3 });
+  });
+
+  test('MESSAGE_TOO_LARGE: split in two within the same numbers, down to one record', async () => {
+    const { producer, runtime, transport } = await bench();
+    const sends = ['a', 'b', 'c'].map((value) => watch(producer.send(record(value))));
+    await runtime.settle();
+    transport.only().refuse('MESSAGE_TOO_LARGE');
+    await runtime.settle();
+    const first = transport.only();
+    expect(first.batch).toMatchObject({ baseSequence: 0, values: ['a', 'b'] });
+    first.refuse('MESSAGE_TOO_LARGE');
+    await runtime.settle();
+    const a = transport.only();
+    expect(a.batch).toMatchObject({ baseSequence: 0, values: ['a'] });
+    a.refuse('MESSAGE_TOO_LARGE');
+    await runtime.settle();
+    expect(sends[0]!.error).toMatchObject({ name: 'RecordTooLargeError', fate: 'not-stored' });
+    // C9: what follows is asked about under its old numbers, refused, and starts again at 0.
+    for (const request of [transport.only()]) request.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
+    await runtime.settle();
+    expect(producer.stats().splits).toBe(2);
+    let offset = 10n;
+    transport.onProduce = (request) => {
+      request.answer({ baseOffset: offset });
+      offset += BigInt(request.batch.values.length);
+    };
+    for (const request of transport.take()) request.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
+    await runtime.advance(2_000);
+    expect(sends.slice(1).map(({ value }) => value?.offset)).toEqual([10n, 11n]);
+    expect(producer.stats()).toMatchObject({ bufferUsedBytes: 0, pendingRecords: 0 });
+  });
+
+  test('C6, C9: after one that is too large while others are unresolved, none that follows is asked about: a leader that knows nothing of the producer would take it', async () => {
+    const { producer, runtime, transport } = await bench();
+    const sends = [...'abcdefgh'].map((value) => watch(producer.send(record(value))));
+    await runtime.settle();
+    transport.only().refuse('MESSAGE_TOO_LARGE');
+    await runtime.settle();
+    transport.only().refuse('MESSAGE_TOO_LARGE');
+    await runtime.settle();
+    transport.only().refuse('POLICY_VIOLATION');
+    await runtime.settle();
+    const asked = transport.only();
+    expect(asked.batch).toMatchObject({ baseSequence: 2, values: ['c', 'd'] });
+    asked.refuse('MESSAGE_TOO_LARGE');
+    await runtime.settle();
+    const stored: string[] = [];
+    transport.onProduce = (request) => {
+      request.answer({ baseOffset: BigInt(stored.length) });
+      stored.push(...request.batch.values);
+    };
+    const anew = transport.only();
+    expect(anew.batch).toMatchObject({ baseSequence: 0, values: ['c', 'd'] });
+    anew.answer({ baseOffset: 0n });
+    stored.push(...anew.batch.values);
+    await runtime.advance(2_000);
+    expect(stored.join('')).toBe('cdefgh');
+    for (const { error } of sends.slice(0, 2)) expect(error).toMatchObject({ code: 'REFUSED', fate: 'not-stored' });
+    expect(sends.slice(2).map(({ value }) => value?.offset)).toEqual([0n, 1n, 2n, 3n, 4n, 5n]);
+  });
+
+  test('MESSAGE_TOO_LARGE: a compressed batch is split, and its halves are compressed', async () => {
+    const gzip = await loadCodec('gzip');
+    const transport = new ScriptedTransport();
+    transport.codecs = [gzip];
+    const { producer, runtime } = await bench({ compression: gzip }, transport);
+    const sends = ['a', 'b', 'c'].map((value) => watch(producer.send(record(value))));
+    await runtime.settle();
+    transport.only().refuse('MESSAGE_TOO_LARGE');
+    await runtime.settle();
+    const first = transport.only();
+    expect(first.batch).toMatchObject({ baseSequence: 0, values: ['a', 'b'] });
+    expect(readBatchHeader(Buffer.from(first.batch.hex, 'hex')).codecId).toBe(1);
+    first.answer({ baseOffset: 0n });
+    await runtime.settle();
+    transport.only().answer({ baseOffset: 2n });
+    await runtime.settle();
+    expect(sends.map(({ value }) => value?.offset)).toEqual([0n, 1n, 2n]);
+    expect(producer.stats()).toMatchObject({ bufferUsedBytes: 0, pendingRecords: 0 });
+  });
+
+  test('a topic that was deleted is given up after a few answers that do not know it', async () => {
+    const { producer, runtime, transport } = await benchWithOpenGate();
+    const sent = watch(producer.send(record('a')));
+    transport.onProduce = (request) => request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
+    await runtime.advance(10_000);
+    expect(sent.error).toMatchObject({ code: 'UNKNOWN_TOPIC', fate: 'unknown', attempts: 5 });
+  });
+
+  test('a code nobody knows fails the batch and hangs nothing', async () => {
+    const { producer, runtime, transport } = await bench();
+    const sent = watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().answer({ errorCode: 12_345 });
+    await runtime.settle();
+    expect(sent.error).toMatchObject({ code: 'REFUSED', fate: 'unknown' });
+    watch(producer.send(record('b')));
+    await runtime.settle();
+    expect(transport.only().batch).toMatchObject({ epoch: 1, baseSequence: 0 });
+  });
+
+  test('not allowed to write to the topic: an AuthorizationError, and other topics go on', async () => {
+    const { producer, runtime, transport } = await bench({}, new ScriptedTransport({ payments: [1], other: [1] }));
+    const denied = watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().refuse('TOPIC_AUTHORIZATION_FAILED');
+    const allowed = watch(producer.send({ topic: 'other', value: 'b' }));
+    await runtime.settle();
+    transport.only().answer({ baseOffset: 1n });
+    await runtime.settle();
+    expect(denied.error).toMatchObject({ name: 'AuthorizationError', fate: 'not-stored', topic: 'payments' });
+    expect(allowed.value?.offset).toBe(1n);
+  });
+
+  test('an answer that does not match the request counts as no answer', async () => {
+    const { producer, runtime, transport } = await bench();
+    const sent = watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().answerWith([]);
+    await runtime.advance(200);
+    transport.only().answer({ baseOffset: 2n });
+    await runtime.settle();
+    expect(sent.value?.offset).toBe(2n);
+  });
+
+  test('an answer below zero that a later retry learns is the true offset (P2)', async () => {
+    const { producer, runtime, transport } = await bench();
+    const sent = watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().refuse('DUPLICATE_SEQUENCE_NUMBER', { baseOffset: 77n });
+    await runtime.settle();
+    expect(sent.value?.offset).toBe(-1n);
+  });
+});

@@ -1,0 +1,63 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
+import { watch } from '@sendonce/test-services/outcome';
+import { describe, expect, test } from 'vitest';
+import { createSimulatedRuntime } from '../testing/index.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+import { createProducer } from './create-producer.ts';
+
+const silent = { info: () => {}, warn: () => {} };
+
+describe('start', () => {
+  test('COORDINATOR_LOAD_IN_PROGRESS is asked again until there is a producer id', async () => {
+    const transport = new ScriptedTransport();
+    let asked = 0;
+    transport.onInitProducerId = async () => {
+      if (++asked < 4)
+        throw new ProtocolError('not yet', protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, { retriable: true });
+      return { producerId: 9n, epoch: 0 };
+    };
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const creating = watch(createProducer({ transport, runtime, logger: silent }));
+    await runtime.advance(2_000);
+    expect(creating.value?.stats().producerId).toBe('9');
+    await creating.value?.close();
+  });
+
+  test('a cluster that allows no idempotent writes is an error at once, and everything is closed', async () => {
+    const transport = new ScriptedTransport();
+    transport.onInitProducerId = async () => {
+      throw new ProtocolError('denied', protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED);
+    };
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const creating = watch(createProducer({ transport, runtime, logger: silent }));
+    await runtime.settle();
+    expect(creating.error).toMatchObject({ errorName: 'CLUSTER_AUTHORIZATION_FAILED' });
+    expect(transport.isClosed).toBe(true);
+    expect(runtime.pendingTasks).toBe(0);
+  });
+
+  test('no producer id within maxBlockMs says so', async () => {
+    const transport = new ScriptedTransport();
+    transport.onInitProducerId = async () => {
+      throw new TransportError('reset', { sent: 'maybe' });
+    };
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const creating = watch(createProducer({ transport, runtime, logger: silent, maxBlockMs: 500 }));
+    await runtime.advance(600);
+    expect(creating.error).toMatchObject({ code: 'NO_PRODUCER_ID', retriable: true });
+  });
+
+  test('a signal ends connecting', async () => {
+    const transport = new ScriptedTransport();
+    transport.onConnect = () => new Promise(() => {});
+    const controller = new AbortController();
+    const runtime = createSimulatedRuntime({ seed: 1 });
+    const creating = watch(createProducer({ transport, runtime, logger: silent }, { signal: controller.signal }));
+    await runtime.settle();
+    controller.abort(new Error('shutting down'));
+    await runtime.settle();
+    expect(creating.error).toMatchObject({ message: 'shutting down' });
+    expect(transport.isClosed).toBe(true);
+  });
+});

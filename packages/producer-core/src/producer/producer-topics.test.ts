@@ -1,0 +1,201 @@
+import { TransportError } from '@sendonce/kafka-protocol/common';
+import { watch } from '@sendonce/test-services/outcome';
+import { describe, expect, test } from 'vitest';
+import { bench } from '../testkit/producer.testkit.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+
+const record = (value: string) => ({ topic: 'payments', value });
+
+describe('topics and partitions', () => {
+  test('a topic that is not there is waited for as long as maxBlockMs, and a mistake in its name shows within seconds', async () => {
+    const transport = new ScriptedTransport({});
+    const { producer, runtime, events } = await bench({}, transport);
+    const missing = watch(producer.send({ topic: 'typo', value: 'a' }));
+    await runtime.advance(3_000);
+    expect(events).toEqual([{ type: 'topic-missing', topic: 'typo' }]);
+    await runtime.advance(56_999);
+    expect(missing).toEqual({});
+    await runtime.advance(1);
+    expect(missing.error).toMatchObject({ code: 'UNKNOWN_TOPIC', fate: 'not-stored', retriable: true });
+    expect((missing.error as Error).message).toContain('typo');
+    expect(events).toHaveLength(1);
+    transport.metadataQuestions = [];
+    await runtime.advance(60_000);
+    expect(transport.metadataQuestions.length).toBeLessThan(2);
+  });
+
+  test('a topic that is made while records wait for it is used, also when its leader hears of it last', async () => {
+    const transport = new ScriptedTransport({});
+    const { producer, runtime } = await bench({}, transport);
+    const late = watch(producer.send({ topic: 'late', value: 'b' }));
+    await runtime.advance(30_000);
+    transport.topics = { late: [1] };
+    transport.onProduce = (request) => request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
+    await runtime.advance(20_000);
+    expect(late).toEqual({});
+    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    await runtime.advance(2_000);
+    expect(late.value?.offset).toBe(0n);
+  });
+
+  test('a partition that does not exist is refused after one look, and one that was added is used', async () => {
+    const { producer, runtime, transport } = await bench();
+    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    watch(producer.send(record('a')));
+    await runtime.advance(1_000);
+    const missing = watch(producer.send({ ...record('b'), partition: 1 }));
+    await runtime.advance(1_000);
+    expect(missing.error).toMatchObject({ code: 'UNKNOWN_PARTITION', fate: 'not-stored', partition: 1 });
+    transport.topics = { payments: [1, 1] };
+    await runtime.advance(1_000);
+    const added = watch(producer.send({ ...record('c'), partition: 1 }));
+    await runtime.advance(1_000);
+    expect(added.value).toMatchObject({ partition: 1 });
+  });
+
+  test('records that wait for metadata go in the order of their calls', async () => {
+    const { producer, runtime, transport } = await bench();
+    for (const value of ['a', 'b', 'c']) producer.enqueue(record(value));
+    watch(producer.send(record('d')));
+    await runtime.settle();
+    expect(transport.only().batch.values).toEqual(['a', 'b', 'c', 'd']);
+  });
+
+  test('what a partitioner sends itself comes after all that was sent before', async () => {
+    const { producer, runtime, transport } = await bench({
+      partitioner: ({ value }) => {
+        if (value === 'a') producer.enqueue(record('of the partitioner'));
+        return 0;
+      },
+    });
+    for (const value of ['a', 'b', 'c']) producer.enqueue(record(value));
+    await runtime.settle();
+    expect(transport.only().batch.values).toEqual(['a', 'b', 'c', 'of the partitioner']);
+  });
+
+  test('a record’s bytes are taken at the call, even when it has to wait', async () => {
+    const { producer, runtime, transport } = await bench();
+    const buffer = Buffer.from('first');
+    producer.enqueue({ topic: 'payments', value: buffer });
+    buffer.write('later');
+    await runtime.settle();
+    expect(transport.only().batch.values).toEqual(['first']);
+  });
+
+  test('no metadata within maxBlockMs: an error that carries the last problem', async () => {
+    const transport = new ScriptedTransport();
+    transport.onMetadata = async () => {
+      throw new TransportError('connect ECONNREFUSED 127.0.0.1:1', { sent: 'no' });
+    };
+    const { producer, runtime } = await bench({ maxBlockMs: 700 }, transport);
+    const sent = watch(producer.send(record('a')));
+    await runtime.advance(800);
+    expect(sent.error).toMatchObject({ code: 'METADATA_TIMEOUT', fate: 'not-stored', cause: { code: 'TRANSPORT' } });
+  });
+
+  test('credentials that are refused tell so, also when only metadata was asked for', async () => {
+    const transport = new ScriptedTransport();
+    transport.onMetadata = async () => {
+      throw new TransportError('No.', { sent: 'no', code: 'AUTHENTICATION_FAILED', retriable: false });
+    };
+    const { producer, runtime } = await bench({}, transport);
+    const sent = watch(producer.send(record('a')));
+    await runtime.advance(100);
+    expect(sent.error).toMatchObject({ code: 'AUTHENTICATION_FAILED', fate: 'not-stored', retriable: false });
+  });
+});
+
+describe('a topic that is deleted and made again', () => {
+  test('its leaders are followed although their epochs begin again, and the application is told', async () => {
+    const transport = new ScriptedTransport();
+    transport.topicId = 'first';
+    transport.leaderEpoch = 7;
+    const { producer, runtime, events } = await bench({}, transport);
+    const before = watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().answer({ baseOffset: 900n });
+    await runtime.settle();
+    expect(before.value).toBeDefined();
+
+    transport.topicId = 'second';
+    transport.topics = { payments: [2] };
+    transport.leaderEpoch = 0;
+    const after = watch(producer.send(record('b')));
+    await runtime.settle();
+    transport.only().refuse('UNKNOWN_TOPIC_ID');
+    await runtime.advance(500);
+    const again = transport.only();
+    expect(again.brokerId).toBe(2);
+    again.answer({ baseOffset: 0n });
+    await runtime.settle();
+    expect(after.value?.offset).toBe(0n);
+    expect(events.filter(({ type }) => type === 'topic-recreated')).toHaveLength(1);
+    expect(events.filter(({ type }) => type === 'data-loss-suspected')).toEqual([]);
+  });
+
+  test('a partition that the new topic does not have takes no new records, and settles what it holds', async () => {
+    const transport = new ScriptedTransport({ payments: [1, 1, 1] });
+    transport.topicId = 'first';
+    const { producer, runtime } = await bench({ lingerMs: 0 }, transport);
+    const old = watch(producer.send({ ...record('a'), partition: 2 }));
+    await runtime.settle();
+    const sent = transport.only();
+
+    transport.topicId = 'second';
+    transport.topics = { payments: [1] };
+    sent.refuse('UNKNOWN_TOPIC_OR_PARTITION');
+    await runtime.advance(200);
+    transport.take();
+    const anew = Array.from({ length: 20 }, (_, key) =>
+      watch(producer.send({ topic: 'payments', key: `${key}`, value: 'b' })),
+    );
+    await runtime.settle();
+    const forNew = transport.only();
+    expect(forNew.batch.partition).toBe(0);
+    forNew.answer();
+    await runtime.settle();
+    expect(anew.every(({ value }) => value !== undefined)).toBe(true);
+
+    const closing = watch(producer.close({ timeoutMs: 0 }));
+    await runtime.advance(1);
+    expect(closing).toHaveProperty('value');
+    expect(old.error).toMatchObject({ code: 'PRODUCER_CLOSED', fate: 'unknown' });
+  });
+
+  test('an offset that went back under the same id is told as a loss', async () => {
+    const { producer, runtime, transport, events } = await bench();
+    watch(producer.send(record('a')));
+    await runtime.settle();
+    transport.only().answer({ baseOffset: 900n });
+    await runtime.settle();
+    watch(producer.send(record('b')));
+    await runtime.settle();
+    transport.only().answer({ baseOffset: 5n });
+    await runtime.settle();
+    expect(events).toContainEqual({
+      type: 'data-loss-suspected',
+      topic: 'payments',
+      partition: 0,
+      trigger: 'offset-went-back',
+    });
+    expect(producer.stats().dataLossSuspected).toBe(1);
+  });
+
+  test('a log that is cut again and again is counted each time, and put into words once a minute', async () => {
+    const warnings: string[] = [];
+    const { producer, runtime, transport } = await bench({
+      logger: { info: () => {}, warn: (message) => warnings.push(message) },
+    });
+    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    const sendTwice = async (): Promise<void> => {
+      for (let count = 0; count < 2; count++) await Promise.all([producer.send(record('a')), runtime.advance(100)]);
+    };
+    await sendTwice();
+    await sendTwice();
+    expect(producer.stats().dataLossSuspected).toBe(3);
+    expect(warnings).toHaveLength(1);
+    await runtime.advance(60_000);
+    await sendTwice();
+    expect(warnings).toHaveLength(2);
+  });
+});

@@ -1,0 +1,153 @@
+import { setFlagsFromString } from 'node:v8';
+import { runInNewContext } from 'node:vm';
+import { type ClusterMetadata, maxPartitions, type PartitionMetadata } from '@sendonce/kafka-protocol/transport';
+import { watch } from '@sendonce/test-services/outcome';
+import { describe, expect, test } from 'vitest';
+import { bench } from '../testkit/producer.testkit.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+
+const partitionsOf = (...numbers: number[]): PartitionMetadata[] =>
+  numbers.map((partition) => ({ partition, errorCode: 0, leader: 1, leaderEpoch: 0 }));
+
+const metadataWith = (partitions: PartitionMetadata[]): ClusterMetadata => ({
+  brokers: [{ brokerId: 1, host: '127.0.0.1', port: 9_092 }],
+  topics: [{ topic: 'payments', errorCode: 0, partitions }],
+});
+
+const keyed = Array.from({ length: 12 }, (_, key) => ({ topic: 'payments', key: `account-${key}`, value: 'x' }));
+
+/** A producer whose first answers about the topic are these; later ones are right: two partitions, which broker 1 leads. */
+async function misled(...answers: PartitionMetadata[][]) {
+  const transport = new ScriptedTransport({ payments: [1, 1] });
+  transport.onMetadata = async (topics) => {
+    const wrong = answers.shift();
+    return wrong === undefined ? transport.describe(topics) : metadataWith(wrong);
+  };
+  transport.onProduce = (request) => {
+    if (request.batches.some(({ partition }) => partition > 1)) request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
+    else if (request.brokerId === 1) request.answer();
+    else request.lose('no');
+  };
+  return await bench({ retryBackoffMs: 20, metadataMaxAgeMs: 100 }, transport);
+}
+
+describe('metadata that makes no sense', () => {
+  test.each<[string, PartitionMetadata[]]>([
+    ['names partition 200,000,000 alone', partitionsOf(200_000_000)],
+    ['leaves out partition 0', partitionsOf(1, 2)],
+    ['names a partition twice', partitionsOf(0, 0, 1)],
+    ['names a negative one', partitionsOf(-1, 0)],
+    ['has no partition', []],
+    ['has more partitions than any topic', partitionsOf(...Array(maxPartitions + 1).keys())],
+  ])('%s: it is told, asked again, and nothing of it is kept', async (_, wrong) => {
+    const { producer, runtime, events } = await misled(wrong);
+    const outcomes = keyed.map((record) => watch(producer.send(record)));
+    await runtime.advance(1_000);
+    expect(outcomes.filter(({ value }) => value === undefined)).toEqual([]);
+    expect(events).toContainEqual({
+      type: 'metadata-failed',
+      error: expect.objectContaining({ code: 'MALFORMED_METADATA' }),
+    });
+    const closed = watch(producer.close({ timeoutMs: 10 }));
+    await runtime.advance(100);
+    expect(closed).toEqual({ value: undefined });
+  });
+
+  test('a topic that an answer leaves out is asked about again', async () => {
+    const { producer, runtime, transport } = await bench();
+    transport.onProduce = (request) => request.answer();
+    transport.onMetadata = async () => {
+      transport.onMetadata = null;
+      return transport.describe([]);
+    };
+    const sent = watch(producer.send({ topic: 'payments', value: 'x' }));
+    await runtime.advance(61_000);
+    expect(sent).toMatchObject({ value: { partition: 0 } });
+  });
+
+  test('invented partitions are given up when right answers go on without them', async () => {
+    const { producer, runtime } = await misled(partitionsOf(...Array(50).keys()));
+    const early = watch(producer.send({ topic: 'payments', partition: 0, value: 'x' }));
+    await runtime.advance(500);
+    expect(early.value).toBeDefined();
+    // Metadata is asked for by age, while requests go out.
+    for (let turn = 0; turn < 3; turn++) {
+      watch(producer.send({ topic: 'payments', partition: 0, value: 'x' }));
+      await runtime.advance(200);
+    }
+    const outcomes = keyed.map((record) => watch(producer.send(record)));
+    await runtime.advance(100);
+    expect(outcomes.filter(({ value }) => value === undefined)).toEqual([]);
+  });
+
+  test('one answer of a broker that has not heard of new partitions takes none away', async () => {
+    const { producer, runtime, transport } = await misled();
+    const send = (partition: number) => watch(producer.send({ topic: 'payments', partition, value: 'x' }));
+    send(0);
+    await runtime.advance(500);
+    let answers = 0;
+    transport.onMetadata = () =>
+      ++answers === 1 ? Promise.resolve(metadataWith(partitionsOf(0))) : new Promise(() => {});
+    send(0);
+    await runtime.advance(50);
+    expect(answers).toBeGreaterThan(0);
+    const toSecond = send(1);
+    await runtime.advance(10);
+    expect(toSecond.value?.partition).toBe(1);
+  });
+
+  test('an invented leader of the highest epoch is believed until it has failed three times', async () => {
+    const wrong = [0, 1].map((partition) => ({ partition, errorCode: 0, leader: 666, leaderEpoch: 2 ** 31 - 1 }));
+    const { producer, runtime } = await misled(wrong);
+    const outcomes = keyed.map((record) => watch(producer.send(record)));
+    await runtime.advance(2_000);
+    expect(outcomes.filter(({ value }) => value === undefined)).toEqual([]);
+  });
+});
+
+test('brokers that metadata invents anew each time, and partitions that come and go, do not add up', async () => {
+  setFlagsFromString('--expose-gc');
+  const heapBytes = (): number => {
+    (runInNewContext('gc') as () => void)();
+    return process.memoryUsage().heapUsed;
+  };
+  let answers = 0;
+  const transport = new ScriptedTransport();
+  transport.onProduce = (request) => request.answer();
+  transport.onMetadata = async () => {
+    answers++;
+    const count = answers % 4 < 2 ? 2_000 : 1;
+    const partitions = partitionsOf(...Array(count).keys());
+    return metadataWith(
+      partitions.map((each) => (each.partition === 0 ? each : { ...each, leader: answers * 2_000 + each.partition })),
+    );
+  };
+  const { producer, runtime } = await bench({ metadataMaxAgeMs: 10, retryBackoffMs: 1 }, transport);
+  const ask = async (upTo: number): Promise<void> => {
+    while (answers < upTo) {
+      watch(producer.send({ topic: 'payments', partition: 0, value: 'x' }));
+      await runtime.advance(20);
+    }
+  };
+  await ask(8);
+  const before = heapBytes();
+  await ask(208);
+  expect(heapBytes() - before).toBeLessThan(16 * 1024 * 1024);
+});
+
+test.each([
+  { producerId: -1n, epoch: 0 },
+  { producerId: 5n, epoch: -1 },
+])(
+  'a producer id that would switch the sequence check off is refused, and another asked for: $producerId, $epoch',
+  async (identity) => {
+    const transport = new ScriptedTransport();
+    transport.onInitProducerId = async () => {
+      transport.onInitProducerId = null;
+      return identity;
+    };
+    const { producer } = await bench({ retryBackoffMs: 0 }, transport);
+    expect(producer.stats().producerId).toMatch(/^\d+$/);
+    expect(transport.identityQuestions).toBe(2);
+  },
+);

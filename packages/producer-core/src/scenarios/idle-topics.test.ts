@@ -1,0 +1,141 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { watch } from '@sendonce/test-services/outcome';
+import { expect, test } from 'vitest';
+import { bench } from '../testkit/producer.testkit.ts';
+import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
+
+const metadataMaxAgeMs = 1_000;
+
+/** A producer whose records are all stored, and which sends to `payments` while others come and go. */
+async function busyBench(topics: Record<string, number[]>) {
+  const transport = new ScriptedTransport(topics);
+  transport.onProduce = (request) => request.answer();
+  const { producer, runtime, events } = await bench({ metadataMaxAgeMs }, transport);
+  const send = async (topic: string) => {
+    const outcome = watch(producer.send({ topic, value: 'v' }));
+    await runtime.settle();
+    expect(outcome.error).toBeUndefined();
+  };
+  return { producer, runtime, transport, send, events };
+}
+
+test('a topic to which nothing was sent for a whole metadataMaxAgeMs is forgotten, and asked about when it is used again', async () => {
+  const { runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
+  await send('job');
+  for (let round = 0; round < 4; round++) {
+    await runtime.advance(metadataMaxAgeMs);
+    transport.metadataQuestions = [];
+    await send('payments');
+  }
+  expect(transport.metadataQuestions).toEqual([['payments']]);
+  await send('job');
+  expect(transport.metadataQuestions).toEqual([['payments'], ['job']]);
+});
+
+test('C10: a partition that was forgotten begins with a higher epoch, since its broker has not forgotten', async () => {
+  const { runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
+  await send('job');
+  for (let round = 0; round < 3; round++) {
+    await runtime.advance(metadataMaxAgeMs);
+    await send('payments');
+  }
+  await send('job');
+  const jobs = transport.requests.map(({ batch }) => batch).filter(({ topic }) => topic === 'job');
+  expect(jobs.map(({ epoch, baseSequence }) => [epoch, baseSequence])).toEqual([
+    [0, 0],
+    [1, 0],
+  ]);
+});
+
+test('C10: a partition of which a request is still out is not forgotten, though nobody waits for it', async () => {
+  const transport = new ScriptedTransport({ payments: [1], job: [1] });
+  transport.onProduce = (request) => {
+    if (request.batch.topic === 'payments') request.answer();
+  };
+  const options = { metadataMaxAgeMs, lingerMs: 0, requestTimeoutMs: 400, deliveryTimeoutMs: 500 };
+  const { producer, runtime } = await bench(options, transport);
+  const late = watch(producer.send({ topic: 'job', value: 'late' }));
+  await runtime.settle();
+  const [out] = transport.take();
+  for (let round = 0; round < 3; round++) {
+    await runtime.advance(metadataMaxAgeMs);
+    watch(producer.send({ topic: 'payments', value: 'v' }));
+    await runtime.settle();
+  }
+  expect(late.error).toMatchObject({ fate: 'unknown' });
+  transport.take();
+  watch(producer.send({ topic: 'job', value: 'next' }));
+  await runtime.settle();
+  expect(transport.take()).toEqual([]);
+  out!.answer();
+  await runtime.settle();
+  expect(transport.only().batch).toMatchObject({ epoch: 0, baseSequence: 1, values: ['next'] });
+});
+
+test('a topic that was deleted is not made again by a question that nobody waits for', async () => {
+  const { runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
+  await send('job');
+  transport.topics = { payments: [1] };
+  await runtime.advance(metadataMaxAgeMs);
+  transport.metadataQuestions = [];
+  const mayCreate: unknown[] = [];
+  transport.onMetadata = async (topics, options) => {
+    mayCreate.push([...topics, options?.allowAutoTopicCreation]);
+    return transport.describe(topics);
+  };
+  await send('payments');
+  await runtime.advance(500);
+  expect(mayCreate).toEqual([
+    ['payments', true],
+    ['job', 'payments', false],
+  ]);
+  transport.topics = { payments: [1], job: [1] };
+  await send('job');
+  expect(mayCreate.at(-1)).toEqual(['job', true]);
+});
+
+test.each([
+  ['an error', { errorCode: protocolErrorCodes.LEADER_NOT_AVAILABLE, partitions: [] }],
+  [
+    'no sense',
+    { errorCode: protocolErrorCodes.NONE, partitions: [{ partition: 7, errorCode: 0, leader: 1, leaderEpoch: 0 }] },
+  ],
+])('a topic that nobody waits for is not asked about again when the answer is %s', async (_, answer) => {
+  const { producer, runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
+  await send('job');
+  await runtime.advance(metadataMaxAgeMs);
+  let questions = 0;
+  transport.onMetadata = async (topics) => {
+    if (topics.includes('job')) questions++;
+    const { brokers, topics: described } = transport.describe(topics);
+    return { brokers, topics: described.map((topic) => (topic.topic === 'job' ? { ...topic, ...answer } : topic)) };
+  };
+  await send('payments');
+  await runtime.advance(60_000);
+  expect(questions).toBe(1);
+  expect(producer.stats().deadlines, 'what would keep the process').toBe(0);
+});
+
+test('a topic that was made again while it was forgotten is told of', async () => {
+  const { runtime, transport, send, events } = await busyBench({ payments: [1], job: [1] });
+  transport.topicId = 'first';
+  await send('job');
+  for (let round = 0; round < 3; round++) {
+    await runtime.advance(metadataMaxAgeMs);
+    await send('payments');
+  }
+  transport.topicId = 'second';
+  await send('job');
+  expect(events).toContainEqual({ type: 'topic-recreated', topic: 'job', topicId: 'second' });
+});
+
+test('one topic that is missing does not hold up the first record to another', async () => {
+  const { producer, runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
+  const missing = watch(producer.send({ topic: 'mistyped', value: 'v' }));
+  await runtime.advance(10);
+  expect(missing).toEqual({});
+  const startedAtMs = runtime.monotonicMs();
+  await send('job');
+  expect(transport.requests.at(-1)?.batch.topic).toBe('job');
+  expect(runtime.monotonicMs()).toBe(startedAtMs);
+});
