@@ -1,4 +1,5 @@
 import type { ConsumerOptions } from '@sendonce/consumer';
+import { confluentSubjects, loadConfluent } from '../side-by-side/confluent.ts';
 
 /** What one client gets, as JSON. */
 export interface ConsumeSetup {
@@ -62,6 +63,21 @@ const platformatic: Start = async ({ bootstrap, topic, groupId }, onValue) => {
   stream.on('data', ({ value }) => onValue(value));
 };
 
+async function confluent(
+  { bootstrap, topic, groupId }: ConsumeSetup,
+  tuning: object,
+  onValue: Parameters<Start>[1],
+): Promise<void> {
+  const consumer = loadConfluent(bootstrap).consumer({
+    'group.id': groupId,
+    'auto.offset.reset': 'earliest',
+    ...tuning,
+  });
+  await consumer.connect();
+  await consumer.subscribe({ topics: [topic] });
+  await consumer.run({ eachMessage: async ({ message }) => onValue(message.value) });
+}
+
 /** Each loads its client alone: what lies in memory costs every garbage collection. */
 export const subjects: Readonly<Record<string, Start>> = {
   sendonce,
@@ -69,4 +85,5 @@ export const subjects: Readonly<Record<string, Start>> = {
   'kafka-ts, batches': kafkaTs,
   platformatic,
   kafkajs,
+  ...confluentSubjects(confluent, { 'fetch.queue.backoff.ms': 10, 'js.consumer.max.batch.size': -1 }),
 };

@@ -1,4 +1,5 @@
 import type { Kafka as KafkajsClient } from 'kafkajs';
+import { confluentSubjects, loadConfluent } from '../side-by-side/confluent.ts';
 import type { Subject } from './load.ts';
 import { recordsOf } from './records.ts';
 
@@ -80,6 +81,15 @@ async function platformatic(setup: SubjectSetup): Promise<Subject> {
   return { send: () => producer.send({ messages: [next()] }), close: () => producer.close(true) };
 }
 
+async function confluent(setup: SubjectSetup, tuning: object): Promise<Subject> {
+  const { bootstrap, topic, ca } = setup;
+  const next = recordsOf(setup);
+  const tls = ca === undefined ? {} : { 'security.protocol': 'ssl', 'ssl.ca.pem': ca };
+  const producer = loadConfluent(bootstrap).producer({ 'enable.idempotence': true, ...tls, ...tuning });
+  await producer.connect();
+  return { send: () => producer.send({ topic, messages: [next()] }), close: () => producer.disconnect() };
+}
+
 /** Each loads its client alone: what lies in memory costs every garbage collection. */
 export const subjects: Readonly<Record<string, (setup: SubjectSetup) => Promise<Subject>>> = {
   sendonce,
@@ -87,4 +97,5 @@ export const subjects: Readonly<Record<string, (setup: SubjectSetup) => Promise<
   'kafka-ts': kafkaTs,
   kafkajs: async (setup) => kafkajs((await import('kafkajs')).Kafka, setup),
   platformatic,
+  ...confluentSubjects(confluent, { 'linger.ms': 0, 'socket.nagle.disable': true }),
 };

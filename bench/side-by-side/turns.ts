@@ -21,16 +21,16 @@ export function withPackagesOf(clone: string): string[] {
 }
 
 /** For a program that is warm. Where {@link takeTurns} started it, it measures whenever asked and ends with its parent; else this returns. */
-export async function serveTurns(measure: (ms: number) => Promise<Speed>): Promise<void> {
+export async function serveTurns<Request = number>(measure: (request: Request) => Promise<object>): Promise<void> {
   if (process.send === undefined) return;
-  process.on('message', async (ms: number) => process.send!(await measure(ms)));
+  process.on('message', async (request: Request) => process.send!(await measure(request)));
   process.send('warm');
   await once(process, 'disconnect');
   process.exit(0);
 }
 
-/** A warm program that measures when asked. */
-export class TurnTaker<Figures> implements Disposable {
+/** A warm program that measures when asked. By default a request is the turn's length in milliseconds. */
+export class TurnTaker<Figures, Request extends number | object = number> implements Disposable {
   readonly #child: ChildProcess;
 
   private constructor(child: ChildProcess) {
@@ -38,14 +38,18 @@ export class TurnTaker<Figures> implements Disposable {
   }
 
   /** Resolves when the program has warmed up and called {@link serveTurns}. */
-  static async start<Figures>([program, ...args]: readonly string[]): Promise<TurnTaker<Figures>> {
-    const taker = new TurnTaker<Figures>(spawn(program!, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] }));
+  static async start<Figures, Request extends number | object = number>([program, ...args]: readonly string[]): Promise<
+    TurnTaker<Figures, Request>
+  > {
+    const taker = new TurnTaker<Figures, Request>(
+      spawn(program!, args, { stdio: ['ignore', 'inherit', 'inherit', 'ipc'] }),
+    );
     await taker.#nextMessage();
     return taker;
   }
 
-  measure(ms: number): Promise<Figures> {
-    this.#child.send(ms);
+  measure(request: Request): Promise<Figures> {
+    this.#child.send(request);
     return this.#nextMessage();
   }
 
