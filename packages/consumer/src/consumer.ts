@@ -169,10 +169,10 @@ export class Consumer implements AsyncDisposable {
     );
     const traced = withHandlerTrace(options, this.#trace);
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions, this.#errors);
-    const deduplicated = withDedup(withCallCount(traced, partitions, 'handlerCalls'), cluster, this.#storeWatch);
+    const deduplicated = withDedup(withCallCount(traced, partitions, 'handler'), cluster, this.#storeWatch);
     // Another group's message is refused before it can claim a key.
     const layered = withAttemptHooks(
-      withDecoding(withTransactions(withDelays(withCallCount(deduplicated, partitions, 'dedupCalls')))),
+      withDecoding(withTransactions(withDelays(withCallCount(deduplicated, partitions, 'dedup')))),
     );
     this.#committer = new Committer(
       coordinator,
@@ -185,19 +185,20 @@ export class Consumer implements AsyncDisposable {
       partitions,
       cluster,
     );
-    const work = createWork(
-      withoutOwnDeadLetters(layered, subscription),
+    const work = createWork({
+      options: withoutOwnDeadLetters(layered, subscription),
       observer,
-      this.#errors,
-      this.#unhandled,
-      this.#committer,
-      () => this.#fetcher.wake(),
-      (error) => supervisor.stop(error),
-    );
+      errors: this.#errors,
+      unhandled: this.#unhandled,
+      committer: this.#committer,
+      onRoom: () => this.#fetcher.wake(),
+      onInternalError: (error) => supervisor.stop(error),
+    });
     this.#assigned = new AssignedPartitions(
       partitions,
       this.#committer,
       this.#fetcher.budget,
+      options.delays,
       runtime,
       observer,
       this.#errors,
@@ -223,6 +224,7 @@ export class Consumer implements AsyncDisposable {
       observer,
       errors: this.#errors,
       partitions,
+      fetcher: this.#fetcher,
       endOffsets: new EndOffsets(transport, cluster, runtime, options.isolation === 'read_committed'),
       fetchWaitMs: options.fetchMinBytes > 1 ? options.fetchMaxWaitMs : 0,
       assignmentWait: new AssignmentWait(this.#member, coordinator),
@@ -264,7 +266,8 @@ export class Consumer implements AsyncDisposable {
     // Uncommitted, a start at the log end would be lost in a crash, and the commit's transaction
     // would collide with the caller's next one.
     const uncommitted = this.#assigned.list.filter(
-      ({ committedTo, initialCount }) => committedTo < 0 && (initialCount !== null || this.#options.transactions),
+      ({ commits: { committedTo, initialCount } }) =>
+        committedTo < 0 && (initialCount !== null || this.#options.transactions),
     );
     if (uncommitted.length === 0) return;
     const committing = outsideCallers(() => this.#committer.commit(uncommitted));

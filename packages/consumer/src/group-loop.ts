@@ -150,7 +150,7 @@ export class GroupLoop {
     const added = assignment.filter((partition) => !this.#assigned.partitions.has(nameOf(partition)));
     const { groupId, memberId, groupInstanceId, generation } = this.#member;
     const group: GroupMetadata = { groupId, memberId, generationId: generation, groupInstanceId };
-    for (const partition of this.#assigned.list) if (names.has(partition.name)) partition.group = group;
+    for (const partition of this.#assigned.list) if (names.has(partition.name)) partition.confirmOwner(group);
     this.#assigned.take(added, group);
     this.#identities.assigned(assignment);
     // With KIP-848 the assignment may be the first sign that a topic now exists.
@@ -226,7 +226,7 @@ export class GroupLoop {
    */
   #passOnEpoch(): void {
     const generationId = this.#member.generation;
-    for (const partition of this.#assigned.list) partition.group = { ...partition.group, generationId };
+    for (const partition of this.#assigned.list) partition.confirmOwner({ ...partition.group, generationId });
   }
 
   /** Whether the coordinator has not confirmed this membership for `ms`. */

@@ -1,4 +1,3 @@
-import type { FetchSource } from '../partition/partition.ts';
 import { AdaptiveTimeout } from '../time/adaptive-timeout.ts';
 import type { Connections, PlannedFetch } from './fetch-plan.ts';
 import { FetchSession } from './fetch-session.ts';
@@ -14,9 +13,11 @@ const longestThrottleMs = 300_000;
 const reportThrottleEveryMs = 60_000;
 
 /** What the fetcher knows about one broker. */
-export class BrokerState implements FetchSource {
+export class BrokerState {
   readonly brokerId: number;
+  /** When bytes of a late response last arrived: a slow link is not a stall. */
   receivingAtMs = Number.NEGATIVE_INFINITY;
+  /** When a response was last found to be late, which is checked every second. */
   overdueAtMs = Number.NEGATIVE_INFINITY;
   readonly session = new FetchSession();
   readonly size = new ResponseSize();

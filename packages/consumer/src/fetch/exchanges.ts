@@ -73,11 +73,11 @@ export class Exchanges {
   validate(brokerId: number, states: readonly FetchState[]): void {
     const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
       const leaders = states.map(({ leader }) => leader);
-      const queries = states.map(({ partition: { topic, partition, epochs }, leader }) => ({
+      const queries = states.map(({ partition: { topic, partition, fetching }, leader }) => ({
         topic,
         partition,
         currentLeaderEpoch: leader.epoch,
-        leaderEpoch: epochs.last,
+        leaderEpoch: fetching.epochs.last,
       }));
       const ends = await epochEnds(this.#options.transport, brokerId, queries, options);
       for (const [index, attempt] of attempts.entries()) {
@@ -145,9 +145,10 @@ export class Exchanges {
     const broker = this.brokerOf(brokerId);
     const targets = planned.partitions.map(({ candidate, maxBytes, reservedBytes }, index): Requested => {
       const owner = candidate.partition;
-      const { topic, topicId, partition, fetchOffset } = owner;
+      const { topic, topicId, partition, fetching } = owner;
+      const fetchOffset = fetching.offset;
       const leaderEpoch = candidate.leader.epoch;
-      owner.validatedBy = candidate.leader;
+      fetching.validate(candidate.leader);
       const attempt = attempts[index]!;
       return { owner, topic, topicId, partition, fetchOffset, leaderEpoch, maxBytes, reservedBytes, attempt };
     });
@@ -220,7 +221,7 @@ export class Exchanges {
         else {
           hadBatches = true;
           this.#filled.push(partition);
-          if (partition.fetchOffset !== attempt.fetchOffset) state.servedAt = ++this.#served;
+          if (partition.fetching.offset !== attempt.fetchOffset) state.servedAt = ++this.#served;
           this.#succeeded(state, nowMs);
         }
         this.#followRedirect(attempt, found.preferredReadReplica);
@@ -242,18 +243,16 @@ export class Exchanges {
   }
 
   #noteOffsets({ partition }: FetchState, response: PartitionResponse): void {
-    const { highWatermark, lastStableOffset, logStartOffset } = response;
-    partition.highWatermark = Number(highWatermark);
-    partition.lastStableOffset = Number(lastStableOffset >= 0n ? lastStableOffset : highWatermark);
-    const isCommittedOnly = this.#options.isolation === 'read_committed';
-    partition.readableTo = isCommittedOnly ? partition.lastStableOffset : partition.highWatermark;
-    partition.logStartOffset = Number(logStartOffset);
+    const { highWatermark, lastStableOffset } = response;
+    const isStableOnly = this.#options.isolation === 'read_committed' && lastStableOffset >= 0n;
+    const readableTo = Number(isStableOnly ? lastStableOffset : highWatermark);
+    partition.fetching.noteEnds({ highWatermark: Number(highWatermark), readableTo });
   }
 
   #succeeded({ partition }: FetchState, nowMs: number): void {
-    partition.confirmedAtMs = nowMs;
+    partition.confirmTopic(nowMs);
     // The position is in this leader's log, so the next leader can validate it even if no record comes.
-    partition.epochs.assume(partition.validatedBy?.epoch ?? -1);
+    partition.fetching.epochs.assume(partition.fetching.validatedBy?.epoch ?? -1);
     this.#recovery.succeeded(partition);
   }
 

@@ -2,6 +2,8 @@ import type { Leader } from '../cluster/cluster-view.ts';
 import type { LeaderEpochs } from '../partition/leader-epochs.ts';
 import type { MemoryAccount } from '../partition/memory-budget.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { FetchFacts } from '../progress/standstill.ts';
+import type { BrokerState } from './broker-state.ts';
 import { admittedCount, type Candidate } from './fetch-plan.ts';
 import type { PartitionResponse } from './fetch-request.ts';
 import { splitBatches, withoutResponse } from './split-batches.ts';
@@ -9,6 +11,12 @@ import { splitBatches, withoutResponse } from './split-batches.ts';
 /** A batch that is larger still arrives when its partition is first in a request. */
 const largestGuessBytes = 1024 * 1024 + 1024;
 const guessDecay = 0.9;
+/** Under a steady quota, requests succeed between throttle times. The partitions count as throttled throughout. */
+const throttleLingersMs = 5_000;
+/** A response counts as arriving for so long after its latest bytes. */
+const receivingMs = 5_000;
+/** A response that is still late is noted every second. */
+const overdueMs = 2_000;
 
 /** A partition's part in a request. */
 export interface Attempt {
@@ -31,6 +39,9 @@ export class FetchState implements Candidate {
   /** The memory pool has been exhausted for a while, so waiting for it may not help. */
   isPoolStuck = false;
   readonly #topicSizes: Map<string, number>;
+  /** The broker that it was last routed to. A late response there also holds up partitions that wait for its connection. */
+  #source: BrokerState | null = null;
+  #throttledUntilMs = Number.NEGATIVE_INFINITY;
   #bytesPerOffset: number | undefined;
   #attempt: Attempt | null = null;
   /** The offset of a batch of `batchBytes` that arrived when there was no memory for it. */
@@ -52,23 +63,23 @@ export class FetchState implements Candidate {
   /** A pending fetch from a former leader, or for a former position, is not waited for. */
   get isInFlight(): boolean {
     const attempt = this.#attempt;
-    if (attempt === null || attempt.epochs !== this.partition.epochs) return false;
+    if (attempt === null || attempt.epochs !== this.partition.fetching.epochs) return false;
     return attempt.brokerId === this.brokerId || this.brokerId < 0;
   }
 
   get hasBacklog(): boolean {
-    const { fetchOffset, readableTo } = this.partition;
-    return readableTo > fetchOffset && readableTo !== this.#emptyTo;
+    const { offset, ends } = this.partition.fetching;
+    return ends.readableTo > offset && ends.readableTo !== this.#emptyTo;
   }
 
   get backlogBytes(): number | null {
-    const { fetchOffset, readableTo } = this.partition;
+    const { offset, ends } = this.partition.fetching;
     const bytesPerOffset = this.#bytesPerOffset ?? this.#topicSizes.get(this.partition.topic);
-    return bytesPerOffset === undefined ? null : (readableTo - fetchOffset) * bytesPerOffset;
+    return bytesPerOffset === undefined ? null : (ends.readableTo - offset) * bytesPerOffset;
   }
 
   get unreadBytes(): number {
-    return this.partition.bufferedBytes;
+    return this.partition.buffer.unreadBytes;
   }
 
   get mayProbe(): boolean {
@@ -76,19 +87,19 @@ export class FetchState implements Candidate {
   }
 
   get #isBatchSizeExact(): boolean {
-    return this.#refusedAt === this.partition.fetchOffset;
+    return this.#refusedAt === this.partition.fetching.offset;
   }
 
   /** Only another leader can have truncated the log, and only known epochs can show it (KIP-320). */
   get needsValidation(): boolean {
     const { epoch } = this.leader;
-    const { epochs, validatedBy } = this.partition;
+    const { epochs, validatedBy } = this.partition.fetching;
     return epoch >= 0 && epochs.last >= 0 && epoch !== epochs.last && epoch !== validatedBy?.epoch;
   }
 
   /** Chooses the broker to fetch from, given the leader in the metadata. */
   route(known: Leader, nowMs: number): void {
-    const { validatedBy } = this.partition;
+    const { validatedBy } = this.partition.fetching;
     // Metadata from a broker that lags behind does not replace a newer leader while fetches from it succeed.
     const leader = validatedBy !== null && known.epoch >= 0 && known.epoch < validatedBy.epoch ? validatedBy : known;
     const isSame = leader.brokerId === this.leader.brokerId && leader.epoch === this.leader.epoch;
@@ -97,28 +108,40 @@ export class FetchState implements Candidate {
     if (!isSame || this.needsValidation || (nowMs >= this.replica.untilMs && !this.isInFlight)) this.replica = null;
   }
 
+  routedTo(broker: BrokerState): void {
+    this.#source = broker;
+    this.#throttledUntilMs = broker.throttledUntilMs + throttleLingersMs;
+  }
+
+  factsAt(nowMs: number): Omit<FetchFacts, 'isWaitingToFetch'> {
+    const source = this.#source;
+    return {
+      isThrottled: this.#throttledUntilMs > nowMs,
+      isReceiving: source !== null && nowMs - source.receivingAtMs < receivingMs,
+      overdueBroker: source !== null && nowMs - source.overdueAtMs < overdueMs ? source.brokerId : null,
+      inFlightBroker: this.#attempt?.brokerId ?? null,
+    };
+  }
+
   begin(): Attempt {
-    const { epochs, fetchOffset } = this.partition;
+    const { epochs, offset: fetchOffset } = this.partition.fetching;
     this.#attempt = { state: this, brokerId: this.brokerId, epochs, fetchOffset };
-    this.partition.inFlightBroker = this.brokerId;
     return this.#attempt;
   }
 
   /** False if it was revoked, moved by a seek or sent to another broker meanwhile. */
   awaits(attempt: Attempt): boolean {
-    const { state, epochs, fetchOffset } = this.partition;
+    const { state, fetching } = this.partition;
     return (
       this.#attempt === attempt &&
       state === 'running' &&
-      epochs === attempt.epochs &&
-      fetchOffset === attempt.fetchOffset
+      fetching.epochs === attempt.epochs &&
+      fetching.offset === attempt.fetchOffset
     );
   }
 
   end(attempt: Attempt): void {
-    if (this.#attempt !== attempt) return;
-    this.#attempt = null;
-    this.partition.inFlightBroker = null;
+    if (this.#attempt === attempt) this.#attempt = null;
   }
 
   /** Buffers as many of the response's batches as the budget allows. Returns whether it had any. */
@@ -128,12 +151,12 @@ export class FetchState implements Candidate {
     if (batches.length === 0) return false;
     const sizes = batches.map(({ bytes }) => bytes.length);
     const count = admittedCount(sizes, this.account, reservedBytes, partition.buffer.budget);
-    partition.add(withoutResponse(batches.slice(0, count)));
+    partition.fetching.add(withoutResponse(batches.slice(0, count)));
     this.#emptyTo = -1;
     const offsets = Math.max(1, batches.at(-1)!.nextOffset - batches[0]!.baseOffset);
     this.#bytesPerOffset = sizes.reduce((sum, bytes) => sum + bytes) / offsets;
     this.#topicSizes.set(partition.topic, this.#bytesPerOffset);
-    this.#refusedAt = count === 0 ? partition.fetchOffset : -1;
+    this.#refusedAt = count === 0 ? partition.fetching.offset : -1;
     this.batchBytes =
       count === 0
         ? sizes[0]!
@@ -148,6 +171,6 @@ export class FetchState implements Candidate {
 
   /** No partition of the request got records. */
   foundEmpty(): void {
-    this.#emptyTo = this.partition.readableTo;
+    this.#emptyTo = this.partition.fetching.ends.readableTo;
   }
 }

@@ -4,6 +4,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { MemoryBudget, type MemoryLimits } from '../partition/memory-budget.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { FetchFacts } from '../progress/standstill.ts';
 import { type ExchangeOptions, Exchanges } from './exchanges.ts';
 import { type Connections, type PlanOptions, planFetches } from './fetch-plan.ts';
 import { FetchState } from './fetch-state.ts';
@@ -11,8 +12,6 @@ import { Recovery } from './recovery.ts';
 
 export interface FetcherOptions extends ExchangeOptions, PlanOptions, MemoryLimits {}
 
-/** Under a steady quota, requests succeed between throttle times. The partitions count as throttled throughout. */
-const throttleLingersMs = 5_000;
 const poolStuckAfterMs = 2_000;
 const evictEveryMs = 500;
 
@@ -27,6 +26,7 @@ export class Fetcher {
   readonly #exchanges: Exchanges;
   readonly #states = new WeakMap<Partition, FetchState>();
   readonly #topicSizes = new Map<string, number>();
+  #waitingForMemory: ReadonlySet<FetchState> = new Set();
   #timer: TimerHandle | null = null;
   #poolExhaustedAtMs: number | null = null;
   #isScheduled = false;
@@ -59,6 +59,11 @@ export class Fetcher {
     });
   }
 
+  factsOf(partition: Partition, nowMs: number): FetchFacts {
+    const state = this.#stateOf(partition);
+    return { ...state.factsAt(nowMs), isWaitingToFetch: this.#waitingForMemory.has(state) };
+  }
+
   close(): void {
     this.#isClosed = true;
     this.#wakeIn(Number.POSITIVE_INFINITY);
@@ -78,14 +83,14 @@ export class Fetcher {
     };
     const { fetches, waitingForMemory } = planFetches(candidates, connectionsOf, this.budget, this.#options);
     for (const planned of fetches) this.#exchanges.fetch(planned);
-    for (const { partition } of waitingForMemory) partition.isWaitingToFetch = true;
+    this.#waitingForMemory = new Set(waitingForMemory);
     const isMemoryShort = waitingForMemory.length > 0 || this.budget.isAnyWaitingToDecompress;
     if (isMemoryShort) for (const partition of this.#partitions.values()) partition.evictIfIdle(nowMs);
     // Nothing wakes the fetcher when a partition stalls or a paused one's handler returns, after which it can be evicted.
     this.#wakeIn(isMemoryShort ? Math.min(nextInMs, evictEveryMs) : nextInMs);
     this.#recovery.proceed();
     // Only now, so that the brokers work on the next requests while the handlers run.
-    for (const { alarm } of this.#exchanges.takeFilled()) alarm.ring();
+    for (const partition of this.#exchanges.takeFilled()) partition.wake();
   }
 
   /** Routes each partition. `nextInMs` is for those that only time holds back. */
@@ -96,8 +101,7 @@ export class Fetcher {
     const stuckInMs = (this.#poolExhaustedAtMs ?? Number.POSITIVE_INFINITY) + poolStuckAfterMs - nowMs;
     let nextInMs = stuckInMs > 0 ? stuckInMs : Number.POSITIVE_INFINITY;
     for (const partition of this.#partitions.values()) {
-      partition.isWaitingToFetch = false;
-      if (partition.state !== 'running' || partition.isPaused || partition.isSuspended) continue;
+      if (partition.state !== 'running' || partition.isPaused || partition.fetching.isSuspended) continue;
       if (this.#recovery.isPostponed(partition)) continue;
       const state = this.#stateOf(partition);
       state.isPoolStuck = stuckInMs <= 0;
@@ -107,10 +111,8 @@ export class Fetcher {
         continue;
       }
       const broker = this.#exchanges.brokerOf(state.brokerId);
-      const { throttledUntilMs } = broker;
-      partition.source = broker;
-      partition.throttledUntilMs = throttledUntilMs + throttleLingersMs;
-      const waitMs = Math.max(throttledUntilMs - nowMs, partition.evictedForMs);
+      state.routedTo(broker);
+      const waitMs = Math.max(broker.throttledUntilMs - nowMs, partition.fetching.evictedForMs);
       if (waitMs > 0) nextInMs = Math.min(nextInMs, waitMs);
       else if (!state.needsValidation) candidates.push(state);
       else if (!state.isInFlight) unvalidated.push(state);

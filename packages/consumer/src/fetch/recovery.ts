@@ -2,8 +2,8 @@ import { protocolErrorCodes, protocolErrorName, type Runtime, SendonceError } fr
 import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
 import { clusterPlace, fetchingPlaceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { confirmTopics, isUnconfirmed } from '../partition/confirm-topics.ts';
-import { LeaderEpochs, type Position } from '../partition/leader-epochs.ts';
+import { confirmTopics } from '../partition/confirm-topics.ts';
+import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
@@ -88,33 +88,33 @@ export class Recovery {
 
   /** Applies the leader's response to the validation of the partition's position. */
   validated(partition: Partition, leader: Leader, end: EpochEnd | undefined): void {
-    const { last } = partition.epochs;
+    const { last } = partition.fetching.epochs;
     if (end?.errorCode !== protocolErrorCodes.NONE) {
       this.refused(partition, end?.errorCode ?? protocolErrorCodes.UNKNOWN_SERVER_ERROR);
     } else if (end.offset >= 0) {
-      const agreed = partition.epochs.agreesUntil(end);
-      if (agreed.offset >= partition.fetchOffset) partition.validatedBy = leader;
+      const agreed = partition.fetching.epochs.agreesUntil(end);
+      if (agreed.offset >= partition.fetching.offset) partition.fetching.validate(leader);
       else this.leavePosition(partition, agreed);
     } else if (last > leader.epoch && (this.#failures.get(partition) ?? 0) < staleLeaderTries) {
       const reason = `The position has leader epoch ${last}, but the leader, broker ${leader.brokerId}, is in epoch ${leader.epoch}.`;
       this.invalid(partition, reason);
-    } else partition.epochs = new LeaderEpochs(-1);
+    } else partition.fetching.forgetEpochs();
   }
 
   /** The fetch position is not in the leader's log. What was fetched is handled first: it may be gone from there. */
   leavePosition(partition: Partition, truncatedAt: Position | null): void {
-    if (partition.handledTo < partition.fetchOffset) {
+    if (partition.handling.handledTo < partition.fetching.offset) {
       this.#postpone(partition);
       return;
     }
     this.succeeded(partition);
-    partition.truncatedAt = truncatedAt;
+    partition.fetching.noteTruncation(truncatedAt);
     partition.restart();
   }
 
   /** For a fetch that named topics instead of their IDs, as before Kafka 3.1: after a gap, its response may come from a recreated topic. */
   async confirmAfterGap(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
-    if (partitions.some((partition) => partition.topicId !== undefined && isUnconfirmed(partition, sentAtMs)))
+    if (partitions.some((partition) => partition.topicId !== undefined && partition.isTopicUnconfirmed(sentAtMs)))
       await confirmTopics(partitions, this.#cluster, this.#runtime);
   }
 
@@ -130,8 +130,8 @@ export class Recovery {
   #postpone(partition: Partition): void {
     this.#failures.set(partition, (this.#failures.get(partition) ?? 0) + 1);
     this.#needsMetadata.add(partition);
-    partition.validatedBy = null;
-    partition.confirmedAtMs = Number.NEGATIVE_INFINITY;
+    partition.fetching.validate(null);
+    partition.doubtTopic();
   }
 
   /** Refreshes metadata with exponential backoff, so that a leaderless partition costs almost nothing. */

@@ -25,20 +25,21 @@ export class OffsetGuard {
     messages: readonly ConsumerMessage[],
     process: () => Promise<readonly DedupOutcome[]>,
   ): Promise<readonly DedupOutcome[]> {
-    const { topicId, interruptions, reading } = partition;
+    const { topicId, pass } = partition;
+    const { reading } = partition.commits;
     if (reading === null) return process();
     // Below the offset from which the row was moved back, an offset alone does not show a loss.
     if (!this.#isCheckedByDedup || (reading.movedBack !== null && reading.storedTo <= reading.movedBack.to)) {
       try {
         await this.#watch.check([partition]);
-        if (partition.interruptions !== interruptions) throw new Error('The partition was rewound or revoked.');
+        if (pass.isCancelled) throw new Error('The partition was rewound or revoked.');
       } catch (error) {
         return messages.map(() => ({ status: 'failed', reason: 'store', error }));
       }
     }
     const outcomes = await process();
     // After a seek meanwhile this is another reading, of the same row.
-    const current = partition.topicId === topicId ? partition.reading : null;
+    const current = partition.topicId === topicId ? partition.commits.reading : null;
     if (current === null) return outcomes;
     const range = storedRange(messages, outcomes);
     if (range !== null) recordStored(current, { ...range, storedBy: reading.ordinal }, this.#namespace, this.#runtime);

@@ -7,17 +7,17 @@ import type { Partition } from '../partition/partition.ts';
 export function withCallCount(
   options: ResolvedOptions,
   partitions: ReadonlyMap<string, Partition>,
-  counter: 'dedupCalls' | 'handlerCalls',
+  stage: 'dedup' | 'handler',
 ): ResolvedOptions {
   const { dedup, handle, handleBatch } = options;
   if (dedup === undefined) return options;
   const counted = async (first: ConsumerMessage | undefined, call: () => unknown): Promise<void> => {
     const partition = first && partitions.get(nameOf(first));
-    if (partition !== undefined) partition[counter]++;
+    partition?.handling.enter(stage);
     try {
       await call();
     } finally {
-      if (partition !== undefined) partition[counter]--;
+      partition?.handling.leave(stage);
     }
   };
   return {

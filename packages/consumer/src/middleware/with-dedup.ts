@@ -149,7 +149,7 @@ class Deduplication {
     return changedContext(context, { attempt: this.waits.triesOf(message, context.attempt) });
   }
 
-  #placeOf({ topic, partition, topicId, reading }: Partition): ReadPosition {
+  #placeOf({ topic, partition, topicId, commits: { reading } }: Partition): ReadPosition {
     const isDelayed = this.#delays.some((delay) => delay.topic === topic);
     const originalTopic = isDelayed ? { header: `${retryPrefix}topic` } : undefined;
     const reader = reading === null ? undefined : readerOf(reading, this.#groupId);

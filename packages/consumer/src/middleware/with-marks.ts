@@ -89,7 +89,7 @@ function markedInMemory(
       await handle(open, marking(context, mark));
     } catch (error) {
       // The handler's own Kafka transaction has rolled back what it marked.
-      if (partition.isInTransactions) done.clear();
+      if (partition.commits.isInTransactions) done.clear();
       if (unmarked(open, done).length > 0) throw error;
       const what = 'handleBatch threw after it had marked all its messages as done, so they count as handled';
       const { topic, partition: index, offset } = open[0]!;

@@ -10,7 +10,7 @@ import { nameOf } from '../model/topic-partition.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
 import { Observer } from '../observe/observer.ts';
 import type { ResolvedOptions } from '../options.ts';
-import type { RunningTransaction } from '../partition/partition.ts';
+import type { RunningTransaction } from '../partition/handling-state.ts';
 import { within } from '../time/within.ts';
 import { changedContext, partitionOf, withEither } from '../work/context.ts';
 import { producerErrorOf } from './producer-error.ts';
@@ -140,7 +140,7 @@ class InTransactions {
   async #runFor(context: MessageContext, work: Work): Promise<void> {
     const partition = partitionOf(context);
     const running: RunningTransaction = { phase: 'queued', producerError: () => producerErrorOf(this.#transactions) };
-    if (partition !== undefined) partition.transaction = running;
+    partition?.handling.beginTransaction(running);
     const watched: Work = async (tx) => {
       running.phase = 'open';
       try {
@@ -154,7 +154,7 @@ class InTransactions {
         running.phase = 'beginning';
       });
     } finally {
-      if (partition?.transaction === running) partition.transaction = null;
+      partition?.handling.endTransaction(running);
     }
   }
 
@@ -187,8 +187,7 @@ class InTransactions {
 
 /** The consumer need not commit that offset again. */
 function noteCommitted(context: MessageContext, last: ConsumerMessage): void {
-  const partition = partitionOf(context);
-  if (partition !== undefined) partition.committedTo = Number(last.offset) + 1;
+  partitionOf(context)?.commits.committed(Number(last.offset) + 1);
 }
 
 interface Started {

@@ -29,7 +29,7 @@ interface Known extends OngoingError {
 }
 
 /** The assigned partitions by name. */
-type Positions = ReadonlyMap<string, { readonly handledTo: number }>;
+type Positions = ReadonlyMap<string, { readonly handling: { readonly handledTo: number } }>;
 
 /** A one-off problem, already over when it is reported. */
 export interface Incident {
@@ -150,7 +150,7 @@ export class OngoingErrors {
   #detailsOf(place: string): LogDetails {
     const { topic, partition } = locationOf(place);
     if (topic === undefined || partition === undefined) return { topic };
-    const offset = this.#positions.get(nameOf({ topic, partition }))?.handledTo ?? -1;
+    const offset = this.#positions.get(nameOf({ topic, partition }))?.handling.handledTo ?? -1;
     return { topic, partition, offset: offset < 0 ? undefined : offset };
   }
 }

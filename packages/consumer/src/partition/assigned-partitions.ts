@@ -1,5 +1,6 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { Incarnation } from '../cluster/incarnations.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { fetchingPlaceOf, groupPlace, placeOf } from '../observe/error-sources.ts';
@@ -27,6 +28,7 @@ export class AssignedPartitions {
   readonly #errors: OngoingErrors;
   readonly #committer: Committer;
   readonly #budget: MemoryBudget;
+  readonly #retryTopics: readonly RetryTopic[];
   /** Resolves once the partition is revoked and its handlers have finished. */
   readonly #work: (partition: Partition) => Promise<void>;
   readonly #onChange: () => void;
@@ -41,6 +43,7 @@ export class AssignedPartitions {
     partitions: Map<string, Partition>,
     committer: Committer,
     budget: MemoryBudget,
+    retryTopics: readonly RetryTopic[],
     runtime: Runtime,
     observer: Observer,
     errors: OngoingErrors,
@@ -54,6 +57,7 @@ export class AssignedPartitions {
     this.#errors = errors;
     this.#committer = committer;
     this.#budget = budget;
+    this.#retryTopics = retryTopics;
     this.#work = work;
     this.#onChange = onChange;
   }
@@ -75,17 +79,20 @@ export class AssignedPartitions {
   /** Without a list it also applies to partitions that are assigned later. */
   setPaused(isPaused: boolean, which?: readonly TopicPartition[]): void {
     if (which === undefined) this.#isPaused = isPaused;
-    for (const partition of which?.map((each) => this.require(each)) ?? this.list) {
-      if (isPaused) partition.pause();
-      else partition.resume();
-    }
+    for (const partition of which?.map((each) => this.require(each)) ?? this.list) partition.setPaused(isPaused);
   }
 
   /** `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
     for (const each of taken) {
-      const partition = new Partition(each, group, this.#runtime, this.#budget, this.#onChange);
-      if (this.#isPaused) partition.pause();
+      const partition = new Partition(each, {
+        group,
+        retryTopics: this.#retryTopics,
+        runtime: this.#runtime,
+        budget: this.#budget,
+        onChange: this.#onChange,
+      });
+      if (this.#isPaused) partition.setPaused(true);
       this.partitions.set(partition.name, partition);
       inBackground(this.#runtime, this.#commitStartOfNewTopic(partition));
       // A handler from before the partition was lost may still be running, and a second must not
@@ -102,8 +109,9 @@ export class AssignedPartitions {
 
   /** Only a commit tells a successor that the topic is new to the group, so that it does not apply `from`. That must not wait for the interval. */
   async #commitStartOfNewTopic(partition: Partition): Promise<void> {
-    while (partition.state === 'starting') await partition.alarm.wait();
-    if (partition.initialCount === 0 && partition.committedTo < 0) await this.#committer.commit(this.list);
+    while (partition.state === 'starting') await partition.wait();
+    if (partition.commits.initialCount === 0 && partition.commits.committedTo < 0)
+      await this.#committer.commit(this.list);
   }
 
   /**
@@ -120,7 +128,7 @@ export class AssignedPartitions {
     const partition = this.partitions.get(name)!;
     partition.succeed(old, incarnation, awaitsAssignment);
     // Its last transaction may overwrite the commit of the new start position.
-    if (old.isBusy && old.isInTransactions) void ending?.then(() => partition.commitAgain());
+    if (old.handling.isBusy && old.commits.isInTransactions) void ending?.then(() => partition.commitAgain());
   }
 
   /**
@@ -137,7 +145,7 @@ export class AssignedPartitions {
     const isDrained = await drain.wait(Promise.all(released.map(({ name }) => this.#working.get(name))), timeoutMs);
     const waitedMs = this.#runtime.monotonicMs() - startMs;
     if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
-    if (!isDrained) for (const partition of released) partition.countMarked();
+    if (!isDrained) for (const partition of released) partition.handling.worker?.countMarked();
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
     await commit.wait(this.#commitAll(released, this.#runtime.monotonicMs() + leftMs), leftMs);

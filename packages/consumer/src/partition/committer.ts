@@ -12,7 +12,7 @@ import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { Alarm } from '../time/alarm.ts';
 import { inBackground } from '../time/in-background.ts';
 import { encodeMetadata } from './commit-metadata.ts';
-import { confirmTopics, isUnconfirmed } from './confirm-topics.ts';
+import { confirmTopics } from './confirm-topics.ts';
 import type { Partition } from './partition.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
@@ -59,7 +59,6 @@ export class Committer {
   readonly #cluster: ClusterView;
   readonly #alarm: Alarm;
   #renewal: TimerHandle | null = null;
-  readonly #committedAtRenewal = new WeakMap<Partition, number>();
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
@@ -101,7 +100,7 @@ export class Committer {
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
     if (this.#intervalMs === null) return 'fine';
     const nowMs = this.#runtime.monotonicMs();
-    if (partitions.some((partition) => this.#needsCommit(partition) && isUnconfirmed(partition, nowMs)))
+    if (partitions.some((partition) => this.#needsCommit(partition) && partition.isTopicUnconfirmed(nowMs)))
       await confirmTopics(partitions, this.#cluster, this.#runtime);
     while (this.#committing !== null) await Promise.allSettled([this.#committing]);
     const dirty = partitions.filter((partition) => this.#needsCommit(partition));
@@ -110,16 +109,13 @@ export class Committer {
         this.#errors.ended(place, 'no assigned partition needs a commit. Uncommitted messages may be redelivered.');
       return 'fine';
     }
-    for (const partition of dirty) partition.isCommitting = true;
+    for (const partition of dirty) partition.commits.begin();
     this.#committing = this.#transactions ? this.#transact(this.#transactions, dirty) : this.#send(dirty);
     try {
       return await this.#committing;
     } finally {
       this.#committing = null;
-      for (const partition of dirty) {
-        partition.isCommitting = false;
-        if (partition.isInTransactions !== false) partition.alarm.ring();
-      }
+      for (const partition of dirty) partition.commits.end();
       this.#lastMs = this.#runtime.monotonicMs();
     }
   }
@@ -133,19 +129,16 @@ export class Committer {
   #renewLater(): void {
     this.#renewal = this.#runtime.schedule(renewEveryMs, () => {
       this.#renewLater();
-      for (const partition of this.#partitions.values()) {
-        const isUnchanged = this.#committedAtRenewal.get(partition) === partition.committedTo;
-        this.#committedAtRenewal.set(partition, partition.committedTo);
-        // A message that keeps failing in transactions keeps its partition from committing until it is revoked.
-        if (isUnchanged) partition.renewCommit(this.#transactions !== undefined && partition.isBusy);
-      }
+      // A message that keeps failing in transactions keeps its partition from committing until it is revoked.
+      for (const { commits, handling } of this.#partitions.values())
+        commits.renewIfUnchanged(this.#transactions !== undefined && handling.isBusy);
       this.schedule();
     });
   }
 
   /** A deleted topic's offset is void, and would be accepted once the topic is created again. */
   #needsCommit(partition: Partition): boolean {
-    return (partition.isDirty || this.#mayBeMovedBack(partition)) && !this.#cluster.isMissing(partition.topic);
+    return (partition.commits.isDirty || this.#mayBeMovedBack(partition)) && !this.#cluster.isMissing(partition.topic);
   }
 
   #commitLater(intervalMs: number): void {
@@ -161,14 +154,14 @@ export class Committer {
     const action = await this.commit([...this.#partitions.values()]);
     if (this.#isScheduled) return;
     const open = [...this.#partitions.values()].filter((partition) => this.#needsCommit(partition));
-    if (open.some(({ isDirty }) => isDirty))
+    if (open.some(({ commits }) => commits.isDirty))
       this.#commitLater(Math.max(this.#intervalMs ?? 0, action === 'fine' ? 0 : retryMs));
     else if (open.length > 0) this.#commitLater(Math.max(intervalMs, repeatMs));
   }
 
   /** Where handlers run their own transactions, plain commits cannot be avoided. What a late one may overwrite is committed repeatedly. */
-  #mayBeMovedBack({ isInTransactions, isCommittable }: Partition): boolean {
-    return this.#unacknowledgedIn !== null && isInTransactions === true && isCommittable;
+  #mayBeMovedBack({ commits }: Partition): boolean {
+    return this.#unacknowledgedIn !== null && commits.isInTransactions === true && commits.isCommittable;
   }
 
   async #transact(transactions: TransactionRunner, partitions: readonly Partition[]): Promise<GroupAction> {
@@ -185,7 +178,7 @@ export class Committer {
     } catch (error) {
       const isStopped = stoppedCodes.includes(fieldOf(error, 'code'));
       const blocked = partitions.filter(
-        ({ committedTo, hasWork, isWorkedOn }) => committedTo < 0 && hasWork && isWorkedOn,
+        ({ commits, hasWork, isWorkedOn }) => commits.committedTo < 0 && hasWork && isWorkedOn,
       );
       for (const partition of blocked) this.#blocked.add(partition);
       for (const each of [place, ...blocked.map(placeOf)]) this.#errors.failed(each, error, isStopped ? 0 : graceMs);
@@ -200,7 +193,7 @@ export class Committer {
     const offsets = new Map(
       partitions.map((partition) => [
         partition.name,
-        { partition, to: partition.handledTo, reading: partition.reading },
+        { partition, to: partition.handling.handledTo, reading: partition.commits.reading },
       ]),
     );
     const namesById = new Map(partitions.map(({ topic, topicId }) => [topicId, topic]));
@@ -216,11 +209,15 @@ export class Committer {
           topics: groupByTopic(partitions).map(({ topic, partitions: members }) => ({
             name: topic,
             topicId: members[0]!.topicId,
-            partitions: members.map(({ partition, handledTo, epochs, reading, initialCount, topicTag }) => ({
+            partitions: members.map(({ partition, handling, fetching, commits, topicTag }) => ({
               partitionIndex: partition,
-              committedOffset: BigInt(handledTo),
-              committedLeaderEpoch: epochs.before(handledTo),
-              committedMetadata: encodeMetadata({ reading, initialCount, topicTag }),
+              committedOffset: BigInt(handling.handledTo),
+              committedLeaderEpoch: fetching.epochs.before(handling.handledTo),
+              committedMetadata: encodeMetadata({
+                reading: commits.reading,
+                initialCount: commits.initialCount,
+                topicTag,
+              }),
             })),
           })),
         },
@@ -238,7 +235,8 @@ export class Committer {
           if (action === 'fine') {
             // After a concurrent seek the new reading still has to be committed, even at the same
             // offset.
-            if (committed.partition.reading === committed.reading) committed.partition.committedTo = committed.to;
+            if (committed.partition.commits.reading === committed.reading)
+              committed.partition.commits.committed(committed.to);
             continue;
           }
           worst = action;

@@ -3,15 +3,8 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import { within } from '../time/within.ts';
 import type { Partition } from './partition.ts';
 
-/** How long evidence that a topic is still the same one counts. */
-const validForMs = 1_000;
 /** The broker that serves metadata may be frozen. The tag of a commit still keeps its offset from the wrong topic. */
 const waitMaxMs = 300;
-
-/** Whether its topic may have been recreated unnoticed by `atMs`. That matters to requests that name the topic instead of its ID. */
-export function isUnconfirmed({ confirmedAtMs }: Partition, atMs: number): boolean {
-  return atMs - confirmedAtMs > validForMs;
-}
 
 /** Refreshes metadata, which replaces the partitions of recreated topics. Never rejects. */
 export async function confirmTopics(
@@ -20,5 +13,5 @@ export async function confirmTopics(
   runtime: Runtime,
 ): Promise<void> {
   await within(waitMaxMs, Promise.allSettled([cluster.refreshAnew()]), runtime);
-  for (const partition of partitions) partition.confirmedAtMs = runtime.monotonicMs();
+  for (const partition of partitions) partition.confirmTopic(runtime.monotonicMs());
 }

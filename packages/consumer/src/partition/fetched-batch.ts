@@ -1,3 +1,5 @@
+import { readBatchHeader } from '@sendonce/producer-core/record-batch';
+
 /** A fetched batch whose records are not decoded yet. */
 export interface FetchedBatch {
   readonly bytes: Buffer;
@@ -16,4 +18,18 @@ export function withOwnMemory(bytes: Uint8Array): Buffer {
   const copy = Buffer.allocUnsafeSlow(bytes.length);
   copy.set(bytes);
   return copy;
+}
+
+/**
+ * Brokers from Kafka 4.0 reject timestamps further ahead (message.timestamp.after.max.ms), so such
+ * a timestamp is not a real time.
+ */
+const aheadMaxMs = 3_600_000;
+
+/**
+ * The time until a batch in a retry topic is due: `delayMs` after its newest record's timestamp.
+ */
+export function untilDueMs({ bytes }: FetchedBatch, delayMs: number, nowMs: number): number {
+  const aheadMs = readBatchHeader(bytes).maxTimestampMs - nowMs;
+  return aheadMs > aheadMaxMs ? 0 : Math.max(0, aheadMs + delayMs);
 }

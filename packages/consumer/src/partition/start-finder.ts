@@ -44,7 +44,7 @@ export interface StartOptions {
  * started at, if that names no topic.
  */
 function positionInLog(
-  { handledTo, epochs, truncatedAt, topicId }: Partition,
+  { handling: { handledTo }, fetching: { epochs, truncatedAt }, topicId }: Partition,
   earliest: Position,
   latest: Position,
   untagged: Position | undefined,
@@ -154,27 +154,26 @@ export class StartFinder {
   /** Starts at an offset whose leader epoch is not known. */
   start(partition: Partition, offset: number): void {
     // Committed without it, a seek in a new group would make the topic's other partitions look added.
-    if (partition.handledTo < 0 && this.#maySkip(partition.topic))
-      partition.initialCount ??= this.#cluster.firstCountOf(partition.topic) ?? null;
+    if (partition.handling.handledTo < 0 && this.#maySkip(partition.topic))
+      partition.commits.noteInitialCount(
+        partition.commits.initialCount ?? this.#cluster.firstCountOf(partition.topic) ?? null,
+      );
     this.#startAt(partition, { offset, leaderEpoch: -1 });
   }
 
   /** Also resolves the partition's ongoing error, which concerned the old position. */
-  #startAt(partition: Partition, position: Position, stored: InheritedState | null = partition.reading): void {
-    if (this.#options.dedup?.commitsOffsets) {
-      partition.reading = newReading(position.offset, stored, this.#runtime, partition.topicTag ?? '');
-      // The new reading has to be committed, even at the same offset.
-      partition.committedTo = -1;
-    }
-    partition.startAt(position.offset, position.leaderEpoch);
+  #startAt(partition: Partition, position: Position, stored: InheritedState | null = partition.commits.reading): void {
+    if (this.#options.dedup?.commitsOffsets)
+      partition.commits.beginReading(newReading(position.offset, stored, this.#runtime, partition.topicTag ?? ''));
+    partition.startAt(position);
     this.#errors.ended(placeOf(partition));
   }
 
   /** Reads a running partition again from `offset`, because the database has lost transactions and now has `stored`. */
   rewind(partition: Partition, offset: number, stored: EffectOffset | undefined): void {
-    const reading = partition.reading!;
+    const reading = partition.commits.reading!;
     partition.restart();
-    const position = { offset, leaderEpoch: partition.epochs.before(offset) };
+    const position = { offset, leaderEpoch: partition.fetching.epochs.before(offset) };
     this.#startAt(partition, position, inheritFrom(reading, stored));
     this.#reportBehind(partition, reading.storedTo, stored, offset);
   }
@@ -197,8 +196,8 @@ export class StartFinder {
 
   /** Resolves with the first error, if any. Some partitions may have started regardless. */
   async #find(starting: readonly Partition[]): Promise<unknown> {
-    const removed = starting.filter(({ handledTo }) => handledTo >= 0);
-    const fresh = starting.filter(({ handledTo }) => handledTo < 0);
+    const removed = starting.filter(({ handling }) => handling.handledTo >= 0);
+    const fresh = starting.filter(({ handling }) => handling.handledTo < 0);
     const lookups = await Promise.allSettled([
       ...this.#ofEachLeader(removed, (led) => this.#goOn(led)),
       ...(fresh.length > 0 ? [this.#begin(fresh)] : []),
@@ -239,16 +238,16 @@ export class StartFinder {
     );
     for (const partition of partitions) {
       const commit = committed.get(partition.name);
-      partition.initialCount ??= commit?.initialCount ?? null;
+      partition.commits.noteInitialCount(partition.commits.initialCount ?? commit?.initialCount ?? null);
       if (commit?.topicTag === null) this.#untagged.set(partition, commit);
     }
     if (this.#options.dedup?.commitsOffsets) return this.#beginWithStore(partitions, committed);
     for (const partition of partitions) {
       const position = committed.get(partition.name);
       if (position === undefined || partition.state !== 'starting') continue;
-      partition.committedTo = position.offset;
+      partition.commits.committed(position.offset);
       // It may be about to expire.
-      partition.renewCommit();
+      partition.commits.renew();
       this.#startAt(partition, position);
     }
     await this.#beginUncommitted(partitions.filter(({ name }) => !committed.has(name)));
@@ -381,7 +380,7 @@ export class StartFinder {
           firstSeen,
           commits.filter((commit) => commit.topic === topic),
         );
-        for (const partition of ofTopic) partition.initialCount = count;
+        for (const partition of ofTopic) partition.commits.noteInitialCount(count);
         const { added = [], initial = [] } = Object.groupBy(ofTopic, ({ partition }) =>
           partition >= count ? 'added' : 'initial',
         );
@@ -428,9 +427,9 @@ export class StartFinder {
       const end = latest.get(partition.name);
       if (first === undefined || end === undefined || partition.state !== 'starting') continue;
       const position = positionInLog(partition, first, end, this.#untagged.get(partition));
-      const from = partition.handledTo;
+      const from = partition.handling.handledTo;
       const to = position.offset;
-      const isTruncated = to < from || partition.truncatedAt !== null;
+      const isTruncated = to < from || partition.fetching.truncatedAt !== null;
       const what = isTruncated
         ? `The log of ${partition.name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
         : `Messages of ${partition.name} from offset ${from} were deleted before they were handled; the next available offset is ${to}.`;
@@ -450,7 +449,8 @@ export class StartFinder {
           isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED',
         );
       }
-      if (isTruncated && partition.reading !== null) recordMoveBack(partition.reading, to, from, this.#runtime);
+      if (isTruncated && partition.commits.reading !== null)
+        recordMoveBack(partition.commits.reading, to, from, this.#runtime);
       this.#startAt(partition, position);
     }
   }

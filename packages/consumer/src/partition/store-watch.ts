@@ -65,14 +65,19 @@ export class StoreWatch {
     const { dedup, groupId, runtime } = this.#options;
     // Copied first: a transaction that commits during the query may be missing from its result.
     const before = partitions.flatMap((partition) => {
-      const { reading, handledTo, interruptions, state } = partition;
+      const {
+        commits: { reading },
+        handling: { handledTo },
+        pass,
+        state,
+      } = partition;
       if (reading === null || reading.storedTo === 0 || state !== 'running') return [];
-      return [{ partition, reading: { ...reading }, handledTo, interruptions }];
+      return [{ partition, reading: { ...reading }, handledTo, pass }];
     });
     if (before.length === 0) return;
     const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
-    for (const { partition, reading, handledTo, interruptions } of before) {
-      if (partition.interruptions !== interruptions) continue;
+    for (const { partition, reading, handledTo, pass } of before) {
+      if (pass.isCancelled) continue;
       const stored = offsets.find((each) => isOffsetOf(each, partition));
       const offset = rewindOffset(stored, reading, handledTo, groupId);
       if (offset !== null) this.#starts.rewind(partition, offset, stored);
@@ -82,7 +87,7 @@ export class StoreWatch {
 }
 
 function forgetReplicated(partition: Partition, nowMs: number): void {
-  const reading = partition.reading!;
+  const reading = partition.commits.reading!;
   for (const change of ['created', 'movedBack'] as const) {
     if (nowMs - (reading[change]?.atMs ?? nowMs) < replicatedAfterMs) continue;
     reading[change] = null;

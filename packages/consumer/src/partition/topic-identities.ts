@@ -44,7 +44,7 @@ export class TopicIdentities {
     this.#clusterId = this.#cluster.clusterId;
     for (const partition of this.#assigned.list) {
       const current = this.#cluster.incarnationOf(partition.topic);
-      partition.incarnation ??= current;
+      partition.bindTo(current);
       if (partition.incarnation === current) continue;
       // KIP-848 assigns topic IDs, so the new topic may go to another member. Another cluster does not know this member at all.
       const needsAssignment =

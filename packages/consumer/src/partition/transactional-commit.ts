@@ -25,10 +25,11 @@ export async function commitInTransaction(
       // It may have waited for other transactions, so offsets and ownership are read only now.
       const member = memberOf();
       if (member === null) return;
-      for (const each of partitions.filter(({ isDirty }) => isDirty)) {
-        const { topic, partition, handledTo, epochs, group } = each;
+      for (const each of partitions.filter(({ commits }) => commits.isDirty)) {
+        const { topic, partition, fetching, group } = each;
+        const { handledTo } = each.handling;
         const nextOffset = BigInt(handledTo);
-        const leaderEpoch = epochs.before(handledTo);
+        const leaderEpoch = fetching.epochs.before(handledTo);
         tx.consumed({ ...group, ...member }, [
           { topic, partition, offset: nextOffset - 1n, nextOffset, leaderEpoch, ...noContent() },
         ]);
@@ -37,8 +38,8 @@ export async function commitInTransaction(
     });
   } catch (error) {
     // It may have committed all the same.
-    if (fieldOf(error, 'outcome') === 'unknown') for (const partition of offsets.keys()) partition.committedTo = -1;
+    if (fieldOf(error, 'outcome') === 'unknown') for (const partition of offsets.keys()) partition.commits.invalidate();
     throw error;
   }
-  for (const [partition, offset] of offsets) partition.committedTo = offset;
+  for (const [partition, offset] of offsets) partition.commits.committed(offset);
 }

@@ -1,3 +1,4 @@
+import { type Ends, noEnds } from '../partition/fetching-state.ts';
 import { type Explanation, explain, type PartitionFacts } from './standstill.ts';
 
 /** A shorter wait is normal. */
@@ -7,20 +8,11 @@ const endsExpireMs = 20_000;
 /** After its cause has ended, a partition gets so long to fetch and handle a message. */
 const resumeMs = 10_000;
 
-/** -1 while unknown. */
-export interface Ends {
-  readonly highWatermark: number;
-  /** The last stable offset with `read_committed`; otherwise the high watermark. */
-  readonly readableTo: number;
-}
-
 export interface Still extends Explanation {
   readonly sinceMs: number;
   /** Since when it has had this cause. */
   readonly causeSinceMs: number;
 }
-
-const noEnds: Ends = { highWatermark: -1, readableTo: -1 };
 
 /** Follows a partition's position and end offsets from one sample to the next. */
 export class PartitionProgress {

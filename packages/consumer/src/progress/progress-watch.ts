@@ -1,4 +1,5 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import type { Fetcher } from '../fetch/fetcher.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import {
   assignmentPlace,
@@ -20,16 +21,13 @@ import { type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts
 import type { PartitionFacts } from './standstill.ts';
 
 const checkEveryMs = 5_000;
-/** A response counts as arriving for so long after its latest bytes. */
-const receivingMs = 5_000;
-/** The fetcher confirms every second that a response is still late. */
-const overdueMs = 2_000;
 
 export interface ProgressDependencies {
   readonly runtime: Runtime;
   readonly observer: Observer;
   readonly errors: OngoingErrors;
   readonly partitions: ReadonlyMap<string, Partition>;
+  readonly fetcher: Fetcher;
   readonly endOffsets: EndOffsets;
   readonly assignmentWait: AssignmentWait;
   /** How long a broker may hold back available records to reach `fetchMinBytes`. */
@@ -92,7 +90,7 @@ export class ProgressWatch {
   }
 
   #check(): void {
-    const { runtime, errors, partitions, endOffsets, assignmentWait } = this.#dependencies;
+    const { runtime, errors, partitions, fetcher, endOffsets, assignmentWait } = this.#dependencies;
     for (const name of this.#progress.keys()) if (!partitions.has(name)) this.#progress.delete(name);
     const sample = this.sample();
     const tracked = Array.from(partitions.values(), ({ topic, partition, name }) => ({
@@ -103,8 +101,14 @@ export class ProgressWatch {
     endOffsets.lookUp(tracked, (found) => {
       const partition = partitions.get(nameOf(found));
       if (partition === undefined) return;
+      const { isWaitingToFetch } = fetcher.factsOf(partition, runtime.monotonicMs());
       // Its leader has responded, and no fetch will show that while the partition takes no records.
-      if (partition.isPaused || partition.isSuspended || partition.isWaitingToFetch || partition.evictedForMs > 0)
+      if (
+        partition.isPaused ||
+        partition.fetching.isSuspended ||
+        isWaitingToFetch ||
+        partition.fetching.evictedForMs > 0
+      )
         errors.ended(fetchingPlaceOf(partition));
       this.#sampleOf(partition, runtime.monotonicMs());
     });
@@ -133,13 +137,14 @@ export class ProgressWatch {
   }
 
   #sampleOf(partition: Partition, nowMs: number): PartitionSample {
-    const { errors } = this.#dependencies;
+    const { errors, fetcher } = this.#dependencies;
     const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, this.#dependencies.fetchWaitMs);
     this.#progress.set(partition.name, progress);
-    progress.noteFetched(partition, nowMs);
-    const { state, handledTo: position, source, transaction } = partition;
+    progress.noteFetched(partition.fetching.ends, nowMs);
+    const { state, buffer, commits, handling } = partition;
+    const { handledTo: position, transaction } = handling;
     const [place, fetchingPlace] = [placeOf(partition), fetchingPlaceOf(partition)];
-    const isWaitingForCommit = partition.isHeldByCommit || (partition.isInTransactions && partition.committedTo < 0);
+    const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
     const facts: PartitionFacts = {
       state,
       position,
@@ -149,19 +154,16 @@ export class ProgressWatch {
       messageError: errors.find(place)?.reason,
       fetchError: errors.find(fetchingPlace)?.reason,
       startError: errors.find(startPlace)?.reason,
-      isInHandler: partition.isBusy || (state === 'running' && partition.readTo > position),
-      isWaitingForStore: partition.dedupCalls > 0 && partition.handlerCalls === 0,
+      isInHandler: handling.isBusy || (state === 'running' && handling.readTo > position),
+      isWaitingForStore: handling.isWaitingForStore,
       transactionPhase: transaction?.phase,
       producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
-      isWaitingForSlot: partition.slotsAwaited > 0 && partition.slotsHeld === 0,
-      isWaitingForPredecessor: !partition.hasWorker,
+      isWaitingForSlot: handling.isWaitingForSlot,
+      isWaitingForPredecessor: handling.worker === null,
       isWaitingForCommit: isWaitingForCommit === true && partition.hasWork,
-      isWaitingForMemory: partition.isWaitingForMemory,
+      isWaitingToDecompress: buffer.budget.isWaitingToDecompress(buffer.account),
       dueInMs: partition.isWaiting ? partition.dueInMs : 0,
-      isThrottled: partition.throttledUntilMs > nowMs,
-      isReceiving: source !== null && nowMs - source.receivingAtMs < receivingMs,
-      overdueBroker: source !== null && nowMs - source.overdueAtMs < overdueMs ? source.brokerId : null,
-      inFlightBroker: partition.inFlightBroker,
+      ...fetcher.factsOf(partition, nowMs),
     };
     const still = progress.sample(facts, nowMs);
     return {

@@ -1,4 +1,4 @@
-import type { RunningTransaction } from '../partition/partition.ts';
+import type { RunningTransaction } from '../partition/handling-state.ts';
 
 /**
  * Why nothing is being handled. Of the consumer:
@@ -56,8 +56,20 @@ export interface Explanation {
   readonly reason: string;
 }
 
+/** What the fetcher knows about a partition at one moment. */
+export interface FetchFacts {
+  /** The memory budget has no room for its next batch. */
+  readonly isWaitingToFetch: boolean;
+  readonly isThrottled: boolean;
+  readonly isReceiving: boolean;
+  /** Its broker, if a fetch response from it is late. */
+  readonly overdueBroker: number | null;
+  /** The broker to which a fetch is in flight. */
+  readonly inFlightBroker: number | null;
+}
+
 /** What is known about a partition at one moment. */
-export interface PartitionFacts {
+export interface PartitionFacts extends FetchFacts {
   readonly state: 'starting' | 'running' | 'ending' | 'gone';
   /** The offset of the next message to handle; -1 if unknown. */
   readonly position: number;
@@ -81,15 +93,9 @@ export interface PartitionFacts {
   /** A handler from its previous assignment to this consumer is still running. */
   readonly isWaitingForPredecessor: boolean;
   readonly isWaitingForCommit: boolean;
-  readonly isWaitingForMemory: boolean;
+  readonly isWaitingToDecompress: boolean;
   /** Until its next message is due, in a retry topic; 0 otherwise. */
   readonly dueInMs: number;
-  readonly isThrottled: boolean;
-  readonly isReceiving: boolean;
-  /** Its broker, if a fetch response from it is late. */
-  readonly overdueBroker: number | null;
-  /** The broker to which a fetch is in flight. */
-  readonly inFlightBroker: number | null;
 }
 
 export const quotaReason =
@@ -148,7 +154,7 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
       'open-transaction',
       `A producer's open transaction at offset ${position} holds back ${behindTransaction} offsets until it ends or times out. Find it with kafka-transactions.sh describe-producers.`,
     );
-  if (facts.isWaitingForMemory)
+  if (facts.isWaitingToFetch || facts.isWaitingToDecompress)
     return because(
       'memory-budget',
       'Other partitions hold the memory budget. Raise fetchAheadBytes, or add consumers.',

@@ -54,7 +54,7 @@ export class BatchReader {
    */
   open(
     { bytes, baseOffset: first, leaderEpoch }: FetchedBatch,
-    { topic, partition, readTo, buffer }: Partition,
+    { topic, partition, handling: { readTo }, buffer }: Partition,
   ): OpenBatch | 'no-memory' {
     const header = readBatchHeader(bytes);
     const roomBytes = header.codecId === 0 ? Number.POSITIVE_INFINITY : buffer.decompressionRoom;

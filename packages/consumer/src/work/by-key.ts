@@ -1,18 +1,16 @@
 import type { MessageContext, MessageHandler } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { Partition } from '../partition/partition.ts';
-import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { Pass } from '../partition/pass.ts';
 import { contextOf } from './context.ts';
-import type { FailureHandler } from './failure-handler.ts';
-import { type Handling, messagesPerPiece } from './handling.ts';
+import { type Handling, type HandlingParts, messagesPerPiece } from './handling.ts';
 
 /** A message that has started, or is queued behind an earlier one with its key. */
-interface Begun {
+interface InFlightMessage {
   /** `null` once it has ended, so that its memory is freed. */
   message: ConsumerMessage | null;
   readonly key: string | null;
-  /** The partition's interruption count when it was read. */
-  readonly interruptions: number;
+  /** The pass in which it was read. */
+  readonly pass: Pass;
   /** The offset to commit once it is done. */
   nextOffset: number;
   /** The memory that is released once it and all earlier messages are done. */
@@ -28,6 +26,13 @@ const aheadPerHandler = 32;
 /** The limit for unfinished messages while memory is tight, since they cannot be evicted. */
 const unfinishedPerHandler = 2;
 
+interface ByKeyParts extends HandlingParts {
+  readonly handle: MessageHandler;
+  readonly concurrency: number;
+  readonly maxMemoryBytes: number;
+  readonly onInternalError: (error: unknown) => void;
+}
+
 /**
  * Handles a partition's messages concurrently, keeping each key in order (rule H2). The committed
  * offset stops at the oldest unfinished message; if that one takes too long, the others wait.
@@ -35,96 +40,74 @@ const unfinishedPerHandler = 2;
 export class ByKey implements Handling {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
-  readonly #partition: Partition;
-  readonly #handle: MessageHandler;
-  readonly #failureHandler: FailureHandler;
-  readonly #slicer: TimeSlicer;
-  readonly #concurrency: number;
-  readonly #maxMemoryBytes: number;
-  readonly #onHandled: () => void;
-  readonly #onInternalError: (error: unknown) => void;
+  readonly isInOrder = false;
+  readonly #parts: ByKeyParts;
   readonly #firstAttempt: MessageContext;
   /** Messages that are not committable yet, in log order. */
-  #open: Begun[] = [];
+  #open: InFlightMessage[] = [];
   #openBytes = 0;
   #unfinishedCount = 0;
   /** For each key with a running or ready message, the messages queued behind it. */
-  readonly #waiting = new Map<string, Begun[]>();
+  readonly #waiting = new Map<string, InFlightMessage[]>();
   /** Waiting only for a free handler slot. */
-  readonly #ready: Begun[] = [];
+  readonly #ready: InFlightMessage[] = [];
   #running = 0;
   /** The offset after the furthest message that has started. */
-  #begunTo = -1;
+  #startedTo = -1;
 
-  constructor(
-    partition: Partition,
-    handle: MessageHandler,
-    failureHandler: FailureHandler,
-    slicer: TimeSlicer,
-    onHandled: () => void,
-    concurrency: number,
-    maxMemoryBytes: number,
-    onInternalError: (error: unknown) => void,
-  ) {
-    this.#partition = partition;
-    partition.isInOrder = false;
-    partition.hasStartedMessages = () => this.#begunTo > partition.handledTo;
-    this.#handle = handle;
-    this.#failureHandler = failureHandler;
-    this.#slicer = slicer;
-    this.#concurrency = concurrency;
-    this.#maxMemoryBytes = maxMemoryBytes;
-    this.#onHandled = onHandled;
-    this.#onInternalError = onInternalError;
-    this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
+  constructor(parts: ByKeyParts) {
+    this.#parts = parts;
+    this.#firstAttempt = contextOf(parts.partition, parts.partition.triesBefore + 1);
+  }
+
+  get hasStartedMessages(): boolean {
+    return this.#startedTo > this.#parts.partition.handling.handledTo;
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void> {
-    const partition = this.#partition;
-    const { interruptions } = partition;
-    if (this.#open.length > 0 && this.#open[0]!.interruptions !== interruptions) await this.end();
+    const { partition } = this.#parts;
+    const { pass } = partition;
+    if (this.#open.length > 0 && this.#open[0]!.pass !== pass) await this.end();
     // A seek may have moved back.
-    if (this.#open.length === 0) this.#begunTo = -1;
+    if (this.#open.length === 0) this.#startedTo = -1;
     for (const message of messages) {
       // A message that keeps failing must not let the others run ahead without bound.
-      while (partition.interruptions === interruptions && (partition.isPaused || this.#isFull))
-        await partition.alarm.wait();
-      if (partition.interruptions !== interruptions) return;
+      while (!pass.isCancelled && (partition.isPaused || this.#isFull)) await partition.wait();
+      if (pass.isCancelled) return;
       const key = message.key === null ? null : message.key.toString('latin1');
-      const begun: Begun = {
+      const inFlight: InFlightMessage = {
         message,
         key,
-        interruptions,
+        pass,
         nextOffset: Number(message.offset) + 1,
         memoryBytes: 0,
         isDone: false,
       };
-      this.#open.push(begun);
+      this.#open.push(inFlight);
       this.#unfinishedCount++;
       const before = key === null ? undefined : this.#waiting.get(key);
-      if (before !== undefined) before.push(begun);
+      if (before !== undefined) before.push(inFlight);
       else {
         if (key !== null) this.#waiting.set(key, []);
-        this.#ready.push(begun);
+        this.#ready.push(inFlight);
         this.#runReady();
       }
     }
     // Transaction markers or compaction may leave a gap after the last message.
     const last = this.#open.at(-1);
     if (last === undefined) {
-      partition.handled(nextOffset);
-      this.#onHandled();
+      partition.handling.handled(nextOffset);
+      this.#parts.onHandled();
       return;
     }
     last.nextOffset = nextOffset;
     last.memoryBytes += memoryBytes;
     this.#openBytes += memoryBytes;
-    while (partition.interruptions === interruptions && this.#openBytes > this.#maxMemoryBytes)
-      await partition.alarm.wait();
+    while (!pass.isCancelled && this.#openBytes > this.#parts.maxMemoryBytes) await partition.wait();
   }
 
   async end(): Promise<void> {
-    while (this.#running > 0) await this.#partition.alarm.wait();
+    while (this.#running > 0) await this.#parts.partition.wait();
     this.#open = [];
     this.#openBytes = 0;
     this.#unfinishedCount = 0;
@@ -135,78 +118,79 @@ export class ByKey implements Handling {
   }
 
   get #isFull(): boolean {
-    if (this.#open.length >= this.#concurrency * aheadPerHandler) return true;
-    return this.#unfinishedCount >= this.#concurrency * unfinishedPerHandler && this.#partition.buffer.budget.isTight;
+    if (this.#open.length >= this.#parts.concurrency * aheadPerHandler) return true;
+    return (
+      this.#unfinishedCount >= this.#parts.concurrency * unfinishedPerHandler &&
+      this.#parts.partition.buffer.budget.isTight
+    );
   }
 
   #runReady(): void {
-    while (this.#running < this.#concurrency && this.#ready.length > 0) {
+    while (this.#running < this.#parts.concurrency && this.#ready.length > 0) {
       this.#running++;
-      this.#run(this.#ready.shift()!).catch(this.#onInternalError);
+      this.#run(this.#ready.shift()!).catch(this.#parts.onInternalError);
     }
   }
 
-  async #run(begun: Begun): Promise<void> {
-    const { key, interruptions } = begun;
-    const message = begun.message!;
-    const handle = this.#handle;
-    const partition = this.#partition;
+  async #run(inFlight: InFlightMessage): Promise<void> {
+    const { key, pass } = inFlight;
+    const message = inFlight.message!;
+    const { handle, partition } = this.#parts;
     // Checked again after each wait: all slots of all partitions wake at once.
     for (;;) {
-      if (partition.isPaused && partition.interruptions === interruptions) await partition.alarm.wait();
-      else if (this.#slicer.isOver()) await this.#slicer.next();
+      if (partition.isPaused && !pass.isCancelled) await partition.wait();
+      else if (this.#parts.slicer.isOver()) await this.#parts.slicer.next();
       else break;
     }
-    if (this.#isWanted(begun)) {
-      this.#begunTo = Math.max(this.#begunTo, begun.nextOffset);
+    if (this.#isWanted(inFlight)) {
+      this.#startedTo = Math.max(this.#startedTo, inFlight.nextOffset);
       try {
         await handle(message, this.#firstAttempt);
-        begun.isDone = true;
+        inFlight.isDone = true;
       } catch (error) {
-        begun.isDone = await this.#failureHandler
-          .settle(message, error, interruptions, (context) => handle(message, context))
+        inFlight.isDone = await this.#parts.failureHandler
+          .settle(message, error, pass, (context) => handle(message, context))
           .catch((internal: unknown) => {
-            this.#onInternalError(internal);
+            this.#parts.onInternalError(internal);
             return false;
           });
       }
     }
     this.#running--;
     this.#unfinishedCount--;
-    begun.message = null;
+    inFlight.message = null;
     // Later messages with the key must not overtake an abandoned one.
-    if (key !== null && begun.isDone) this.#passOn(key);
+    if (key !== null && inFlight.isDone) this.#releaseKey(key);
     else if (key !== null) this.#waiting.delete(key);
-    if (begun.isDone) this.#advance(interruptions);
+    if (inFlight.isDone) this.#advance(pass);
     this.#runReady();
-    partition.alarm.ring();
+    partition.wake();
   }
 
   /**
    * Whether to start it. During a revocation, messages before one that has started still run:
    * otherwise that one could not be committed and would be redelivered. A pause still holds.
    */
-  #isWanted({ interruptions, nextOffset }: Begun): boolean {
-    const partition = this.#partition;
-    if (partition.interruptions === interruptions) return true;
-    return partition.state === 'ending' && !partition.isPaused && nextOffset < this.#begunTo;
+  #isWanted({ pass, nextOffset }: InFlightMessage): boolean {
+    const { partition } = this.#parts;
+    if (!pass.isCancelled) return true;
+    return partition.state === 'ending' && !partition.isPaused && nextOffset < this.#startedTo;
   }
 
   /** The next message of the key may run. */
-  #passOn(key: string): void {
+  #releaseKey(key: string): void {
     const next = this.#waiting.get(key)!.shift();
     if (next === undefined) this.#waiting.delete(key);
     else this.#ready.push(next);
   }
 
-  #advance(interruptions: number): void {
-    const partition = this.#partition;
-    if (!partition.isCountedBy(interruptions)) return;
+  #advance(pass: Pass): void {
+    if (!pass.isCounted) return;
     let done = 0;
     while (this.#open[done]?.isDone) done++;
     if (done === 0) return;
-    partition.handled(this.#open[done - 1]!.nextOffset);
+    this.#parts.partition.handling.handled(this.#open[done - 1]!.nextOffset);
     for (const { memoryBytes } of this.#open.splice(0, done)) this.#openBytes -= memoryBytes;
-    this.#onHandled();
+    this.#parts.onHandled();
   }
 }

@@ -23,13 +23,13 @@ class PartitionContext implements MessageContext {
 
   /** Only transactions need it, so reading it marks the partition as committed by transactions. */
   get group(): GroupMetadata {
-    if (!this.#partition.isInOrder) {
+    if (this.#partition.handling.worker?.isInOrder === false) {
       throw new ConfigError(
         'With concurrency, a handler cannot commit offsets in a transaction: earlier messages that are still in progress would be skipped. Use handleBatch, or remove concurrency.',
         ['concurrency'],
       );
     }
-    this.#partition.isInTransactions = true;
+    this.#partition.commits.useTransactions();
     return { ...this.#partition.group };
   }
 }

@@ -14,55 +14,38 @@ import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
 import { Worker } from './worker.ts';
 
-/**
- * Builds the function that works on a partition until it is revoked and its handlers have finished.
- * It never rejects. `onRoom` is called when buffer space is freed.
- */
-export function createWork(
-  options: ResolvedOptions,
-  observer: Observer,
-  errors: OngoingErrors,
-  unhandled: UnhandledMessages,
-  committer: Committer,
-  onRoom: () => void,
-  onInternalError: (error: unknown) => void,
-): (partition: Partition) => Promise<void> {
+interface WorkParts {
+  readonly options: ResolvedOptions;
+  readonly observer: Observer;
+  readonly errors: OngoingErrors;
+  readonly unhandled: UnhandledMessages;
+  readonly committer: Committer;
+  /** Called when buffer space is freed. */
+  readonly onRoom: () => void;
+  readonly onInternalError: (error: unknown) => void;
+}
+
+/** Builds the function that works on a partition until it is revoked and its handlers have finished. It never rejects. */
+export function createWork(parts: WorkParts): (partition: Partition) => Promise<void> {
+  const { options, observer, errors, unhandled, committer, onRoom, onInternalError } = parts;
   const { codecs, delays, groupId, onFailure, runtime, handle, handleBatch, concurrency, maxBatchMessages } = options;
   const runsTransactions = options.transactions !== undefined;
   const onHandled = (): void => committer.schedule();
   const reader = new BatchReader(codecs, options.maxDecompressedBytes);
   const slicer = new TimeSlicer(runtime);
   const limit = new HandlerLimit(options.maxConcurrentHandlers);
-  const handlingOf = (partition: Partition, failureHandler: FailureHandler): Handling => {
-    if (handle === undefined)
-      return new InBatches(
-        partition,
-        limit.around(partition, handleBatch!),
-        failureHandler,
-        slicer,
-        onHandled,
-        maxBatchMessages,
-        options.marked,
-      );
-    const limited = limit.around(partition, handle);
-    if (concurrency > 1)
-      return new ByKey(
-        partition,
-        limited,
-        failureHandler,
-        slicer,
-        onHandled,
-        concurrency,
-        options.maxDecompressedBytes,
-        onInternalError,
-      );
-    return new InOrder(partition, limited, failureHandler, slicer, onHandled);
+  const strategyOf = (partition: Partition, failureHandler: FailureHandler): Handling => {
+    const common = { partition, failureHandler, slicer, onHandled };
+    if (handle === undefined) {
+      const limited = limit.around(partition, handleBatch!);
+      return new InBatches({ ...common, handle: limited, maxMessages: maxBatchMessages, marked: options.marked });
+    }
+    const limited = { ...common, handle: limit.around(partition, handle) };
+    if (concurrency <= 1) return new InOrder(limited);
+    return new ByKey({ ...limited, concurrency, maxMemoryBytes: options.maxDecompressedBytes, onInternalError });
   };
   const work = async (partition: Partition): Promise<void> => {
-    partition.hasWorker = true;
-    if (runsTransactions) partition.isInTransactions = true;
-    const delay = delays.findIndex(({ topic }) => topic === partition.topic);
-    if (delay >= 0) partition.delay(delays[delay]!.afterMs, delay + 1);
+    if (runsTransactions) partition.commits.useTransactions();
     const failureHandler = new FailureHandler(partition, {
       groupId,
       delays,
@@ -74,7 +57,8 @@ export function createWork(
       errors,
       unhandled,
     });
-    await new Worker(partition, reader, handlingOf(partition, failureHandler), failureHandler, committer, onRoom).run();
+    const strategy = strategyOf(partition, failureHandler);
+    await new Worker({ partition, reader, strategy, failureHandler, committer, onRoom }).run();
   };
   return (partition) => work(partition).catch(onInternalError);
 }

@@ -13,6 +13,7 @@ import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Pass } from '../partition/pass.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
 import { contextOf } from './context.ts';
 
@@ -49,47 +50,44 @@ export class FailureHandler {
 
   /**
    * Retries a message until it has an outcome. `firstError` is from the first attempt, and
-   * `interruptions` is the partition's count when the message was read. Resolves with false if an
-   * interruption made the outcome irrelevant.
+   * `pass` is the one in which the message was read. Resolves with false if a seek or
+   * revocation made the outcome irrelevant.
    */
   async settle(
     message: ConsumerMessage,
     firstError: unknown,
-    interruptions: number,
+    pass: Pass,
     retry: (context: MessageContext) => unknown,
   ): Promise<boolean> {
     const partition = this.#partition;
     // An error after a revocation or seek is not a failure: the handler was signalled to stop.
-    if (this.#isInterrupted(interruptions, firstError)) return false;
+    if (this.#isInterrupted(pass, firstError)) return false;
     this.#failingCount++;
-    const isSettled = await this.#settle(message, firstError, interruptions, retry);
+    const isSettled = await this.#settle(message, firstError, pass, retry);
     // A seek resolves the error. A revocation does not: it passes to the next owner.
     const isOver = isSettled || partition.isWorkedOn;
     if (--this.#failingCount === 0 && isOver) this.#dependencies.errors.ended(placeOf(partition));
     return isSettled;
   }
 
-  /**
-   * Reports that the partition is blocked, and backs off. False if it was interrupted since
-   * `interruptions`.
-   */
+  /** Reports that the partition is blocked, and backs off. False if `pass` is cancelled. */
   async block(
     what: string,
     code: string,
     cause: unknown,
     failures: number,
-    interruptions: number,
+    pass: Pass,
     offset?: bigint,
   ): Promise<boolean> {
-    if (this.#partition.interruptions !== interruptions) return false;
+    if (pass.isCancelled) return false;
     this.#failed(what, code, cause, offset);
-    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#dependencies.runtime), interruptions);
+    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#dependencies.runtime), pass);
   }
 
   /** Whether a transaction may have committed this partition's offset. A transaction that has none of its offsets is the handler's own matter. */
   isOutcomeUnknown(error: unknown): boolean {
     if (this.#dependencies.runsTransactions) return isUnknownCommitOfConsumer(error);
-    return this.#partition.isInTransactions === true && isUnknownCommit(error);
+    return this.#partition.commits.isInTransactions === true && isUnknownCommit(error);
   }
 
   recovered(): void {
@@ -99,7 +97,7 @@ export class FailureHandler {
   async #settle(
     message: ConsumerMessage,
     firstError: unknown,
-    interruptions: number,
+    pass: Pass,
     retry: (context: MessageContext) => unknown,
   ): Promise<boolean> {
     const { delays, groupId, observer, unhandled, runtime, redact } = this.#dependencies;
@@ -115,16 +113,16 @@ export class FailureHandler {
         return false;
       }
       const reason = await loggedReasonOf(error, redact);
-      if (this.#partition.interruptions !== interruptions) return false;
+      if (pass.isCancelled) return false;
       const context = contextOf(this.#partition, attempt);
       const failure = { message, error, attempt, groupId, topicId, delays, context, signal: context.signal };
-      const result = await this.#runPolicy(failure, reason, interruptions);
+      const result = await this.#runPolicy(failure, reason, pass);
       if (result === null) return false;
       const valid = readAction(result.returned);
       const verdict = valid ?? { outcome: 'retry' };
       if (verdict.outcome !== 'retry') {
         // A message that was moved during a revocation still counts, and need not be moved again.
-        if (!this.#partition.isCountedBy(interruptions)) return false;
+        if (!pass.isCounted) return false;
         if (verdict.outcome === 'delayed') {
           const retryInMs = verdict.afterMs;
           observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
@@ -136,7 +134,7 @@ export class FailureHandler {
         unhandled.report(message, action, error, reason);
         return true;
       }
-      if (this.#partition.interruptions !== interruptions) return false;
+      if (pass.isCancelled) return false;
       const { retryBackoffMs, retryBackoffMaxMs = retryBackoff.longestMs } = verdict;
       const retryInMs = verdict.afterMs ?? backoffMs(failures, retryBackoffMaxMs, runtime, retryBackoffMs);
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
@@ -144,14 +142,14 @@ export class FailureHandler {
       if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error, offset);
       else this.#failed(`${what}. ${invalidVerdictText(result.returned)}`, 'INVALID_VERDICT', error, offset);
       // Without a timer, a handler that keeps failing would starve the event loop.
-      if (!(await this.#pause(retryInMs || 1, interruptions))) return false;
+      if (!(await this.#pause(retryInMs || 1, pass))) return false;
       try {
         await retry(contextOf(this.#partition, attempt + 1));
         return true;
       } catch (again) {
         error = again;
       }
-      if (this.#isInterrupted(interruptions, error)) return false;
+      if (this.#isInterrupted(pass, error)) return false;
     }
   }
 
@@ -159,10 +157,9 @@ export class FailureHandler {
    * A partition that is being revoked must not commit its position from before a transaction that
    * may have succeeded.
    */
-  #isInterrupted(interruptions: number, error: unknown): boolean {
-    const partition = this.#partition;
-    if (partition.interruptions === interruptions) return false;
-    if (this.isOutcomeUnknown(error) && partition.isCountedBy(interruptions)) partition.resetToCommitted();
+  #isInterrupted(pass: Pass, error: unknown): boolean {
+    if (!pass.isCancelled) return false;
+    if (this.isOutcomeUnknown(error) && pass.isCounted) this.#partition.resetToCommitted();
     return true;
   }
 
@@ -170,11 +167,7 @@ export class FailureHandler {
    * Calls the policy until it returns, since a dead-letter topic may be missing for a while. `null`
    * if the partition was interrupted first.
    */
-  async #runPolicy(
-    failure: Failure,
-    reason: string,
-    interruptions: number,
-  ): Promise<{ readonly returned: unknown } | null> {
+  async #runPolicy(failure: Failure, reason: string, pass: Pass): Promise<{ readonly returned: unknown } | null> {
     for (let failures = 1; ; failures++) {
       try {
         const verdict = this.#dependencies.onFailure(failure);
@@ -183,12 +176,11 @@ export class FailureHandler {
       } catch (error) {
         if (this.isOutcomeUnknown(error)) {
           // The message may have been moved. The group's offset shows whether it was.
-          if (!this.#isInterrupted(interruptions, error)) this.#partition.resetToCommitted();
+          if (!this.#isInterrupted(pass, error)) this.#partition.resetToCommitted();
           return null;
         }
         const what = `The message at offset ${failure.message.offset} failed (${reason}), and onFailure also failed: ${await loggedReasonOf(error, this.#dependencies.redact)}`;
-        if (!(await this.block(what, 'NOT_PARKED', error, failures, interruptions, failure.message.offset)))
-          return null;
+        if (!(await this.block(what, 'NOT_PARKED', error, failures, pass, failure.message.offset))) return null;
       }
     }
   }
@@ -218,15 +210,14 @@ export class FailureHandler {
   }
 
   /** False if the partition was interrupted meanwhile. */
-  async #pause(ms: number, interruptions: number): Promise<boolean> {
-    const { alarm } = this.#partition;
+  async #pause(ms: number, pass: Pass): Promise<boolean> {
     const { runtime } = this.#dependencies;
     const endMs = runtime.monotonicMs() + ms;
     for (let leftMs = ms; leftMs > 0 || this.#partition.isPaused; leftMs = endMs - runtime.monotonicMs()) {
-      await alarm.wait(leftMs > 0 ? leftMs : undefined);
-      if (this.#partition.interruptions !== interruptions) return false;
+      await this.#partition.wait(leftMs > 0 ? leftMs : undefined);
+      if (pass.isCancelled) return false;
     }
-    return this.#partition.interruptions === interruptions;
+    return !pass.isCancelled;
   }
 }
 

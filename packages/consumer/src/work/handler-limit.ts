@@ -23,11 +23,11 @@ export class HandlerLimit {
     if (this.#free === Number.POSITIVE_INFINITY) return handle;
     return async (input, context) => {
       await this.#acquire(partition);
-      partition.slotsHeld++;
+      partition.handling.enter('holdingSlot');
       try {
         await handle(input, context);
       } finally {
-        partition.slotsHeld--;
+        partition.handling.leave('holdingSlot');
         this.#release();
       }
     };
@@ -35,19 +35,18 @@ export class HandlerLimit {
 
   /** @throws after a seek or a revocation. What an interrupted partition's handler throws is no failure. */
   async #acquire(partition: Partition): Promise<void> {
-    const { interruptions } = partition;
-    const isWanted = (): boolean => partition.interruptions === interruptions;
+    const { pass } = partition;
     while (this.#free === 0) {
       const waiter: Waiter = { partition, hasSlot: false };
       this.#waiting.add(waiter);
-      partition.slotsAwaited++;
-      while (!waiter.hasSlot && isWanted()) await partition.alarm.wait();
-      partition.slotsAwaited--;
+      partition.handling.enter('awaitingSlot');
+      while (!waiter.hasSlot && !pass.isCancelled) await partition.wait();
+      partition.handling.leave('awaitingSlot');
       this.#waiting.delete(waiter);
-      if (waiter.hasSlot && isWanted() && !partition.isPaused) return;
+      if (waiter.hasSlot && !pass.isCancelled && !partition.isPaused) return;
       if (waiter.hasSlot) this.#release();
-      while (partition.isPaused && isWanted()) await partition.alarm.wait();
-      if (!isWanted())
+      while (partition.isPaused && !pass.isCancelled) await partition.wait();
+      if (pass.isCancelled)
         throw new SendonceError(`Partition ${partition.name} was revoked, or moved by a seek.`, {
           code: 'PARTITION_REVOKED',
         });
@@ -63,6 +62,6 @@ export class HandlerLimit {
     }
     this.#waiting.delete(next);
     next.hasSlot = true;
-    next.partition.alarm.ring();
+    next.partition.wake();
   }
 }

@@ -1,4 +1,8 @@
 import type { ConsumerMessage } from '../model/message.ts';
+import type { PartitionWorker } from '../partition/handling-state.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { TimeSlicer } from '../time/time-slicer.ts';
+import type { FailureHandler } from './failure-handler.ts';
 
 /**
  * Large enough to amortize the overhead, and small enough that a hundred partitions fit the CPU
@@ -6,8 +10,15 @@ import type { ConsumerMessage } from '../model/message.ts';
  */
 export const messagesPerPiece = 16;
 
+export interface HandlingParts {
+  readonly partition: Partition;
+  readonly failureHandler: FailureHandler;
+  readonly slicer: TimeSlicer;
+  readonly onHandled: () => void;
+}
+
 /** A strategy for delivering a partition's messages to the handler. */
-export interface Handling {
+export interface Handling extends Pick<PartitionWorker, 'isInOrder' | 'hasStartedMessages'> {
   /** The maximum number of messages per `take`. */
   readonly wanted: number;
   /** As many as one handler call takes. While memory is tight, more are read only if they are small. */
@@ -15,10 +26,11 @@ export interface Handling {
   /** Messages that have no outcome although their `take` has resolved. */
   readonly unfinished?: readonly ConsumerMessage[];
   /**
-   * Takes messages in order, and resolves when more may be read. An interruption drops the rest.
+   * Takes messages in order, and resolves when more may be read. A cancelled pass drops the rest.
    * `nextOffset` is the offset after them, and `memoryBytes` their decompressed size.
    */
   take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void>;
-  /** Resolves once all handlers have finished. */
-  end(): Promise<void>;
+  /** For handlers that outlive `take`: resolves once all have finished. */
+  end?(): Promise<void>;
+  countMarked?(): void;
 }

@@ -1,44 +1,33 @@
 import type { MessageContext, MessageHandler } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { Partition } from '../partition/partition.ts';
-import type { TimeSlicer } from '../time/time-slicer.ts';
 import { contextOf } from './context.ts';
-import type { FailureHandler } from './failure-handler.ts';
-import { type Handling, messagesPerPiece } from './handling.ts';
+import { type Handling, type HandlingParts, messagesPerPiece } from './handling.ts';
+
+interface InOrderParts extends HandlingParts {
+  readonly handle: MessageHandler;
+}
 
 /** Delivers one message at a time, in log order (rule H2). */
 export class InOrder implements Handling {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
-  readonly #partition: Partition;
-  readonly #handle: MessageHandler;
-  readonly #failureHandler: FailureHandler;
-  readonly #slicer: TimeSlicer;
-  readonly #onHandled: () => void;
+  readonly isInOrder = true;
+  readonly #parts: InOrderParts;
   readonly #firstAttempt: MessageContext;
   #isWaitingForResume = false;
 
-  constructor(
-    partition: Partition,
-    handle: MessageHandler,
-    failureHandler: FailureHandler,
-    slicer: TimeSlicer,
-    onHandled: () => void,
-  ) {
-    this.#partition = partition;
-    partition.hasStartedMessages = () => partition.isBusy && !this.#isWaitingForResume;
-    this.#handle = handle;
-    this.#failureHandler = failureHandler;
-    this.#slicer = slicer;
-    this.#onHandled = onHandled;
-    this.#firstAttempt = contextOf(partition, partition.triesBefore + 1);
+  constructor(parts: InOrderParts) {
+    this.#parts = parts;
+    this.#firstAttempt = contextOf(parts.partition, parts.partition.triesBefore + 1);
+  }
+
+  get hasStartedMessages(): boolean {
+    return this.#parts.partition.handling.isBusy && !this.#isWaitingForResume;
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
-    const partition = this.#partition;
-    const handle = this.#handle;
-    const slicer = this.#slicer;
-    const { interruptions } = partition;
+    const { partition, handle, slicer, failureHandler, onHandled } = this.#parts;
+    const { pass } = partition;
     let { changes } = partition;
     // No iterator or closure here: across an await each is an allocation per message, together a
     // tenth of its time.
@@ -46,34 +35,25 @@ export class InOrder implements Handling {
       const message = messages[index]!;
       if (partition.changes !== changes) {
         this.#isWaitingForResume = true;
-        while (partition.isPaused && partition.interruptions === interruptions) await partition.alarm.wait();
+        while (partition.isPaused && !pass.isCancelled) await partition.wait();
         this.#isWaitingForResume = false;
-        if (partition.interruptions !== interruptions) return;
+        if (pass.isCancelled) return;
         changes = partition.changes;
       }
       try {
         const handling = handle(message, this.#firstAttempt);
         if (handling !== undefined) await handling;
       } catch (error) {
-        const isSettled = await this.#failureHandler.settle(
-          message,
-          error,
-          interruptions,
-          handle.bind(undefined, message),
-        );
+        const isSettled = await failureHandler.settle(message, error, pass, handle.bind(undefined, message));
         if (!isSettled) return;
       }
       // A message that finished during a revocation still counts, and need not be redelivered.
-      if (partition.isCountedBy(interruptions)) partition.handledMessage(message);
-      this.#onHandled();
+      if (pass.isCounted) partition.handling.handledMessage(message);
+      onHandled();
       if (slicer.isOver()) await slicer.next();
     }
-    if (partition.interruptions !== interruptions) return;
-    partition.handled(nextOffset);
-    this.#onHandled();
-  }
-
-  async end(): Promise<void> {
-    // No handler outlives take().
+    if (pass.isCancelled) return;
+    partition.handling.handled(nextOffset);
+    onHandled();
   }
 }

@@ -3,7 +3,9 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';
+import type { PartitionWorker } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Pass } from '../partition/pass.ts';
 import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
@@ -26,7 +28,7 @@ interface Unreadable {
 }
 
 /** A batch that is decoded incrementally. */
-interface Begun {
+interface CurrentBatch {
   readonly batch: FetchedBatch;
   /** `null` if it has no messages to deliver. */
   readonly open: OpenBatch | null;
@@ -41,151 +43,148 @@ function adviceOn(error: unknown): string {
   return isTooLarge ? '. Raise maxDecompressedBytes, or skip these offsets with seek().' : '';
 }
 
+interface WorkerParts {
+  readonly partition: Partition;
+  readonly reader: BatchReader;
+  readonly strategy: Handling;
+  readonly failureHandler: FailureHandler;
+  readonly committer: Committer;
+  /** Called when buffer space is freed. */
+  readonly onRoom: () => void;
+}
+
 /**
  * Decodes one partition's fetched batches and delivers their messages, until the partition is
  * revoked.
  */
-export class Worker {
-  readonly #partition: Partition;
-  readonly #reader: BatchReader;
-  readonly #handling: Handling;
-  readonly #failureHandler: FailureHandler;
-  readonly #committer: Committer;
-  readonly #onRoom: () => void;
-  /** The partition's interruption count when the fields below were set. */
-  #interruptions = -1;
-  #begun: Begun | null = null;
+export class Worker implements PartitionWorker {
+  readonly #parts: WorkerParts;
+  /** The pass in which the fields below were set. */
+  #pass: Pass | null = null;
+  #current: CurrentBatch | null = null;
   /** A decoding error that is deferred until the messages before it are handled. */
   #unreadable: Unreadable | null = null;
   /** Consecutive failures to read a batch. */
   #failures = 0;
   /** What it waits for: the messages that are being taken, or none while an unreadable batch blocks it. */
-  #inHand: readonly ConsumerMessage[] | null = null;
+  #delivering: readonly ConsumerMessage[] | null = null;
   readonly #stall = new StallTimer();
 
-  constructor(
-    partition: Partition,
-    reader: BatchReader,
-    handling: Handling,
-    failureHandler: FailureHandler,
-    committer: Committer,
-    onRoom: () => void,
-  ) {
-    this.#partition = partition;
-    this.#reader = reader;
-    this.#handling = handling;
-    this.#failureHandler = failureHandler;
-    this.#committer = committer;
-    this.#onRoom = onRoom;
-    partition.evictIfStalled = (nowMs) => this.#evictIfStalled(nowMs);
+  constructor(parts: WorkerParts) {
+    this.#parts = parts;
+    parts.partition.handling.attach(this);
+  }
+
+  get isInOrder(): boolean {
+    return this.#parts.strategy.isInOrder;
+  }
+
+  get hasStartedMessages(): boolean {
+    return this.#parts.strategy.hasStartedMessages;
+  }
+
+  countMarked(): void {
+    this.#parts.strategy.countMarked?.();
   }
 
   /** Resolves once the partition is revoked and its handlers have finished. */
   async run(): Promise<void> {
-    const partition = this.#partition;
+    const { partition } = this.#parts;
     while (partition.isWorkedOn) {
       await this.#deliver();
-      if (partition.isSuspended) this.#onRoom();
-      partition.isSuspended = false;
-      if (partition.isWorkedOn && this.#next === undefined) await partition.alarm.wait(partition.dueInMs);
+      if (partition.fetching.isSuspended) this.#parts.onRoom();
+      partition.fetching.resume();
+      if (partition.isWorkedOn && this.#next === undefined) await partition.wait(partition.dueInMs);
     }
-    await this.#handling.end();
+    await this.#parts.strategy.end?.();
   }
 
   /** Works until no batch is due. It does not wait for more: a suspended function keeps its last messages alive. */
   async #deliver(): Promise<void> {
-    const partition = this.#partition;
+    const { partition, strategy, failureHandler, committer, onRoom } = this.#parts;
+    const { commits, handling } = partition;
     while (partition.isWorkedOn) {
-      if (partition.interruptions !== this.#interruptions) {
-        this.#interruptions = partition.interruptions;
-        this.#begun = null;
+      const { pass } = partition;
+      if (pass !== this.#pass) {
+        this.#pass = pass;
+        this.#current = null;
         this.#unreadable = null;
       }
       let batch = this.#next;
       if (batch === undefined) return;
-      const { interruptions } = partition;
-      const error = this.#begun === null ? await this.#prepare(batch) : null;
+      const error = this.#current === null ? await this.#prepare(batch) : null;
       // The start position cannot be committed once a transaction is open. If that transaction
       // failed, a successor would start at a later log end.
-      if (
-        partition.isInTransactions &&
-        partition.committedTo < 0 &&
-        (await this.#committer.commit([partition])) !== 'fine'
-      ) {
-        if (partition.interruptions === interruptions) await partition.alarm.wait(commitPauseMs);
+      if (commits.isInTransactions && commits.committedTo < 0 && (await committer.commit([partition])) !== 'fine') {
+        if (!pass.isCancelled) await partition.wait(commitPauseMs);
         continue;
       }
-      while (partition.isHeldByCommit && partition.interruptions === interruptions) await partition.alarm.wait();
+      while (commits.holdsMessages && !pass.isCancelled) await partition.wait();
       // It may have been paused meanwhile.
-      if (partition.interruptions !== interruptions || this.#next !== batch) continue;
+      if (pass.isCancelled || this.#next !== batch) continue;
       const read = error === null ? this.#read() : unreadable(batch, error);
       // This frame must not keep an evicted batch alive.
       batch = undefined;
       if (read === null) {
         // Only with nothing else to do: a partition that is first in the queue and in a handler would stall all others.
         partition.buffer.budget.waitToDecompress(partition.buffer.account);
-        this.#onRoom();
-        await partition.alarm.wait();
+        onRoom();
+        await partition.wait();
         continue;
       }
       if ('error' in read) {
         const { baseOffset, nextOffset } = read;
         const what = `Cannot read offsets ${baseOffset} to ${nextOffset - 1}: ${textOf(read.error)}${adviceOn(read.error)}`;
-        this.#begun = null;
-        this.#inHand = [];
-        const goesOn = await this.#failureHandler.block(
-          what,
-          'UNREADABLE',
-          read.error,
-          ++this.#failures,
-          interruptions,
-        );
-        if (goesOn) partition.refetch(baseOffset);
+        this.#current = null;
+        this.#delivering = [];
+        const isWanted = await failureHandler.block(what, 'UNREADABLE', read.error, ++this.#failures, pass);
+        if (isWanted) partition.fetching.refetch(baseOffset);
       } else {
-        if (this.#failures > 0) this.#failureHandler.recovered();
+        if (this.#failures > 0) failureHandler.recovered();
         this.#failures = 0;
-        partition.isBusy = true;
-        this.#inHand = read.messages;
-        await this.#handling.take(read.messages, read.nextOffset, read.memoryBytes);
-        partition.isBusy = false;
-        partition.isInTransactions ??= false;
-        if (partition.isInTransactions && !partition.isCountedBy(interruptions)) partition.commitAgain();
+        handling.beginDelivery();
+        this.#delivering = read.messages;
+        await strategy.take(read.messages, read.nextOffset, read.memoryBytes);
+        handling.endDelivery();
+        commits.noteDelivered();
+        if (commits.isInTransactions && !pass.isCounted) partition.commitAgain();
       }
-      this.#inHand = null;
-      this.#onRoom();
+      this.#delivering = null;
+      onRoom();
     }
   }
 
   /** Keeps only what its unfinished messages pin. The rest is fetched again once it can take more. */
-  #evictIfStalled(nowMs: number): void {
-    const partition = this.#partition;
-    const { buffer, handledTo, readTo } = partition;
-    if ((this.#inHand === null && readTo <= handledTo) || !this.#stall.expires(handledTo, nowMs)) return;
-    const pinnedBytes = pinnedBytesOf([...(this.#inHand ?? []), ...(this.#handling.unfinished ?? [])]);
+  evictIfStalled(nowMs: number): void {
+    const { partition } = this.#parts;
+    const { buffer } = partition;
+    const { handledTo, readTo } = partition.handling;
+    if ((this.#delivering === null && readTo <= handledTo) || !this.#stall.expires(handledTo, nowMs)) return;
+    const pinnedBytes = pinnedBytesOf([...(this.#delivering ?? []), ...(this.#parts.strategy.unfinished ?? [])]);
     const { fetchedBytes, decompressedBytes } = buffer.account;
     if (fetchedBytes + decompressedBytes - pinnedBytes <= buffer.budget.shareBytes) return;
-    this.#begun = null;
+    this.#current = null;
     this.#unreadable = null;
-    partition.refetch(readTo);
+    partition.fetching.refetch(readTo);
     // After a seek, nothing would release it.
     if (readTo > handledTo) buffer.pin(readTo, pinnedBytes);
-    partition.isSuspended = true;
-    partition.alarm.ring();
+    partition.fetching.suspend();
+    partition.wake();
   }
 
   /**
    * The batch to read next, if one is due. A pause also holds back the rest of a partly read batch.
    */
   get #next(): FetchedBatch | undefined {
-    return this.#partition.isPaused ? undefined : (this.#begun?.batch ?? this.#partition.next);
+    return this.#parts.partition.isPaused ? undefined : (this.#current?.batch ?? this.#parts.partition.next);
   }
 
   /** Loads the batch's codec on first use. */
   async #prepare(batch: FetchedBatch): Promise<unknown> {
-    const missing = batch.isSkipped ? null : this.#reader.missingCodec(batch);
+    const missing = batch.isSkipped ? null : this.#parts.reader.missingCodec(batch);
     if (missing === null) return null;
     try {
-      await this.#reader.load(missing);
+      await this.#parts.reader.load(missing);
       return null;
     } catch (error) {
       return error;
@@ -197,8 +196,8 @@ export class Worker {
    * many times their wire size. `null` if the next batch has to wait for memory.
    */
   #read(): Read | Unreadable | null {
-    const partition = this.#partition;
-    const { wanted, needed } = this.#handling;
+    const { partition } = this.#parts;
+    const { wanted, needed } = this.#parts.strategy;
     const { budget } = partition.buffer;
     if (this.#unreadable !== null) {
       const deferred = this.#unreadable;
@@ -209,22 +208,22 @@ export class Worker {
     let nextOffset = -1;
     let memoryBytes = 0;
     let tightBytes = 0;
-    while (messages.length < wanted && memoryBytes < this.#reader.maxDecompressedBytes) {
+    while (messages.length < wanted && memoryBytes < this.#parts.reader.maxDecompressedBytes) {
       // What is read cannot be evicted, so it must fit in the partition's share.
       if (messages.length >= needed && tightBytes > budget.shareBytes / 2) break;
-      const batch = this.#begun?.batch ?? partition.next;
+      const batch = this.#current?.batch ?? partition.next;
       if (batch === undefined) break;
-      const countedBytes = this.#begun?.open?.memoryBytes ?? 0;
+      const countedBytes = this.#current?.open?.memoryBytes ?? 0;
       try {
-        if (this.#begun === null) {
-          if (nextOffset >= 0 && !batch.isSkipped && this.#reader.missingCodec(batch) !== null) break;
-          const open = batch.isSkipped ? null : this.#reader.open(batch, partition);
+        if (this.#current === null) {
+          if (nextOffset >= 0 && !batch.isSkipped && this.#parts.reader.missingCodec(batch) !== null) break;
+          const open = batch.isSkipped ? null : this.#parts.reader.open(batch, partition);
           if (open === 'no-memory' && nextOffset < 0) return null;
           if (open === 'no-memory') break;
-          this.#begun = { batch, open };
-          partition.dropNext(open?.decompressedBytes ?? 0);
+          this.#current = { batch, open };
+          partition.fetching.dropNext(open?.decompressedBytes ?? 0);
         }
-        const { open } = this.#begun;
+        const { open } = this.#current;
         const { isTight } = budget;
         const more = open?.read(Math.max(1, (isTight ? needed : wanted) - messages.length)) ?? [];
         if (isTight) tightBytes += sizeOf(more);
@@ -236,7 +235,7 @@ export class Worker {
         const last = more.at(-1);
         if (isAtEnd) nextOffset = batch.nextOffset;
         else if (last !== undefined) nextOffset = Number(last.offset) + 1;
-        if (isAtEnd) this.#begun = null;
+        if (isAtEnd) this.#current = null;
       } catch (error) {
         if (nextOffset < 0) return unreadable(batch, error);
         // The messages before it are handled first.
@@ -244,7 +243,7 @@ export class Worker {
         break;
       }
     }
-    partition.read(nextOffset);
+    partition.handling.read(nextOffset);
     // A message cannot be taken back from a handler, so only a copy lets its batch be evicted.
     const copies = budget.isTight ? detached(messages) : null;
     if (copies !== null) partition.buffer.pin(nextOffset, sizeOf(copies));

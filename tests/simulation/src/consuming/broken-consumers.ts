@@ -43,8 +43,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       {
         file: inOrder,
         find: '        const handling = handle(message, this.#firstAttempt);',
-        replace: `        partition.handledMessage(message);
-        this.#onHandled();
+        replace: `        partition.handling.handledMessage(message);
+        onHandled();
         const handling = handle(message, this.#firstAttempt);`,
       },
     ],
@@ -57,8 +57,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: '({ partition, handledTo, epochs,',
-        replace: '({ partition, fetchOffset: handledTo, epochs,',
+        find: 'committedOffset: BigInt(handling.handledTo),',
+        replace: 'committedOffset: BigInt(fetching.offset),',
       },
     ],
   },
@@ -70,8 +70,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'const isSettled = await this.#failureHandler',
-        replace: 'const isSettled = true; void this.#failureHandler',
+        find: 'const isSettled = await failureHandler',
+        replace: 'const isSettled = true; void failureHandler',
       },
     ],
   },
@@ -85,7 +85,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
         file: groupLoop,
         find: 'const lateMs = this.#runtime.monotonicMs() - dueMs;',
         replace:
-          'const lateMs = this.#runtime.monotonicMs() - dueMs; if (this.#assigned.list.some(({ isBusy }) => isBusy)) continue;',
+          'const lateMs = this.#runtime.monotonicMs() - dueMs; if (this.#assigned.list.some(({ handling }) => handling.isBusy)) continue;',
       },
     ],
   },
@@ -146,7 +146,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
         find: 'const dirty = partitions.filter((partition) => this.#needsCommit(partition));',
         replace: `const ever = (this.ever ??= new Set());
         for (const each of this.#partitions.values()) ever.add(each);
-        const dirty = [...ever].filter(({ handledTo }) => handledTo >= 0);`,
+        const dirty = [...ever].filter(({ handling }) => handling.handledTo >= 0);`,
       },
     ],
   },
@@ -197,26 +197,26 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inBatches,
-        find: 'if (!(await this.#failureHandler.settle(messages[0]!, error, interruptions, retry))) return false;',
+        find: 'if (!(await failureHandler.settle(messages[0]!, error, pass, retry))) return false;',
         replace: '',
       },
     ],
   },
   {
-    name: 'a partition is asked for while an answer about it is on its way',
+    name: 'a partition is fetched again while a fetch of it is in flight',
     rule: 'H7',
     mode: 'calm',
     seedsMax,
     patches: [
       {
         file: fetchState,
-        find: 'if (attempt === null || attempt.epochs !== this.partition.epochs) return false;',
+        find: 'if (attempt === null || attempt.epochs !== this.partition.fetching.epochs) return false;',
         replace: 'if (attempt === null || this.servedAt >= 0) return false;',
       },
       {
         file: fetchState,
-        find: 'const { state, epochs, fetchOffset } = this.partition;',
-        replace: 'const { state, epochs, fetchOffset } = this.partition;\n    if (state === "running") return true;',
+        find: 'const { state, fetching } = this.partition;',
+        replace: 'const { state, fetching } = this.partition;\n    if (state === "running") return true;',
       },
     ],
   },
@@ -309,9 +309,9 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...operations,
     patches: [
       {
-        file: 'consumer/src/partition/topic-identities.ts',
-        find: 'partition.incarnation ??= current;',
-        replace: 'partition.incarnation = current;',
+        file: 'consumer/src/partition/partition.ts',
+        find: 'this.#incarnation ??= incarnation;',
+        replace: 'this.#incarnation = incarnation;',
       },
     ],
   },
@@ -319,7 +319,13 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     name: 'an unchanged offset is never committed again, so it expires in a restart',
     rule: 'H2',
     ...operations,
-    patches: [{ file: 'consumer/src/partition/partition.ts', find: 'this.#isRenewalDue = true;', replace: '' }],
+    patches: [
+      {
+        file: 'consumer/src/partition/commit-state.ts',
+        find: "this.#renewal = evenIfRevoked ? 'evenIfRevoked' : 'unlessRevoked';",
+        replace: '',
+      },
+    ],
   },
   {
     name: 'with transactions, offsets are also sent in plain commits, which may arrive late',
@@ -329,7 +335,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       { file: 'consumer/src/consumer.ts', find: '      layered.transactions,\n', replace: '      undefined,\n' },
       {
         file: 'consumer/src/middleware/with-transactions.ts',
-        find: 'if (partition !== undefined) partition.committedTo = Number(last.offset) + 1;',
+        find: 'partitionOf(context)?.commits.committed(Number(last.offset) + 1);',
         replace: '',
       },
       { file: committer, find: 'this.#unacknowledgedIn = generation;', replace: '' },
@@ -341,11 +347,9 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: 'consumer/src/fetch/fetcher.ts',
-        find: '      partition.isWaitingToFetch = false;\n',
-        replace: `      partition.isWaitingToFetch = false;
-      partition.wasPaused ||= partition.isPausedByUser;
-      if (partition.wasPaused) continue;
-`,
+        find: "if (partition.state !== 'running' ||",
+        replace: `partition.wasPaused ||= partition.isPausedByUser;
+      if (partition.wasPaused || partition.state !== 'running' ||`,
       },
     ],
   },

@@ -1,0 +1,113 @@
+import type { Partition } from './partition.ts';
+import type { Reading } from './reading.ts';
+
+/** What has been committed for a partition, whether another commit is due, and what that passes on to the next owner. */
+export class CommitState {
+  readonly #partition: Partition;
+  #committedTo = -1;
+  /** `committedTo` when {@link renewIfUnchanged} last looked. */
+  #lastChecked: number | null = null;
+  #renewal: 'unlessRevoked' | 'evenIfRevoked' | null = null;
+  #isInFlight = false;
+  #isInTransactions: boolean | null = null;
+  #reading: Reading | null = null;
+  #initialCount: number | null = null;
+
+  constructor(partition: Partition) {
+    this.#partition = partition;
+  }
+
+  /** The last known committed offset; -1 if none. */
+  get committedTo(): number {
+    return this.#committedTo;
+  }
+
+  /** Whether the application commits its offsets in transactions; `null` until a message has been handled. */
+  get isInTransactions(): boolean | null {
+    return this.#isInTransactions;
+  }
+
+  /** Set if a deduplicator stores offsets. Each start and seek creates a new one. */
+  get reading(): Reading | null {
+    return this.#reading;
+  }
+
+  /** How many partitions its topic had when the group started on it. Every commit passes it on. */
+  get initialCount(): number | null {
+    return this.#initialCount;
+  }
+
+  /**
+   * Whether there is an offset to commit. The start position counts: a member that starts at the log end and crashes before its first
+   * message would otherwise restart at a later end.
+   */
+  get isDirty(): boolean {
+    if (!this.isCommittable) return false;
+    const { handling, isWorkedOn } = this.#partition;
+    if (handling.handledTo !== this.#committedTo) return true;
+    return this.#renewal === 'evenIfRevoked' || (this.#renewal !== null && isWorkedOn);
+  }
+
+  /** False while a transaction may commit more, since an older offset written after it would rewind the group. */
+  get isCommittable(): boolean {
+    const { handling, state } = this.#partition;
+    if (state === 'gone' || (handling.isBusy && this.#isInTransactions)) return false;
+    // Committing -1 would erase the group's offset.
+    return handling.handledTo >= 0;
+  }
+
+  /** Whether messages must wait for an in-flight commit, which could overwrite their transaction's offset. */
+  get holdsMessages(): boolean {
+    return this.#isInFlight && this.#isInTransactions !== false;
+  }
+
+  /** The consumer's own commit for it is sent. */
+  begin(): void {
+    this.#isInFlight = true;
+  }
+
+  end(): void {
+    this.#isInFlight = false;
+    if (this.#isInTransactions !== false) this.#partition.wake();
+  }
+
+  committed(offset: number): void {
+    this.#committedTo = offset;
+    this.#renewal = null;
+  }
+
+  /** The group's offset or its metadata is unknown or outdated. */
+  invalidate(): void {
+    this.committed(-1);
+  }
+
+  /** Has the offset committed again although it has not changed. A revocation waits for that only with `evenIfRevoked`. */
+  renew(evenIfRevoked = false): void {
+    this.#renewal = evenIfRevoked ? 'evenIfRevoked' : 'unlessRevoked';
+  }
+
+  /** Renews an offset that has not changed since the last call. */
+  renewIfUnchanged(evenIfRevoked: boolean): void {
+    if (this.#lastChecked === this.#committedTo) this.renew(evenIfRevoked);
+    this.#lastChecked = this.#committedTo;
+  }
+
+  useTransactions(): void {
+    this.#isInTransactions = true;
+  }
+
+  /** Messages have been handled, which shows whether the handler uses transactions. */
+  noteDelivered(): void {
+    this.#isInTransactions ??= false;
+  }
+
+  /** The new reading has to be committed, even at the same offset. */
+  beginReading(reading: Reading): void {
+    this.#reading = reading;
+    this.invalidate();
+  }
+
+  noteInitialCount(count: number | null): void {
+    this.#initialCount = count;
+  }
+}

@@ -1,0 +1,136 @@
+import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Leader } from '../cluster/cluster-view.ts';
+import type { BatchBuffer } from './batch-buffer.ts';
+import type { FetchedBatch } from './fetched-batch.ts';
+import { LeaderEpochs, type Position } from './leader-epochs.ts';
+
+/** A partition's end offsets; -1 while unknown. */
+export interface Ends {
+  readonly highWatermark: number;
+  /** The last stable offset with `read_committed`; otherwise the high watermark. */
+  readonly readableTo: number;
+}
+
+export const noEnds: Ends = { highWatermark: -1, readableTo: -1 };
+
+/** How far a partition has been fetched, and what is known about the log there. */
+export class FetchingState {
+  readonly #buffer: BatchBuffer;
+  readonly #runtime: Runtime;
+  #offset = -1;
+  #epochs = new LeaderEpochs(-1);
+  #validatedBy: Leader | null = null;
+  #truncatedAt: Position | null = null;
+  #ends = noEnds;
+  #isSuspended = true;
+  #bufferedFrom = -1;
+  /** When the first of the evicted batches of a retry topic is due, on the wall clock. */
+  #evictedUntilMs: number | null = null;
+
+  constructor(buffer: BatchBuffer, runtime: Runtime) {
+    this.#buffer = buffer;
+    this.#runtime = runtime;
+  }
+
+  /** The offset of the next fetch. */
+  get offset(): number {
+    return this.#offset;
+  }
+
+  get epochs(): LeaderEpochs {
+    return this.#epochs;
+  }
+
+  /** The leader whose log is known to contain the fetch position. Fetches name its epoch, so that no later leader serves them. */
+  get validatedBy(): Leader | null {
+    return this.#validatedBy;
+  }
+
+  /** While the partition is starting: from where the leader's log differs from what was consumed. */
+  get truncatedAt(): Position | null {
+    return this.#truncatedAt;
+  }
+
+  /** As of the last fetch. */
+  get ends(): Ends {
+    return this.#ends;
+  }
+
+  /** It is not fetched, because its worker cannot take more records. */
+  get isSuspended(): boolean {
+    return this.#isSuspended;
+  }
+
+  /** The fetch offset from which the unopened batches came. */
+  get bufferedFrom(): number {
+    return this.#bufferedFrom;
+  }
+
+  /** The time until its evicted records are due, before which it is not fetched; 0 if there are none. */
+  get evictedForMs(): number {
+    return this.#evictedUntilMs === null ? 0 : Math.max(0, this.#evictedUntilMs - this.#runtime.wallClockMs());
+  }
+
+  startAt({ offset, leaderEpoch }: Position): void {
+    this.#offset = offset;
+    this.#epochs = new LeaderEpochs(leaderEpoch);
+    this.#validatedBy = null;
+    this.#truncatedAt = null;
+  }
+
+  /** With `null`, the position has to be validated again. */
+  validate(leader: Leader | null): void {
+    this.#validatedBy = leader;
+  }
+
+  /** For epochs that turn out to be another log's. */
+  forgetEpochs(): void {
+    this.#epochs = new LeaderEpochs(-1);
+  }
+
+  noteTruncation(at: Position | null): void {
+    this.#truncatedAt = at;
+  }
+
+  noteEnds(ends: Ends): void {
+    this.#ends = ends;
+  }
+
+  suspend(): void {
+    this.#isSuspended = true;
+  }
+
+  resume(): void {
+    this.#isSuspended = false;
+  }
+
+  /** Buffers batches fetched from `offset`. The caller wakes the worker. */
+  add(batches: readonly FetchedBatch[]): void {
+    if (this.#buffer.next === undefined) this.#bufferedFrom = this.#offset;
+    this.#evictedUntilMs = null;
+    this.#buffer.add(batches);
+    for (const batch of batches) {
+      this.#offset = batch.nextOffset;
+      this.#epochs.add(batch.baseOffset, batch.leaderEpoch);
+    }
+  }
+
+  /** Removes the next batch from the buffer. Its memory stays counted until its messages are handled. */
+  dropNext(decompressedBytes: number): void {
+    this.#bufferedFrom = this.#buffer.next!.nextOffset;
+    this.#buffer.shift(decompressedBytes);
+  }
+
+  /** Discards the buffer, and fetches from `offset` again: at once, or in `afterMs`. */
+  refetch(offset: number, afterMs?: number): void {
+    this.discard();
+    this.#offset = offset;
+    this.#epochs.dropFrom(offset);
+    if (afterMs !== undefined) this.#evictedUntilMs = this.#runtime.wallClockMs() + afterMs;
+  }
+
+  discard(): void {
+    this.#buffer.clear();
+    this.#evictedUntilMs = null;
+  }
+}
