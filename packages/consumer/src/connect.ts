@@ -1,7 +1,7 @@
-import { type Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Observer } from './observe/observer.ts';
-import { Alarm } from './time/alarm.ts';
+import { Condition } from './time/condition.ts';
 
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
 
@@ -19,7 +19,7 @@ export async function connect(
     } catch (error) {
       const { pauseMs, warning } = attempts.after(error);
       if (warning !== null) observer.warn(warning, 'SENDONCE_WAITING_FOR_BROKERS', { err: error });
-      await new Alarm(runtime).wait(pauseMs);
+      await new Condition(runtime).wait(pauseMs);
     }
   }
 }

@@ -42,8 +42,8 @@ import { AssignmentWait } from './progress/assignment-wait.ts';
 import { EndOffsets } from './progress/end-offsets.ts';
 import { ProgressWatch } from './progress/progress-watch.ts';
 import { Subscription } from './subscription.ts';
-import { Alarm } from './time/alarm.ts';
 import { coalesced } from './time/coalesced.ts';
+import { Condition } from './time/condition.ts';
 import { inBackground } from './time/in-background.ts';
 import { within } from './time/within.ts';
 import { createWork } from './work/create-work.ts';
@@ -100,8 +100,8 @@ export class Consumer implements AsyncDisposable {
   readonly #coordinator: Coordinator;
   readonly #progress: ProgressWatch;
   readonly #storeWatch: StoreWatch;
-  /** Rings after a join, when a partition changes state, and on close. */
-  readonly #changes: Alarm;
+  /** Notified after a join, when a partition changes state, and on close. */
+  readonly #changes: Condition;
   #closing: Promise<void> | null = null;
   #isClosed = false;
   readonly #running: Promise<unknown>;
@@ -124,7 +124,7 @@ export class Consumer implements AsyncDisposable {
     this.#transport = transport;
     this.#unhandled = new UnhandledMessages(runtime, observer);
     this.#observer = observer;
-    this.#changes = new Alarm(runtime);
+    this.#changes = new Condition(runtime);
     const cluster = new ClusterView(transport, topics, () => this.#fetcher.wake());
     const coordinator = new Coordinator(transport, groupId, runtime, options.requestTimeoutMs);
     this.#cluster = cluster;
@@ -152,7 +152,7 @@ export class Consumer implements AsyncDisposable {
       inBackground(runtime, this.#starts.locate());
       this.#fetcher.wake();
       this.#committer.schedule();
-      this.#changes.ring();
+      this.#changes.notify();
     };
     // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
     const onChange = coalesced(() => outsideCallers(() => supervisor.call(wakeAll)));
@@ -387,7 +387,7 @@ export class Consumer implements AsyncDisposable {
     const { end } = this.#assigned.closeDeadlines;
     this.#group.close();
     this.#storeWatch.close();
-    this.#changes.ring();
+    this.#changes.notify();
     await this.#assigned
       .release(this.#assigned.list, Number.POSITIVE_INFINITY)
       .catch((error: unknown) => this.#supervisor.report(error));

@@ -3,14 +3,14 @@ import type { ClusterView } from './cluster/cluster-view.ts';
 import { GroupError, type GroupMember } from './group/group-member.ts';
 import type { GroupMetadata } from './model/handler.ts';
 import { nameOf } from './model/topic-partition.ts';
-import { clusterPlace, eventLoopPlace, groupPlace, topicPlaceOf } from './observe/error-sources.ts';
+import { clusterSource, eventLoopSource, groupSource, topicSourceOf } from './observe/error-sources.ts';
 import type { Observer } from './observe/observer.ts';
 import type { OngoingErrors } from './observe/ongoing-errors.ts';
 import type { AssignedPartitions } from './partition/assigned-partitions.ts';
 import { TopicIdentities } from './partition/topic-identities.ts';
 import type { Subscription } from './subscription.ts';
-import { Alarm } from './time/alarm.ts';
 import { backoffMs } from './time/backoff.ts';
+import { Condition } from './time/condition.ts';
 import { within } from './time/within.ts';
 
 export interface GroupLoopOptions {
@@ -45,13 +45,13 @@ export class GroupLoop {
   readonly #observer: Observer;
   readonly #errors: OngoingErrors;
   readonly #options: GroupLoopOptions;
-  /** Rings after each successful join. */
-  readonly #joined: Alarm;
-  readonly #alarm: Alarm;
-  /** Rings only on shutdown. */
-  readonly #closing: Alarm;
-  /** Rings when metadata should be refreshed early, and on shutdown. */
-  readonly #topicsDue: Alarm;
+  /** Notified after each successful join. */
+  readonly #joined: Condition;
+  readonly #wakeUp: Condition;
+  /** Notified only on shutdown. */
+  readonly #closing: Condition;
+  /** Notified when metadata should be refreshed early, and on shutdown. */
+  readonly #topicsDue: Condition;
   #isClosing = false;
   #isOver = false;
   /** The topics that are reported as unreadable. */
@@ -75,7 +75,7 @@ export class GroupLoop {
     observer: Observer,
     errors: OngoingErrors,
     options: GroupLoopOptions,
-    joined: Alarm,
+    joined: Condition,
   ) {
     this.#member = member;
     this.#subscription = subscription;
@@ -87,9 +87,9 @@ export class GroupLoop {
     this.#errors = errors;
     this.#options = options;
     this.#joined = joined;
-    this.#alarm = new Alarm(runtime);
-    this.#closing = new Alarm(runtime);
-    this.#topicsDue = new Alarm(runtime);
+    this.#wakeUp = new Condition(runtime);
+    this.#closing = new Condition(runtime);
+    this.#topicsDue = new Condition(runtime);
   }
 
   /** Each ends after `close` and `end`, and can be run again after an error. */
@@ -100,21 +100,21 @@ export class GroupLoop {
   async #stayInGroup(): Promise<void> {
     for (let failures = 0; !this.#isClosing; ) {
       if (this.#fencedBy !== null) {
-        this.#errors.failed(groupPlace, this.#fencedBy);
-        await this.#alarm.wait(longestPauseMs);
+        this.#errors.failed(groupSource, this.#fencedBy);
+        await this.#wakeUp.wait(longestPauseMs);
         continue;
       }
       try {
         await this.#round();
         failures = 0;
-        this.#errors.ended(groupPlace);
-        this.#joined.ring();
-        while (!this.#isClosing && !this.#isRejoinDue) await this.#alarm.wait();
+        this.#errors.ended(groupSource);
+        this.#joined.notify();
+        while (!this.#isClosing && !this.#isRejoinDue) await this.#wakeUp.wait();
       } catch (error) {
         if (this.#isClosing) break;
         this.#handleGroupError(error);
         const isRefused = error instanceof GroupError && error.action === 'refused';
-        this.#errors.failed(groupPlace, error, isRefused ? 0 : this.#options.sessionTimeoutMs);
+        this.#errors.failed(groupSource, error, isRefused ? 0 : this.#options.sessionTimeoutMs);
         const longestMs = isRefused ? longestPauseMs : longestRetryMs;
         await this.#closing.wait(backoffMs(++failures, longestMs, this.#runtime));
       }
@@ -124,14 +124,14 @@ export class GroupLoop {
   /** Stops rejoining. Heartbeats continue, so that the partitions can be revoked gracefully. */
   close(): void {
     this.#isClosing = true;
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 
   /** Stops heartbeats and metadata refreshes. */
   end(): void {
     this.#isOver = true;
-    this.#closing.ring();
-    this.#topicsDue.ring();
+    this.#closing.notify();
+    this.#topicsDue.notify();
   }
 
   /** Joins the group and applies the assignment. */
@@ -154,9 +154,9 @@ export class GroupLoop {
     this.#assigned.take(added, group);
     this.#identities.assigned(assignment);
     // With KIP-848 the assignment may be the first sign that a topic now exists.
-    for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#errors.ended(topicPlaceOf(topic));
+    for (const { topic } of added) if (this.#cluster.faultOf(topic) === null) this.#errors.ended(topicSourceOf(topic));
     // Likewise, a revocation may be the first sign that it was deleted.
-    if (revoked.length > 0 && this.#member.groupProtocol === 'consumer') this.#topicsDue.ring();
+    if (revoked.length > 0 && this.#member.groupProtocol === 'consumer') this.#topicsDue.notify();
     if (added.length > 0)
       this.#observer.event({
         type: 'partitions-assigned',
@@ -177,7 +177,7 @@ export class GroupLoop {
     if (!subscription.isKnown) await updating;
     else await within(matchMaxMs, Promise.allSettled([updating]), this.#runtime);
     const known = this.#cluster.partitionCounts;
-    if (subscription.topics.some((topic) => !known.has(topic))) this.#topicsDue.ring();
+    if (subscription.topics.some((topic) => !known.has(topic))) this.#topicsDue.notify();
   }
 
   /** Sends heartbeats, independently of handlers. */
@@ -204,15 +204,15 @@ export class GroupLoop {
         this.#confirmedAtMs = this.#runtime.monotonicMs();
         if (this.#member.groupProtocol === 'consumer') this.#passOnEpoch();
         for (const partition of this.#assigned.list) partition.releaseHold();
-        this.#errors.ended(groupPlace);
+        this.#errors.ended(groupSource);
         // The outage may be over, and a paused consumer has no other reason to request metadata.
-        if (this.#errors.find(clusterPlace) !== undefined) this.#topicsDue.ring();
+        if (this.#errors.find(clusterSource) !== undefined) this.#topicsDue.notify();
         failures = 0;
       } catch (error) {
         failures++;
         this.#handleGroupError(error);
         // A member that must rejoin reports the result of that instead.
-        if (!this.#isRejoinDue) this.#errors.failed(groupPlace, error, graceMs);
+        if (!this.#isRejoinDue) this.#errors.failed(groupSource, error, graceMs);
         // The partitions may have been reassigned, and every message would be handled twice until
         // the coordinator responds.
         if (this.#isUnconfirmedFor(sessionTimeoutMs)) this.#hold();
@@ -242,7 +242,7 @@ export class GroupLoop {
     this.#hold();
     this.#observer.event({ type: 'frozen', durationMs: lateMs });
     this.#errors.happened(
-      eventLoopPlace,
+      eventLoopSource,
       `The event loop was blocked for ${(lateMs / 1_000).toFixed(1)} s, longer than sessionTimeoutMs, so this consumer's partitions may have been reassigned. Move CPU-heavy handlers to a worker thread.`,
       'SENDONCE_CONSUMER_FROZEN',
     );
@@ -253,7 +253,8 @@ export class GroupLoop {
     const { assignedCounts } = this.#member;
     this.#cluster.watch(assignedCounts.keys());
     const known = this.#cluster.partitionCounts;
-    if ([...assignedCounts].some(([topic, count]) => count === 0 || known.get(topic) !== count)) this.#topicsDue.ring();
+    if ([...assignedCounts].some(([topic, count]) => count === 0 || known.get(topic) !== count))
+      this.#topicsDue.notify();
   }
 
   /**
@@ -267,9 +268,9 @@ export class GroupLoop {
       try {
         if (this.#subscription.hasPatterns) await this.#subscription.update();
         await this.#cluster.refresh();
-        this.#errors.ended(clusterPlace);
+        this.#errors.ended(clusterSource);
       } catch (error) {
-        this.#errors.failed(clusterPlace, error, graceMs);
+        this.#errors.failed(clusterSource, error, graceMs);
       }
       const now = this.#cluster.partitionCounts;
       if ([...this.#member.assignedCounts].some(([topic, count]) => (now.get(topic) ?? count) !== count))
@@ -279,7 +280,7 @@ export class GroupLoop {
         this.#reportTopicErrors() ||
         this.#subscription.mainTopics.length === 0 ||
         [...this.#member.assignedCounts.values()].includes(0);
-      const isReachable = this.#errors.find(clusterPlace) === undefined;
+      const isReachable = this.#errors.find(clusterSource) === undefined;
       waitMs = isAnyMissing || !isReachable ? missingTopicMs : this.#options.metadataMaxAgeMs;
     }
   }
@@ -289,13 +290,13 @@ export class GroupLoop {
     const { faults } = this.#cluster;
     // A deleted topic no longer matches a pattern.
     const subscribed = new Set(this.#subscription.topics);
-    for (const topic of this.#unreadable) if (!subscribed.has(topic)) this.#errors.ended(topicPlaceOf(topic));
+    for (const topic of this.#unreadable) if (!subscribed.has(topic)) this.#errors.ended(topicSourceOf(topic));
     this.#unreadable = faults.filter(({ fault }) => fault !== null).map(({ topic }) => topic);
     for (const { topic, fault } of faults) {
-      if (fault === null) this.#errors.ended(topicPlaceOf(topic));
+      if (fault === null) this.#errors.ended(topicSourceOf(topic));
       else
         this.#errors.failed(
-          topicPlaceOf(topic),
+          topicSourceOf(topic),
           new SendonceError(fault, { code: 'TOPIC_UNREADABLE', retriable: true }),
         );
     }
@@ -312,6 +313,6 @@ export class GroupLoop {
 
   #rejoin(): void {
     this.#isRejoinDue = true;
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 }

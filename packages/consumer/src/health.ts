@@ -1,4 +1,4 @@
-import { consumerPlace, fetchingPlaceOf, groupPlace, placeOf, topicPlaceOf } from './observe/error-sources.ts';
+import { consumerSource, fetchSourceOf, groupSource, sourceOf, topicSourceOf } from './observe/error-sources.ts';
 import type { OngoingError, Incident as PastIncident } from './observe/ongoing-errors.ts';
 import type { PartitionState } from './partition/partition.ts';
 import { type Still, standstillAfterMs } from './progress/partition-progress.ts';
@@ -123,7 +123,7 @@ function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefi
   if (forNew.length === 0 || !forNew.every((each) => isStopped(each) || (isStarved(each) && !isMoving))) return;
   const stopped = forNew.find(isStopped) ?? partitions.find(isStopped);
   if (stopped === undefined) return;
-  const places = [placeOf(stopped), fetchingPlaceOf(stopped)];
+  const places = [sourceOf(stopped), fetchSourceOf(stopped)];
   return errors.find(({ place }) => places.includes(place))?.reason ?? stopped.still?.reason;
 }
 
@@ -131,10 +131,10 @@ function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefi
 function reasonOf(facts: HealthFacts): string | null {
   const { state, topics, errors, still, nowMs } = facts;
   const lasting = new Map(errors.filter(({ graceEndMs }) => nowMs >= graceEndMs).map((each) => [each.place, each]));
-  const ofTopics = topics.map((topic) => lasting.get(topicPlaceOf(topic))?.reason);
+  const ofTopics = topics.map((topic) => lasting.get(topicSourceOf(topic))?.reason);
   const cause =
     facts.stopReason ??
-    (lasting.get(consumerPlace) ?? lasting.get(groupPlace))?.reason ??
+    (lasting.get(consumerSource) ?? lasting.get(groupSource))?.reason ??
     blockageOf(facts) ??
     (ofTopics.includes(undefined) ? undefined : ofTopics[0]);
   if (state === 'ready') return cause ?? null;

@@ -1,12 +1,12 @@
 import { protocolErrorCodes, protocolErrorName, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
-import { clusterPlace, fetchingPlaceOf } from '../observe/error-sources.ts';
+import { clusterSource, fetchSourceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
-import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
+import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import { within } from '../time/within.ts';
 import type { EpochEnd } from './epoch-ends.ts';
@@ -28,7 +28,7 @@ export class Recovery {
   readonly #cluster: ClusterView;
   readonly #errors: OngoingErrors;
   readonly #onRetry: () => void;
-  readonly #alarm: Alarm;
+  readonly #wakeUp: Condition;
   /** Consecutive failures per partition. */
   readonly #failures = new Map<Partition, number>();
   readonly #needsMetadata = new Set<Partition>();
@@ -40,12 +40,12 @@ export class Recovery {
     this.#cluster = cluster;
     this.#errors = errors;
     this.#onRetry = onRetry;
-    this.#alarm = new Alarm(runtime);
+    this.#wakeUp = new Condition(runtime);
   }
 
   close(): void {
     this.#isClosed = true;
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 
   isPostponed(partition: Partition): boolean {
@@ -62,13 +62,13 @@ export class Recovery {
       if (partition.state !== 'gone') continue;
       this.#failures.delete(partition);
       this.#needsMetadata.delete(partition);
-      this.#errors.forget(fetchingPlaceOf(partition));
+      this.#errors.forget(fetchSourceOf(partition));
     }
     if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) inBackground(this.#runtime, this.#findLeaders());
   }
 
   succeeded(partition: Partition): void {
-    if (this.#failures.size > 0 && this.#failures.delete(partition)) this.#errors.ended(fetchingPlaceOf(partition));
+    if (this.#failures.size > 0 && this.#failures.delete(partition)) this.#errors.ended(fetchSourceOf(partition));
   }
 
   refused(partition: Partition, errorCode: number): void {
@@ -83,7 +83,7 @@ export class Recovery {
   failed(partition: Partition, error: unknown): void {
     if (this.#isClosed || partition.state !== 'running') return;
     this.#postpone(partition);
-    this.#errors.failed(fetchingPlaceOf(partition), error, graceMs);
+    this.#errors.failed(fetchSourceOf(partition), error, graceMs);
   }
 
   /** Applies the leader's response to the validation of the partition's position. */
@@ -121,9 +121,9 @@ export class Recovery {
   async refreshMetadata(): Promise<void> {
     try {
       await this.#cluster.refresh();
-      this.#errors.ended(clusterPlace);
+      this.#errors.ended(clusterSource);
     } catch (error) {
-      if (!this.#isClosed) this.#errors.failed(clusterPlace, error, graceMs);
+      if (!this.#isClosed) this.#errors.failed(clusterSource, error, graceMs);
     }
   }
 
@@ -148,7 +148,7 @@ export class Recovery {
   async #awaitLeaders(): Promise<void> {
     let failures = 0;
     for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
-    await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
+    await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, this.#runtime));
     // The broker that serves metadata may be frozen too. Meanwhile the known leaders are retried.
     if (!this.#isClosed) await within(lateAfterMs, this.refreshMetadata(), this.#runtime);
     for (const partition of this.#needsMetadata) {

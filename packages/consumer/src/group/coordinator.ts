@@ -7,7 +7,7 @@ import {
   type ProtocolResponse,
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { groupActionFor, groupErrorText } from './group-errors.ts';
 import { GroupError } from './group-member.ts';
 
@@ -72,7 +72,7 @@ export class Coordinator {
     timeoutMs: number,
     send: (options: Partial<ProtocolRequestOptions>) => Promise<{ readonly body: { readonly errorCode: number } }>,
   ): Promise<void> {
-    const alarm = new Alarm(this.#runtime);
+    const wakeUp = new Condition(this.#runtime);
     const endMs = this.#runtime.monotonicMs() + timeoutMs;
     const leftMs = (): number => endMs - this.#runtime.monotonicMs();
     let isDelivered = false;
@@ -89,15 +89,15 @@ export class Coordinator {
         failure = error;
       }
       pending--;
-      alarm.ring();
+      wakeUp.notify();
     };
     for (let nth = 0; nth < finalAttempts && !isDelivered && leftMs() > 0; nth++) {
       if (nth > 0) this.forget();
       void attempt(nth);
-      await alarm.wait(Math.min(finalPatienceMs, leftMs() / 3));
-      if (!isDelivered && pending === 0) await alarm.wait(Math.min(nth * finalBackoffMs, leftMs() / 3));
+      await wakeUp.wait(Math.min(finalPatienceMs, leftMs() / 3));
+      if (!isDelivered && pending === 0) await wakeUp.wait(Math.min(nth * finalBackoffMs, leftMs() / 3));
     }
-    while (!isDelivered && pending > 0 && leftMs() > 0) await alarm.wait(leftMs());
+    while (!isDelivered && pending > 0 && leftMs() > 0) await wakeUp.wait(leftMs());
     if (isDelivered) return;
     throw failure ?? new SendonceError('The group coordinator did not respond.', { code: 'GROUP', retriable: true });
   }

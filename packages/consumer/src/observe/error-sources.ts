@@ -4,29 +4,29 @@ import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
  * Errors of joins and heartbeats. All these names are public, as `place` in events, and must not
  * change.
  */
-export const groupPlace = 'the group';
+export const groupSource = 'the group';
 /** A long wait for partitions. */
-export const assignmentPlace = 'the assignment';
+export const assignmentSource = 'the assignment';
 /** Errors of metadata requests. */
-export const clusterPlace = 'the cluster';
+export const clusterSource = 'the cluster';
 /** Errors of start offset lookups. */
-export const startPlace = 'finding out where partitions begin';
+export const startSource = 'finding out where partitions begin';
 /** Internal errors. */
-export const consumerPlace = 'the consumer';
+export const consumerSource = 'the consumer';
 /** A blocked event loop. */
-export const eventLoopPlace = 'the event loop';
+export const eventLoopSource = 'the event loop';
 
 /** Messages that fail, cannot be decoded or were deleted. */
-export function placeOf(partition: TopicPartition): string {
+export function sourceOf(partition: TopicPartition): string {
   return `partition ${nameOf(partition)}`;
 }
 
 /** Errors of a partition's fetches. */
-export function fetchingPlaceOf(partition: TopicPartition): string {
+export function fetchSourceOf(partition: TopicPartition): string {
   return `fetching from ${nameOf(partition)}`;
 }
 
-export function topicPlaceOf(topic: string): string {
+export function topicSourceOf(topic: string): string {
   return `topic ${topic}`;
 }
 

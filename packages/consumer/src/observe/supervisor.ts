@@ -1,7 +1,7 @@
 import { type Runtime, SendonceError, type TimerHandle } from '@sendonce/kafka-protocol/common';
-import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
-import { consumerPlace } from './error-sources.ts';
+import { Condition } from '../time/condition.ts';
+import { consumerSource } from './error-sources.ts';
 import { textOf } from './error-text.ts';
 import type { OngoingErrors } from './ongoing-errors.ts';
 
@@ -24,7 +24,7 @@ export class Supervisor {
   readonly runtime: Runtime;
   readonly #errors: OngoingErrors;
   readonly #consumer: Supervised;
-  readonly #closing: Alarm;
+  readonly #closing: Condition;
   /** Errors since the last quiet period. */
   #failures = 0;
   #quietTimer: TimerHandle | null = null;
@@ -43,7 +43,7 @@ export class Supervisor {
     };
     this.#errors = errors;
     this.#consumer = consumer;
-    this.#closing = new Alarm(runtime);
+    this.#closing = new Condition(runtime);
   }
 
   /** Why the consumer has stopped itself; `null` if it has not. */
@@ -76,13 +76,13 @@ export class Supervisor {
   /** The first error is an incident. One that recurs is ongoing, and fails readiness. */
   report(cause: unknown): void {
     const error = internalError('It continues.', cause);
-    if (this.#failures++ === 0) this.#errors.happened(consumerPlace, error.message, 'SENDONCE_INTERNAL_ERROR', error);
-    else if (!this.#isClosed) this.#errors.failed(consumerPlace, error);
+    if (this.#failures++ === 0) this.#errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
+    else if (!this.#isClosed) this.#errors.failed(consumerSource, error);
     if (this.#isClosed) return;
     this.#cancelTimer();
     this.#quietTimer = this.runtime.schedule(quietMs, () => {
       this.#failures = 0;
-      this.#errors.ended(consumerPlace);
+      this.#errors.ended(consumerSource);
     });
   }
 
@@ -91,14 +91,14 @@ export class Supervisor {
     if (this.#stopReason !== null) return;
     const error = internalError('It has stopped, so that no message is skipped. Restart it.', cause);
     this.#stopReason = error.message;
-    this.#errors.happened(consumerPlace, error.message, 'SENDONCE_INTERNAL_ERROR', error);
+    this.#errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
     this.#consumer.stop();
   }
 
   close(): void {
     this.#isClosed = true;
     this.#cancelTimer();
-    this.#closing.ring();
+    this.#closing.notify();
   }
 
   async #wakeAfter(error: unknown): Promise<void> {

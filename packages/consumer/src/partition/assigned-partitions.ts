@@ -1,13 +1,13 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { Incarnation } from '../cluster/incarnations.ts';
-import type { RetryTopic } from '../model/retry-topic.ts';
 import type { GroupMetadata } from '../model/handler.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import { fetchingPlaceOf, groupPlace, placeOf } from '../observe/error-sources.ts';
+import { fetchSourceOf, groupSource, sourceOf } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { Alarm } from '../time/alarm.ts';
 import { CloseDeadlines } from '../time/close-deadlines.ts';
+import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import type { Committer } from './committer.ts';
 import type { MemoryBudget } from './memory-budget.ts';
@@ -122,7 +122,7 @@ export class AssignedPartitions {
     const { isWorkedOn, name } = old;
     old.leave();
     if (!isWorkedOn) return;
-    for (const place of [placeOf(old), fetchingPlaceOf(old)]) this.#errors.ended(place);
+    for (const place of [sourceOf(old), fetchSourceOf(old)]) this.#errors.ended(place);
     const ending = this.#working.get(name);
     this.take([old], old.group);
     const partition = this.partitions.get(name)!;
@@ -161,19 +161,19 @@ export class AssignedPartitions {
     if (busy.length === 0) return;
     for (const partition of busy) this.#undrained.add(partition);
     this.#errors.happened(
-      groupPlace,
+      groupSource,
       `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
       'SENDONCE_DRAIN_TIMEOUT',
     );
   }
 
   async #commitAll(partitions: readonly Partition[], endMs: number): Promise<void> {
-    const alarm = new Alarm(this.#runtime);
+    const wakeUp = new Condition(this.#runtime);
     for (;;) {
       const action = await this.#committer.commit(partitions);
       if (action === 'fine' || action === 'lost' || action === 'refused') return;
       if (Math.min(endMs - this.#runtime.monotonicMs(), this.closeDeadlines.commit.leftMs) <= 0) return;
-      await alarm.wait(commitAgainMs);
+      await wakeUp.wait(commitAgainMs);
     }
   }
 
@@ -184,7 +184,7 @@ export class AssignedPartitions {
     this.#drop(lost);
     this.#observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
     this.#errors.happened(
-      groupPlace,
+      groupSource,
       `The consumer lost ${lost.length} partition${lost.length === 1 ? '' : 's'}: ${reason} Messages that were handled but not committed will be redelivered.`,
       'SENDONCE_PARTITIONS_LOST',
     );
@@ -194,7 +194,7 @@ export class AssignedPartitions {
     for (const partition of partitions) {
       partition.leave();
       this.partitions.delete(partition.name);
-      this.#errors.forget(placeOf(partition));
+      this.#errors.forget(sourceOf(partition));
     }
   }
 }

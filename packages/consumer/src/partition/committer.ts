@@ -7,9 +7,9 @@ import type { MemberState } from '../group/group-member.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
-import { placeOf } from '../observe/error-sources.ts';
+import { sourceOf } from '../observe/error-sources.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
@@ -57,7 +57,7 @@ export class Committer {
   readonly #errors: OngoingErrors;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #cluster: ClusterView;
-  readonly #alarm: Alarm;
+  readonly #wakeUp: Condition;
   #renewal: TimerHandle | null = null;
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
@@ -87,7 +87,7 @@ export class Committer {
     this.#errors = errors;
     this.#partitions = partitions;
     this.#cluster = cluster;
-    this.#alarm = new Alarm(runtime);
+    this.#wakeUp = new Condition(runtime);
     if (intervalMs !== null) this.#renewLater();
   }
 
@@ -123,7 +123,7 @@ export class Committer {
   /** Ends the wait for the next scheduled commit. */
   close(): void {
     if (this.#renewal !== null) this.#runtime.cancel(this.#renewal);
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 
   #renewLater(): void {
@@ -148,7 +148,7 @@ export class Committer {
   async #commitSoon(intervalMs: number): Promise<void> {
     this.#isScheduled = true;
     const waitMs = this.#lastMs + intervalMs - this.#runtime.monotonicMs();
-    if (waitMs > 0) await this.#alarm.wait(waitMs);
+    if (waitMs > 0) await this.#wakeUp.wait(waitMs);
     else await new Promise<void>((resolve) => this.#runtime.endOfTurn(resolve));
     this.#isScheduled = false;
     const action = await this.commit([...this.#partitions.values()]);
@@ -173,7 +173,7 @@ export class Committer {
       if (memberOf() !== null) await commitInTransaction(transactions, partitions, memberOf);
       if (memberOf() === null) return 'lost';
       this.#errors.ended(place);
-      for (const partition of partitions) if (this.#blocked.delete(partition)) this.#errors.ended(placeOf(partition));
+      for (const partition of partitions) if (this.#blocked.delete(partition)) this.#errors.ended(sourceOf(partition));
       return 'fine';
     } catch (error) {
       const isStopped = stoppedCodes.includes(fieldOf(error, 'code'));
@@ -181,7 +181,7 @@ export class Committer {
         ({ commits, hasWork, isWorkedOn }) => commits.committedTo < 0 && hasWork && isWorkedOn,
       );
       for (const partition of blocked) this.#blocked.add(partition);
-      for (const each of [place, ...blocked.map(placeOf)]) this.#errors.failed(each, error, isStopped ? 0 : graceMs);
+      for (const each of [place, ...blocked.map(sourceOf)]) this.#errors.failed(each, error, isStopped ? 0 : graceMs);
       return isStopped ? 'refused' : 'again';
     }
   }

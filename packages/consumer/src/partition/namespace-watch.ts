@@ -2,7 +2,7 @@ import type { Runtime } from '@sendonce/producer-core/transport';
 import type { DedupGroupWatch, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { within } from '../time/within.ts';
 import type { Partition } from './partition.ts';
 
@@ -25,7 +25,7 @@ export class NamespaceWatch {
   readonly #options: NamespaceWatchOptions;
   readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #errors: OngoingErrors;
-  readonly #alarm: Alarm;
+  readonly #wakeUp: Condition;
   /** Includes every match of a pattern that has been assigned, since its partitions move between the members. */
   readonly #topics: Set<string>;
   /** `null` once closed, and for a deduplicator that does not check. */
@@ -35,7 +35,7 @@ export class NamespaceWatch {
     this.#options = options;
     this.#partitions = partitions;
     this.#errors = errors;
-    this.#alarm = new Alarm(options.runtime);
+    this.#wakeUp = new Condition(options.runtime);
     this.#topics = new Set(options.topics);
     this.#watch = options.dedup?.watchGroup?.(options.groupId, this.#mainTopics()) ?? null;
   }
@@ -43,7 +43,7 @@ export class NamespaceWatch {
   async run(): Promise<void> {
     let checking: Promise<void> | null = null;
     while (this.#watch !== null) {
-      await this.#alarm.wait(checkEveryMs);
+      await this.#wakeUp.wait(checkEveryMs);
       checking ??= this.#check().finally(() => {
         checking = null;
       });
@@ -61,7 +61,7 @@ export class NamespaceWatch {
     this.#watch?.close();
     this.#watch = null;
     this.#errors.forget(namespacePlace);
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 
   async #check(): Promise<void> {

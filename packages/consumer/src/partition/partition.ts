@@ -1,9 +1,9 @@
 import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { Incarnation } from '../cluster/incarnations.ts';
-import type { RetryTopic } from '../model/retry-topic.ts';
 import type { GroupMetadata } from '../model/handler.ts';
+import type { RetryTopic } from '../model/retry-topic.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { BatchBuffer } from './batch-buffer.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import { CommitState } from './commit-state.ts';
@@ -58,7 +58,7 @@ export class Partition implements TopicPartition {
   /** In a retry topic, how long after it was written a message is due. */
   readonly #delayMs: number;
   readonly #parts: PartitionParts;
-  readonly #changed: Alarm;
+  readonly #changed: Condition;
   readonly #revocation = new AbortController();
   #group: GroupMetadata;
   #incarnation: Incarnation | undefined;
@@ -80,7 +80,7 @@ export class Partition implements TopicPartition {
     this.#delayMs = parts.retryTopics[this.triesBefore - 1]?.afterMs ?? 0;
     this.#parts = parts;
     this.#group = parts.group;
-    this.#changed = new Alarm(parts.runtime);
+    this.#changed = new Condition(parts.runtime);
     this.buffer = new BatchBuffer(parts.budget, () => this.wake());
     this.fetching = new FetchingState(this.buffer, parts.runtime);
     this.handling = new HandlingState(this.buffer);
@@ -129,7 +129,7 @@ export class Partition implements TopicPartition {
   }
 
   wake(): void {
-    this.#changed.ring();
+    this.#changed.notify();
   }
 
   // ---- Identity

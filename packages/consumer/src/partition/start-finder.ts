@@ -5,13 +5,13 @@ import type { Coordinator } from '../group/coordinator.ts';
 import type { EffectOffset, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
 import { nameOf } from '../model/topic-partition.ts';
-import { placeOf, startPlace, topicPlaceOf } from '../observe/error-sources.ts';
+import { sourceOf, startSource, topicSourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { Alarm } from '../time/alarm.ts';
 import { allEnded } from '../time/all-ended.ts';
 import { backoffMs } from '../time/backoff.ts';
+import { Condition } from '../time/condition.ts';
 import { within } from '../time/within.ts';
 import { confirmTopics } from './confirm-topics.ts';
 import { initialCountOf } from './initial-count.ts';
@@ -92,7 +92,7 @@ export class StartFinder {
   readonly #errors: OngoingErrors;
   readonly #options: StartOptions;
   readonly #partitions: ReadonlyMap<string, Partition>;
-  readonly #alarm: Alarm;
+  readonly #wakeUp: Condition;
   readonly #reported = new WeakSet<Incarnation>();
   /** The commits of earlier releases and other clients that partitions started at. */
   readonly #untagged = new WeakMap<Partition, Position>();
@@ -120,13 +120,13 @@ export class StartFinder {
     this.#errors = errors;
     this.#options = options;
     this.#partitions = partitions;
-    this.#alarm = new Alarm(runtime);
+    this.#wakeUp = new Condition(runtime);
   }
 
   /** Runs until every partition has started. */
   async locate(): Promise<void> {
     if (this.#isFinding) {
-      if (this.#isAnyNew) this.#alarm.ring();
+      if (this.#isAnyNew) this.#wakeUp.notify();
       return;
     }
     this.#isFinding = true;
@@ -136,11 +136,12 @@ export class StartFinder {
         if (starting.length === 0 || this.#isClosed) break;
         this.#timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
         const error = await this.#find(starting);
-        if (error === null) this.#errors.ended(startPlace);
-        else if (!this.#isClosed) this.#errors.failed(startPlace, error, graceMs);
+        if (error === null) this.#errors.ended(startSource);
+        else if (!this.#isClosed) this.#errors.failed(startSource, error, graceMs);
         this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
         failures = this.#failing.size > 0 ? failures + 1 : 0;
-        if (failures > 0 && !this.#isAnyNew) await this.#alarm.wait(backoffMs(failures, longestPauseMs, this.#runtime));
+        if (failures > 0 && !this.#isAnyNew)
+          await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, this.#runtime));
         // Leaders may have moved.
         if (failures > 0) await this.#cluster.refresh().catch(() => {});
       }
@@ -148,7 +149,7 @@ export class StartFinder {
       this.#isFinding = false;
       this.#failing = new Set();
     }
-    this.#errors.ended(startPlace);
+    this.#errors.ended(startSource);
   }
 
   /** Starts at an offset whose leader epoch is not known. */
@@ -166,7 +167,7 @@ export class StartFinder {
     if (this.#options.dedup?.commitsOffsets)
       partition.commits.beginReading(newReading(position.offset, stored, this.#runtime, partition.topicTag ?? ''));
     partition.startAt(position);
-    this.#errors.ended(placeOf(partition));
+    this.#errors.ended(sourceOf(partition));
   }
 
   /** Reads a running partition again from `offset`, because the database has lost transactions and now has `stored`. */
@@ -180,7 +181,7 @@ export class StartFinder {
 
   close(): void {
     this.#isClosed = true;
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 
   get #starting(): Partition[] {
@@ -226,7 +227,7 @@ export class StartFinder {
   }
 
   #hasOngoingError(partition: Partition): boolean {
-    return this.#errors.find(placeOf(partition)) !== undefined;
+    return this.#errors.find(sourceOf(partition)) !== undefined;
   }
 
   async #begin(fresh: readonly Partition[]): Promise<void> {
@@ -335,7 +336,7 @@ export class StartFinder {
     } catch (cause) {
       const what = `Cannot read the offsets stored in the dedup database: ${textOf(cause)}`;
       const error = new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
-      for (const each of partitions) if (each.state === 'starting') this.#errors.failed(placeOf(each), error);
+      for (const each of partitions) if (each.state === 'starting') this.#errors.failed(sourceOf(each), error);
       return null;
     }
   }
@@ -354,7 +355,7 @@ export class StartFinder {
         ? 'If it has lost effects, reset the group’s offset'
         : `The partition is read again from offset ${from}`;
     const what = `The dedup database had offset ${had} for ${name}, and now has ${has ?? 'none'}. ${action}.`;
-    this.#errors.happened(placeOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
+    this.#errors.happened(sourceOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
   }
 
   /** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */
@@ -408,7 +409,7 @@ export class StartFinder {
     if (this.#reported.has(incarnation)) return;
     this.#reported.add(incarnation);
     const what = `Topic "${topic}" was deleted and created again, and is read from its beginning. Unhandled messages of the deleted topic are lost.`;
-    this.#errors.happened(topicPlaceOf(topic), what, 'SENDONCE_TOPIC_RECREATED');
+    this.#errors.happened(topicSourceOf(topic), what, 'SENDONCE_TOPIC_RECREATED');
   }
 
   #positionsAt(partitions: readonly Partition[], position: StartPosition) {
@@ -435,7 +436,7 @@ export class StartFinder {
         : `Messages of ${partition.name} from offset ${from} were deleted before they were handled; the next available offset is ${to}.`;
       if (to !== from && onRemovedMessages === 'block') {
         const advice = 'Call seek() to choose where to continue.';
-        this.#errors.failed(placeOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
+        this.#errors.failed(sourceOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
         continue;
       }
       if (to !== from) {
@@ -444,7 +445,7 @@ export class StartFinder {
         if (isOutOfRange) this.#observer.event({ type: 'messages-missed', ...moved });
         if (isTruncated) this.#observer.event({ type: 'log-truncated', ...moved });
         this.#errors.happened(
-          placeOf(partition),
+          sourceOf(partition),
           what,
           isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED',
         );

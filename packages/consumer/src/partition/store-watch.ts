@@ -1,6 +1,6 @@
 import type { EffectOffset } from '../model/deduplicator.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { NamespaceWatch, type NamespaceWatchOptions } from './namespace-watch.ts';
 import type { Partition } from './partition.ts';
 import type { StartFinder } from './start-finder.ts';
@@ -21,7 +21,7 @@ export class StoreWatch {
   readonly #options: NamespaceWatchOptions;
   readonly #starts: StartFinder;
   readonly #partitions: ReadonlyMap<string, Partition>;
-  readonly #alarm: Alarm;
+  readonly #wakeUp: Condition;
   #isClosed = false;
 
   constructor(
@@ -34,7 +34,7 @@ export class StoreWatch {
     this.#options = options;
     this.#starts = starts;
     this.#partitions = partitions;
-    this.#alarm = new Alarm(options.runtime);
+    this.#wakeUp = new Condition(options.runtime);
   }
 
   async run(): Promise<void> {
@@ -43,21 +43,21 @@ export class StoreWatch {
 
   async #checkPeriodically(): Promise<void> {
     while (this.#options.dedup?.commitsOffsets && !this.#isClosed) {
-      await this.#alarm.wait(checkEveryMs);
+      await this.#wakeUp.wait(checkEveryMs);
       if (this.#isClosed) return;
       // An outage is reported by the messages that wait for the database.
       void this.check([...this.#partitions.values()])
         .catch(() => {})
-        .then(() => this.#alarm.ring());
+        .then(() => this.#wakeUp.notify());
       // A database that does not respond delays neither close() nor, for long, the next check.
-      await this.#alarm.wait(timeoutMs);
+      await this.#wakeUp.wait(timeoutMs);
     }
   }
 
   close(): void {
     this.#isClosed = true;
     this.namespace.close();
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 
   /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database can't be read. */

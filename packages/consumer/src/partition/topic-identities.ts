@@ -1,7 +1,7 @@
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { GroupMember } from '../group/group-member.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import { clusterPlace } from '../observe/error-sources.ts';
+import { clusterSource } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { AssignedPartitions } from './assigned-partitions.ts';
@@ -59,7 +59,7 @@ export class TopicIdentities {
     this.#rejoin();
     this.#observer.event({ type: 'cluster-changed', from, to });
     this.#errors.happened(
-      clusterPlace,
+      clusterSource,
       `The brokers now belong to cluster ${to} instead of ${from}. The consumer joins its group there, and continues at that group's offsets or else at the beginning of each topic. Unhandled messages of the old cluster are not read. If this is unexpected, check the broker addresses.`,
       'SENDONCE_CLUSTER_CHANGED',
     );

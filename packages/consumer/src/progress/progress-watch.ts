@@ -2,17 +2,17 @@ import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
 import type { Fetcher } from '../fetch/fetcher.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import {
-  assignmentPlace,
-  fetchingPlaceOf,
-  groupPlace,
+  assignmentSource,
+  fetchSourceOf,
+  groupSource,
   locationOf,
-  placeOf,
-  startPlace,
+  sourceOf,
+  startSource,
 } from '../observe/error-sources.ts';
 import type { Observer } from '../observe/observer.ts';
 import { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Partition } from '../partition/partition.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import type { AssignmentWait } from './assignment-wait.ts';
 import type { EndOffsets } from './end-offsets.ts';
@@ -42,7 +42,7 @@ export class ProgressWatch {
   readonly #dependencies: ProgressDependencies;
   /** Apart from the errors, whose sources end their own. */
   readonly #stalls: OngoingErrors;
-  readonly #closing: Alarm;
+  readonly #closing: Condition;
   /** By partition name, so that a standstill outlasts being revoked and assigned again. */
   readonly #progress = new Map<string, PartitionProgress>();
   #isClosed = false;
@@ -51,7 +51,7 @@ export class ProgressWatch {
     const { runtime, observer, partitions } = dependencies;
     this.#dependencies = dependencies;
     this.#stalls = new OngoingErrors(runtime, observer, partitions);
-    this.#closing = new Alarm(runtime);
+    this.#closing = new Condition(runtime);
   }
 
   async run(): Promise<void> {
@@ -64,7 +64,7 @@ export class ProgressWatch {
 
   close(): void {
     this.#isClosed = true;
-    this.#closing.ring();
+    this.#closing.notify();
   }
 
   /** Emits nothing, so hooks may call it. */
@@ -84,7 +84,7 @@ export class ProgressWatch {
     const still = assignmentWait.sample(partitions.size, nowMs);
     if (still === null) return null;
     const isCause = (place: string): boolean =>
-      place === groupPlace || (still.cause === 'unassigned' && locationOf(place).topic !== undefined);
+      place === groupSource || (still.cause === 'unassigned' && locationOf(place).topic !== undefined);
     const error = errors.all.find(({ place }) => isCause(place) && errors.isLasting(place));
     return error === undefined ? still : { ...still, cause: 'error', reason: error.reason };
   }
@@ -109,7 +109,7 @@ export class ProgressWatch {
         isWaitingToFetch ||
         partition.fetching.evictedForMs > 0
       )
-        errors.ended(fetchingPlaceOf(partition));
+        errors.ended(fetchSourceOf(partition));
       this.#sampleOf(partition, runtime.monotonicMs());
     });
     inBackground(runtime, assignmentWait.describe());
@@ -124,7 +124,7 @@ export class ProgressWatch {
     for (const { place } of this.#stalls.all) {
       if (places.has(place)) continue;
       // If an error has taken over, nothing has recovered.
-      if (errors.isLasting(place) || (place === assignmentPlace && sample.still?.cause === 'error'))
+      if (errors.isLasting(place) || (place === assignmentSource && sample.still?.cause === 'error'))
         this.#stalls.forget(place);
       else this.#stalls.ended(place);
     }
@@ -143,7 +143,7 @@ export class ProgressWatch {
     progress.noteFetched(partition.fetching.ends, nowMs);
     const { state, buffer, commits, handling } = partition;
     const { handledTo: position, transaction } = handling;
-    const [place, fetchingPlace] = [placeOf(partition), fetchingPlaceOf(partition)];
+    const [place, fetchingPlace] = [sourceOf(partition), fetchSourceOf(partition)];
     const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
     const facts: PartitionFacts = {
       state,
@@ -153,7 +153,7 @@ export class ProgressWatch {
       isHeld: partition.isPaused && !partition.isPausedByUser,
       messageError: errors.find(place)?.reason,
       fetchError: errors.find(fetchingPlace)?.reason,
-      startError: errors.find(startPlace)?.reason,
+      startError: errors.find(startSource)?.reason,
       isInHandler: handling.isBusy || (state === 'running' && handling.readTo > position),
       isWaitingForStore: handling.isWaitingForStore,
       transactionPhase: transaction?.phase,

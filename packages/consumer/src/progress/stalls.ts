@@ -1,5 +1,5 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
-import { assignmentPlace, placeOf } from '../observe/error-sources.ts';
+import { assignmentSource, sourceOf } from '../observe/error-sources.ts';
 import type { Still } from './partition-progress.ts';
 import type { PartitionFacts, StandstillCause } from './standstill.ts';
 
@@ -39,7 +39,7 @@ const stuck: Rule = { afterMs: 20_000, code: 'STANDSTILL' };
 
 /** The other causes are intended, pass by themselves, or are reported where they arise. */
 const rules: Partial<Record<StandstillCause, Rule>> = {
-  joining: { afterMs: 15_000, code: 'NO_ASSIGNMENT', place: assignmentPlace },
+  joining: { afterMs: 15_000, code: 'NO_ASSIGNMENT', place: assignmentSource },
   membership: { ...stuck, place: 'the membership' },
   'open-transaction': { afterMs: 20_000, code: 'OPEN_TRANSACTION' },
   handler: { afterMs: 60_000, code: 'HANDLER_SILENT' },
@@ -84,7 +84,7 @@ export function stallsOf({ nowMs, still, partitions }: ProgressSample): Stall[] 
   if (own !== undefined) add(own, own.place!, still!);
   for (const partition of partitions) {
     const rule = partitionRule(partition, nowMs);
-    if (rule !== undefined) add(rule, rule.place ?? placeOf(partition), partition.still!);
+    if (rule !== undefined) add(rule, rule.place ?? sourceOf(partition), partition.still!);
   }
   return [...stalls.values()];
 }

@@ -1,5 +1,5 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
-import { Alarm } from './alarm.ts';
+import { Condition } from './condition.ts';
 
 /** Timers overflow at about 25 days. */
 const longestWaitMs = 86_400_000;
@@ -7,12 +7,12 @@ const longestWaitMs = 86_400_000;
 /** A point in time that is infinitely far at first. Bringing it forward also shortens the waits in progress. */
 export class Deadline {
   readonly #runtime: Runtime;
-  readonly #alarm: Alarm;
+  readonly #wakeUp: Condition;
   #atMs = Number.POSITIVE_INFINITY;
 
   constructor(runtime: Runtime) {
     this.#runtime = runtime;
-    this.#alarm = new Alarm(runtime);
+    this.#wakeUp = new Condition(runtime);
   }
 
   get leftMs(): number {
@@ -22,7 +22,7 @@ export class Deadline {
   /** Has no effect if it is already sooner. */
   limitTo(inMs: number): void {
     this.#atMs = Math.min(this.#atMs, this.#runtime.monotonicMs() + inMs);
-    this.#alarm.ring();
+    this.#wakeUp.notify();
   }
 
   /** Waits for `work` to settle, until the deadline and for at most `timeoutMs`. Resolves with whether it did. */
@@ -32,11 +32,11 @@ export class Deadline {
     let isSettled = false;
     const settle = (): void => {
       isSettled = true;
-      this.#alarm.ring();
+      this.#wakeUp.notify();
     };
     work.then(settle, settle);
     // Even without any time left, work that needs no I/O gets to finish.
-    do await this.#alarm.wait(Math.min(Math.floor(leftMs()), longestWaitMs));
+    do await this.#wakeUp.wait(Math.min(Math.floor(leftMs()), longestWaitMs));
     while (!isSettled && leftMs() >= 1);
     return isSettled;
   }

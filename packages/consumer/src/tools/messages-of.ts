@@ -7,7 +7,7 @@ import { fieldOf, messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { ReadingToEnd } from './reading-to-end.ts';
 import { runningHealth } from './running-health.ts';
 
@@ -54,7 +54,7 @@ export async function* messagesOf<Value>({
   untilEnd = false,
   ...options
 }: MessagesOfOptions<Value>): AsyncGenerator<ConsumerMessage<Value>, void, undefined> {
-  const alarm = new Alarm(options.runtime ?? platformRuntime);
+  const wakeUp = new Condition(options.runtime ?? platformRuntime);
   const offered: (Offered<Value> | Invalid)[] = [];
   const onInvalidValue: FailurePolicy = ({ message, error }) => {
     const what = `Cannot decode offset ${message.offset} of ${nameOf(message)}: ${messageOf(error)}`;
@@ -62,7 +62,7 @@ export async function* messagesOf<Value>({
       message,
       error: new UnprocessableError(what, { code: String(fieldOf(error, 'code')), cause: error }),
     });
-    alarm.ring();
+    wakeUp.notify();
     return { outcome: 'retry' };
   };
   const handle = (message: ConsumerMessage<Value>, { signal }: MessageContext) =>
@@ -80,7 +80,7 @@ export async function* messagesOf<Value>({
       const offer = { message, handled };
       signal.addEventListener('abort', withdraw, { once: true });
       offered.push(offer);
-      alarm.ring();
+      wakeUp.notify();
     });
   const given = { ...options, onFailure: options.decode === undefined ? undefined : onInvalidValue, handle };
   const consumer = await createConsumer(given);
@@ -90,7 +90,7 @@ export async function* messagesOf<Value>({
       const next = offered.shift();
       if (next === undefined) {
         if (await reading?.isOver()) return;
-        if (offered.length === 0) await alarm.wait(untilEnd ? checkEveryMs : idleCheckEveryMs);
+        if (offered.length === 0) await wakeUp.wait(untilEnd ? checkEveryMs : idleCheckEveryMs);
         if (offered.length === 0) runningHealth(consumer);
         continue;
       }

@@ -1,14 +1,14 @@
 import { fetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import { decodeRecordBatch, loadAvailableCodecs, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
-import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { splitBatches } from '../fetch/split-batches.ts';
 import { Coordinator } from '../group/coordinator.ts';
 import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { committedOffsets, offsetsAt } from '../partition/start-offsets.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 
 export interface ReadOptions {
   /** Connected. */
@@ -50,7 +50,7 @@ export async function* readWithoutGroup(options: ReadOptions): AsyncGenerator<Co
       } catch (error) {
         if (!(error instanceof SendonceError && error.retriable)) throw error;
         onRetry?.(error);
-        await new Alarm(runtime).wait(retryAfterMs);
+        await new Condition(runtime).wait(retryAfterMs);
       }
     }
   };

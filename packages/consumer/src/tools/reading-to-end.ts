@@ -6,8 +6,8 @@ import type { ConsumerHealth } from '../health.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { ResolvedOptions } from '../options.ts';
 import { offsetsAt } from '../partition/start-offsets.ts';
-import { Alarm } from '../time/alarm.ts';
 import { backoffMs } from '../time/backoff.ts';
+import { Condition } from '../time/condition.ts';
 
 type Source = Pick<ResolvedOptions, 'transport' | 'topics' | 'patterns' | 'isolation' | 'runtime'>;
 
@@ -54,7 +54,7 @@ export class ReadingToEnd {
         return new ReadingToEnd(consumer, source, await endOffsets(source));
       } catch (error) {
         if (runtime.monotonicMs() >= endMs) throw error;
-        await new Alarm(runtime).wait(backoffMs(failures, longestBackoffMs, runtime));
+        await new Condition(runtime).wait(backoffMs(failures, longestBackoffMs, runtime));
       }
     }
   }

@@ -25,7 +25,7 @@ import { nameOf } from '../model/topic-partition.ts';
 import { textOf } from '../observe/error-text.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';
 import { offsetsAt } from '../partition/start-offsets.ts';
-import { Alarm } from '../time/alarm.ts';
+import { Condition } from '../time/condition.ts';
 import { readWithoutGroup } from './read-without-group.ts';
 import { hasReached } from './reading-to-end.ts';
 import { runningHealth } from './running-health.ts';
@@ -167,7 +167,7 @@ class Replay {
   /** A log was truncated or recreated, and may never reach its former end. */
   #mayEndSooner = false;
   readonly #given: Given;
-  readonly #alarm: Alarm;
+  readonly #wakeUp: Condition;
   readonly #stopped = Promise.withResolvers<never>();
   readonly #abort = new AbortController();
   #isDeadLetterTopic: boolean | undefined;
@@ -180,7 +180,7 @@ class Replay {
   constructor(given: Given, ends: ReadonlyMap<string, number>) {
     this.#given = given;
     this.#ends = ends;
-    this.#alarm = new Alarm(given.runtime);
+    this.#wakeUp = new Condition(given.runtime);
     this.#stopped.promise.catch(() => {});
   }
 
@@ -215,7 +215,7 @@ class Replay {
     const consumer = new Consumer(options, { commits: false });
     try {
       while (!hasReached(this.#ends, runningHealth(consumer))) {
-        const next = this.#mayEndSooner ? this.#lowerEnds() : this.#alarm.wait(checkEveryMs);
+        const next = this.#mayEndSooner ? this.#lowerEnds() : this.#wakeUp.wait(checkEveryMs);
         await Promise.race([next, this.#stopped.promise]);
       }
       return this.#counts;

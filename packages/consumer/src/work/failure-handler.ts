@@ -7,7 +7,7 @@ import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
 import { printed } from '../model/thrown.ts';
-import { placeOf } from '../observe/error-sources.ts';
+import { sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
@@ -66,7 +66,7 @@ export class FailureHandler {
     const isSettled = await this.#settle(message, firstError, pass, retry);
     // A seek resolves the error. A revocation does not: it passes to the next owner.
     const isOver = isSettled || partition.isWorkedOn;
-    if (--this.#failingCount === 0 && isOver) this.#dependencies.errors.ended(placeOf(partition));
+    if (--this.#failingCount === 0 && isOver) this.#dependencies.errors.ended(sourceOf(partition));
     return isSettled;
   }
 
@@ -91,7 +91,7 @@ export class FailureHandler {
   }
 
   recovered(): void {
-    this.#dependencies.errors.ended(placeOf(this.#partition));
+    this.#dependencies.errors.ended(sourceOf(this.#partition));
   }
 
   async #settle(
@@ -206,7 +206,7 @@ export class FailureHandler {
   }
 
   #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
-    this.#dependencies.errors.failed(placeOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
+    this.#dependencies.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }
 
   /** False if the partition was interrupted meanwhile. */

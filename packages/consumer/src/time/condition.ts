@@ -1,10 +1,10 @@
 import type { Runtime } from '@sendonce/kafka-protocol/common';
 
 /**
- * A condition variable. `while (!condition()) await alarm.wait()` misses no wake-up, since nothing
+ * A condition variable. `while (!condition()) await wakeUp.wait()` misses no wake-up, since nothing
  * runs between the check and the wait.
  */
-export class Alarm {
+export class Condition {
   readonly #runtime: Runtime;
   readonly #waiting = new Set<() => void>();
 
@@ -12,7 +12,7 @@ export class Alarm {
     this.#runtime = runtime;
   }
 
-  /** Resolves on the next `ring`, or after `longestMs`. */
+  /** Resolves on the next `notify`, or after `longestMs`. */
   wait(longestMs = Number.POSITIVE_INFINITY): Promise<void> {
     return new Promise((resolve) => {
       const wake = (): void => {
@@ -25,7 +25,7 @@ export class Alarm {
     });
   }
 
-  ring(): void {
+  notify(): void {
     for (const wake of [...this.#waiting]) wake();
   }
 }
