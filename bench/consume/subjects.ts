@@ -85,5 +85,5 @@ export const subjects: Readonly<Record<string, Start>> = {
   'kafka-ts, batches': kafkaTs,
   platformatic,
   kafkajs,
-  ...confluentSubjects(confluent, { 'fetch.queue.backoff.ms': 10, 'js.consumer.max.batch.size': -1 }),
+  ...confluentSubjects(confluent, { 'fetch.queue.backoff.ms': 10, 'js.consumer.max.batch.size': 1_000 }),
 };
