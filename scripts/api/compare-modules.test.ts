@@ -3,7 +3,7 @@ import { tmpdir } from 'node:os';
 import { join } from 'node:path';
 import { beforeAll, expect, test } from 'vitest';
 import { findBreaks } from './compare-modules.ts';
-import { removedNames, unaccepted } from './releases.ts';
+import { linesOf, removedNames } from './releases.ts';
 
 /** Declarations in which `«released→current»` marks what changed, and the expected problem. `X` becomes a name of its own in each. */
 const breaking: readonly (readonly [string, string])[] = [
@@ -79,7 +79,7 @@ beforeAll(() => {
   const values = cases.flatMap((source, index) =>
     /(function|class|const)\S* X\b/.test(source) ? `Case${index}_` : [],
   );
-  found = unaccepted(findBreaks([{ name: 'api', released, current, values }]), {});
+  found = linesOf(findBreaks([{ name: 'api', released, current, values }]));
   return () => rmSync(folder, { recursive: true });
 }, 60_000);
 
@@ -95,12 +95,4 @@ test('removed run-time exports, entry points and scripts are breaks', () => {
   const released = { core: ['a', 'b'], 'core.testing': [], 'npm run': ['release'] };
   const breaks = removedNames(released, { core: ['a', 'c'], 'npm run': [] });
   expect(breaks.map(({ at }) => at)).toEqual(['core b', 'core.testing', 'npm run release']);
-});
-
-test('an accepted break passes, and an entry that is no longer needed is reported', () => {
-  const breaks = ['A.a', 'A.b'].map((at) => ({ at, problem: 'was removed' }));
-  expect(unaccepted(breaks, { 'A.a was removed': 'why', 'A.b is now required': 'why' })).toEqual([
-    'A.b was removed',
-    expect.stringContaining('"A.b is now required" no longer applies'),
-  ]);
 });

@@ -1,4 +1,4 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs';
+import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { pathToFileURL } from 'node:url';
 import { type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
@@ -6,7 +6,10 @@ import { findBreaks } from './compare-modules.ts';
 import type { Break } from './compare-types.ts';
 import { entryPoints, extract } from './extract.ts';
 
-/** One folder a release: a declaration file for each entry point, and `names.json`. Never edited after it is recorded. */
+/**
+ * The newest release's folder: a declaration file for each entry point, and `names.json`. It stands for all earlier releases, since each was
+ * checked against the one before.
+ */
 const releasesFolder = join(repositoryRoot, 'etc/releases');
 
 /** What declarations do not show: the names that exist at run time by entry point, commands, and npm scripts. */
@@ -25,7 +28,7 @@ async function currentNames(): Promise<Names> {
   return names;
 }
 
-export const recordedReleases = (): string[] => readdirSync(releasesFolder).sort();
+export const recordedRelease = (): string => readdirSync(releasesFolder)[0]!;
 
 export async function recordRelease(release: string): Promise<void> {
   const folder = join(releasesFolder, release);
@@ -38,6 +41,7 @@ export async function recordRelease(release: string): Promise<void> {
     return [`${baseName(entry.specifier)}.d.ts`, text] as const;
   });
   const names = `${JSON.stringify(await currentNames())}\n`;
+  rmSync(releasesFolder, { recursive: true });
   mkdirSync(folder, { recursive: true });
   for (const [file, text] of [...files, ['names.json', names] as const]) writeFileSync(join(folder, file), text);
 }
@@ -63,12 +67,6 @@ export function removedNames(released: Names, current: Names): Break[] {
   });
 }
 
-/** A line for each break that is not accepted, and for each accepted one that no longer exists. */
-export function unaccepted(breaks: readonly Break[], accepted: Readonly<Record<string, string>>): string[] {
-  const lines = new Set(breaks.map(({ at, problem }) => `${at} ${problem}`));
-  const obsolete = Object.keys(accepted).filter((line) => !lines.has(line));
-  return [
-    ...[...lines].filter((line) => !Object.hasOwn(accepted, line)),
-    ...obsolete.map((line) => `"${line}" no longer applies: remove it from accepted-breaks.ts`),
-  ];
-}
+export const linesOf = (breaks: readonly Break[]): string[] => [
+  ...new Set(breaks.map(({ at, problem }) => `${at} ${problem}`)),
+];
