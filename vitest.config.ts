@@ -5,7 +5,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const conditions = ['@sendonce/source'];
 /** Slow tests that rarely break: run by `npm run test:long`, not by `npm test`. */
 const long = '**/*.long.test.ts';
-const chaosTest = 'tests/chaos/test/storm.test.ts';
+const chaosTest = 'tests/chaos/test/producing.test.ts';
 const docsWithServices = 'scripts/docs/services.test.ts';
 /** These mostly wait on real timeouts and use little CPU, so three at a time fit on two cores. */
 const patient = [

@@ -1,6 +1,6 @@
 import { audit, type FoundRecord } from '@sendonce/simulation/audit';
 
-/** What became of one record, as its client told. */
+/** What became of one record, as its client reported. */
 export interface SentRecord {
   readonly partition: number;
   /** Counts up within the partition, in the order of the calls. */
@@ -8,11 +8,11 @@ export interface SentRecord {
   readonly sentAtMs: number;
   outcome: 'pending' | 'acknowledged' | 'failed';
   settledAtMs?: number;
-  /** `unknown` or `not-stored`, where the client tells. */
+  /** `unknown` or `not-stored`, where the client reports it. */
   fate?: string;
 }
 
-/** One storm in figures. */
+/** One chaos run in figures. */
 export interface Figures {
   readonly sent: number;
   readonly acknowledged: number;
@@ -38,12 +38,12 @@ export function idOf(partition: number, serial: number | string): string {
 
 /** Holds what the client said against what the log holds, and counts. */
 export function figuresOf(sent: readonly SentRecord[], found: readonly FoundRecord[]): Figures {
-  const told = sent.map(({ partition, serial, outcome, fate }) => ({
+  const reported = sent.map(({ partition, serial, outcome, fate }) => ({
     id: idOf(partition, serial),
     outcome: outcome === 'failed' ? (fate === 'not-stored' ? ('not-stored' as const) : ('unknown' as const)) : outcome,
   }));
-  const result = audit(told, found);
-  const failedNotStored = told.filter(({ outcome }) => outcome === 'not-stored').length;
+  const result = audit(reported, found);
+  const failedNotStored = reported.filter(({ outcome }) => outcome === 'not-stored').length;
   const acknowledged = sent.filter(({ outcome }) => outcome === 'acknowledged');
   const latencies = acknowledged.map(({ sentAtMs, settledAtMs }) => settledAtMs! - sentAtMs).sort((a, b) => a - b);
   const at = (share: number) =>

@@ -5,18 +5,18 @@
  *   npm run chaos -- [--client sendonce|sendonce-kafkajs|kafkajs|kafka-ts|platformatic|franz-go] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1]
  *                    [--request-timeout-ms N] [--json] [--out FILE] [--trace FILE]
  *
- * `--seeds 30` runs thirty storms one after the other, with the seeds 1 to 30. `--out` adds a line of JSON to the file for each;
+ * `--seeds 30` runs thirty chaos runs one after the other, with the seeds 1 to 30. `--out` adds a line of JSON to the file for each;
  * `npm run chaos:report` summarises them in docs/benchmarks.md. `--trace` writes down each fault and each attempt. Exits with 1 when sendonce breaks its promise. Its
  * producer has telemetry on, with a span for each record and each attempt: one that does not end is a broken promise too.
  *
- * With `--transactions` the storm is another one: `transactions/main.ts`.
+ * With `--transactions` the chaos run is another one: `transactions/main.ts`.
  */
 import { appendFileSync } from 'node:fs';
 import { argumentsOr } from '../arguments.ts';
 import { clients } from './clients/index.ts';
-import type { StormResult } from './results.ts';
+import type { ChaosResult } from './results.ts';
+import { runChaos, startChaosCluster } from './run.ts';
 import { countSpans } from './span-count.ts';
-import { runStorm, startStormCluster } from './storm.ts';
 import { Trace } from './trace.ts';
 
 if (process.argv.includes('--transactions')) {
@@ -59,7 +59,7 @@ if (!isUsable) {
   process.exit(2);
 }
 
-function print({ seed, audit, recoveryMs, acknowledgedPerSecond, spans, openSpans, faults }: StormResult): void {
+function print({ seed, audit, recoveryMs, acknowledgedPerSecond, spans, openSpans, faults }: ChaosResult): void {
   const { latencyMs, ...counts } = audit;
   console.log(`\n${client}, seed ${seed}`);
   console.table({
@@ -75,14 +75,14 @@ function print({ seed, audit, recoveryMs, acknowledgedPerSecond, spans, openSpan
 
 let isBroken = false;
 const trace = values.trace === undefined ? undefined : new Trace(values.trace);
-await using cluster = await startStormCluster();
+await using cluster = await startChaosCluster();
 for (let i = 0; i < seeds; i++) {
   const spans = countSpans();
   const options = { client, seed: firstSeed + i, minutes, rate, requestTimeoutMs };
   trace?.note(`seed ${options.seed}`);
-  const report = await runStorm(cluster, { ...options, hooks: spans.hooks, trace });
+  const report = await runChaos(cluster, { ...options, hooks: spans.hooks, trace });
   const openSpans = spans.started - spans.ended;
-  const result: StormResult = {
+  const result: ChaosResult = {
     date: new Date().toISOString().slice(0, 10),
     ...options,
     ...report,

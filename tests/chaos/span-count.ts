@@ -3,7 +3,7 @@ import { createTelemetry } from '@sendonce/otel';
 import type { ProducerHooks } from '@sendonce/producer-core';
 
 export interface SpanCount {
-  /** For the producer in the storm. */
+  /** For the producer in the chaos run. */
   readonly hooks: ProducerHooks;
   readonly started: number;
   readonly ended: number;

@@ -1,8 +1,8 @@
 import { expect, test } from 'vitest';
-import type { StormResult } from './results.ts';
+import type { ChaosResult } from './results.ts';
 import { replaceBetweenMarks, summaryTable } from './tables.ts';
 
-const result = (seed: number, lost: number, p99: number): StormResult => ({
+const result = (seed: number, lost: number, p99: number): ChaosResult => ({
   date: '2026-12-02',
   client: 'sendonce',
   seed,

@@ -1,4 +1,4 @@
-import type { StormResult } from './results.ts';
+import type { ChaosResult } from './results.ts';
 
 const count = new Intl.NumberFormat('en', { maximumFractionDigits: 0 });
 const startMark = '<!-- tables of tests/chaos/results.jsonl, made by npm run chaos:report -->';
@@ -11,9 +11,9 @@ export function replaceBetweenMarks(page: string, tables: string): string {
   return `${page.slice(0, from + startMark.length)}\n\n${tables}\n\n${page.slice(to)}`;
 }
 
-type Column = readonly [name: string, of: (runs: readonly StormResult[]) => number];
+type Column = readonly [name: string, of: (runs: readonly ChaosResult[]) => number];
 
-function sum(of: (audit: StormResult['audit']) => number): Column[1] {
+function sum(of: (audit: ChaosResult['audit']) => number): Column[1] {
   return (runs) => runs.reduce((total, { audit }) => total + of(audit), 0);
 }
 
@@ -31,7 +31,7 @@ const columns: readonly Column[] = [
 ];
 
 /** One row per client. */
-export function summaryTable(results: readonly StormResult[]): string {
+export function summaryTable(results: readonly ChaosResult[]): string {
   const rows = [...new Set(results.map(({ client }) => client))].map((client) => {
     const runs = results.filter((result) => result.client === client);
     return [client, ...columns.map(([, of]) => count.format(of(runs)))];

@@ -50,7 +50,7 @@ export function soundBatch(random: RandomInput): Buffer {
   return batch;
 }
 
-/** The codecs answer at once for what is as small as here. */
+/** The codecs return at once for what is as small as here. */
 export function compressedNow(bytes: Buffer, codec: CompressionCodec): Buffer {
   const compressed = codec.compress(bytes);
   if (!(compressed instanceof Uint8Array))

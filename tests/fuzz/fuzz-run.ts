@@ -40,7 +40,7 @@ export interface FuzzOptions {
   readonly seed: number;
   /** Asked before each iteration. */
   readonly isOver: (iteration: number) => boolean;
-  /** Told before each iteration. */
+  /** Called before each iteration. */
   readonly onIteration?: (iteration: number) => void;
 }
 

@@ -38,7 +38,7 @@ describe(`${iterations} inputs a decoder, seed ${seed}`, async () => {
     expect(outcomesOf(codec)).toEqual(['DECOMPRESSED_TOO_LARGE', 'DECOMPRESSION_FAILED', 'decoded']);
   });
 
-  test('M3: the memory broker answers each with an error code, or takes it', () => {
+  test('M3: the memory broker responds to each with an error code, or takes it', () => {
     expect(outcomesOf('memory-broker')).toEqual([
       'accepted',
       'error -1',
@@ -55,7 +55,7 @@ describe(`${iterations} inputs a decoder, seed ${seed}`, async () => {
 
   test.each([
     ['any-request', ['MalformedMessageError', 'decoded']],
-    ['any-answer', ['MalformedMessageError', 'decoded']],
+    ['any-response', ['MalformedMessageError', 'decoded']],
     ['embedded-message', ['MalformedMessageError', 'decoded']],
     ['api-versions-reply', ['MalformedMessageError', 'decoded']],
     ['init-producer-id-reply', ['MalformedMessageError', 'ProtocolError', 'decoded']],

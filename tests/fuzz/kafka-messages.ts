@@ -11,7 +11,7 @@ export const anyVersion = ({ versions }: Pick<Api, 'versions'>, random: RandomIn
   versions.min + random.below(versions.max - versions.min + 1);
 
 /** A frame without its size, as an honest broker could send it. */
-export function soundAnswer(api: Api, version: number, random: RandomInput): Buffer {
+export function soundResponse(api: Api, version: number, random: RandomInput): Buffer {
   const pieces = api.encodeResponse(version, 1, tableValue(api.response, version, random));
   return Buffer.concat(pieces).subarray(frameSizeBytes);
 }
@@ -66,6 +66,6 @@ const embeddedMessageTarget: FuzzTarget = {
 
 export const kafkaMessageTargets: readonly FuzzTarget[] = [
   messageTarget('any-request', soundRequest, (api, version, frame) => void api.decodeRequest(version, frame)),
-  messageTarget('any-answer', soundAnswer, (api, version, frame) => void api.decodeResponse(version, frame)),
+  messageTarget('any-response', soundResponse, (api, version, frame) => void api.decodeResponse(version, frame)),
   embeddedMessageTarget,
 ];

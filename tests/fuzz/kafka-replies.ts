@@ -20,10 +20,10 @@ import {
 import { TextGuard } from '../../packages/transport-kafka/src/text-guard.ts';
 import { mutated } from './byte-mutations.ts';
 import type { FuzzTarget } from './fuzz-target.ts';
-import { soundAnswer } from './kafka-messages.ts';
+import { soundResponse } from './kafka-messages.ts';
 import type { RandomInput } from './random-input.ts';
 
-// What the transport makes of answers. An input is one byte for the version, then the frame as the connection hands it on.
+// What the transport makes of responses. An input is one byte for the version, then the frame as the connection hands it on.
 
 const frameSizeBytes = 4;
 const idOf = (byte: number): string => Buffer.alloc(16, byte).toString('base64url');
@@ -51,8 +51,8 @@ function assertInProportion(objects: number, bytes: number): void {
   if (objects > bytes) throw new Error(`${objects} objects out of ${bytes} bytes`);
 }
 
-/** Of the partitions that were asked for, as most answers are; the rest is up to chance. */
-function soundProduceAnswer(random: RandomInput): Given<ValueOf<Fields>> {
+/** Of the partitions that were asked for, as most responses are; the rest is up to chance. */
+function soundProduceResponse(random: RandomInput): Given<ValueOf<Fields>> {
   const partition = (index: number) => ({
     index,
     errorCode: random.pick([0, 0, 6, 10, 87]),
@@ -91,7 +91,7 @@ function replyTarget<Q extends Fields, R extends Fields, T>({
       const version = min + random.below(max - min + 1);
       const frame = sound
         ? Buffer.concat(api.encodeResponse(version, 1, sound(random))).subarray(frameSizeBytes)
-        : soundAnswer(api, version, random);
+        : soundResponse(api, version, random);
       // The version stays: one that was not agreed on is never decoded.
       return Buffer.concat([Buffer.from([version]), random.chance(0.1) ? frame : mutated(frame, random)]);
     },
@@ -126,7 +126,7 @@ const replyTargets: readonly FuzzTarget[] = [
   replyTarget({
     name: 'produce-reply',
     spec: produceRequest(request, { texts, onHints: () => {} }),
-    sound: soundProduceAnswer,
+    sound: soundProduceResponse,
     check: (results) => {
       if (results.length !== request.partitions.length || results.includes(undefined as never))
         throw new Error(`${results.length} results for ${request.partitions.length} partitions`);

@@ -6,7 +6,7 @@ import { argumentsOr } from '../arguments.ts';
 import { type FuzzReport, fuzzOnce } from './fuzz-run.ts';
 import { fuzzTargets } from './targets.ts';
 
-// Gives damaged and hostile bytes to every decoder of bytes from outside, for a while, and reports what they answered.
+// Gives damaged and hostile bytes to every decoder of bytes from outside, for a while, and reports the outcomes.
 
 /** No iteration takes nearly as long. */
 const hangMs = 30_000;

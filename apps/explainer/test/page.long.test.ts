@@ -95,7 +95,7 @@ describe('a visitor', () => {
     expect(await page.locator('.money.wrong').count()).toBe(0);
   });
 
-  it('sees that the film waits for the guess, and goes on without one', async () => {
+  it('sees that the film waits for the guess, and continues without one', async () => {
     await desk.goTo('#break-it?lose-reply=1@1800');
     const { page } = desk;
     await desk.shows(page.locator('#once'));
@@ -127,7 +127,7 @@ describe('a visitor', () => {
     expect(await desk.address()).toMatch(/#break-it\?numbers=off&lose-reply=1@1800&kill-broker=1@9000$/);
   });
 
-  it('goes on to another chapter, and the browser’s way back leads into the own game, where it was', async () => {
+  it('continues to another chapter, and the browser’s way back leads into the own game, where it was', async () => {
     const own = '#break-it?lose-reply=1@1800';
     await desk.goTo(own);
     const { page } = desk;
@@ -201,7 +201,7 @@ describe('a visitor', () => {
     expect(await phone.address()).toMatch(/#break-it\/3\?numbers=off&lose-reply=1@1800$/);
   });
 
-  it('closes the chapters by their button, and the film goes on', async () => {
+  it('closes the chapters by their button, and the film continues', async () => {
     await phone.goTo('');
     const { page } = phone;
     await page.locator('#menu').tap();
@@ -244,18 +244,18 @@ describe('a visitor', () => {
     await page.emulateMedia({ reducedMotion: 'reduce' });
     await desk.goTo('');
     const seen: (string | null)[] = [];
-    const goOn = async (until: () => Promise<boolean>) => {
+    const advance = async (until: () => Promise<boolean>) => {
       for (let step = 0; step < 20 && !(await until()); step += 1) {
         seen.push(await page.locator('#say').textContent());
         await page.locator('#play').click();
       }
     };
-    await goOn(async () => (await page.locator('body').getAttribute('data-over')) === 'true');
+    await advance(async () => (await page.locator('body').getAttribute('data-over')) === 'true');
     expect(new Set(seen).size).toBe(5);
     await desk.goTo('#break-it');
-    await goOn(() => page.locator('button.reply').isVisible());
+    await advance(() => page.locator('button.reply').isVisible());
     await page.locator('button.reply').click();
-    await goOn(() => page.locator('#once').isVisible());
+    await advance(() => page.locator('#once').isVisible());
     await page.locator('#once').click();
     await desk.says(/^Right! The broker knows number\s3/);
     await page.emulateMedia({ reducedMotion: null });

@@ -11,7 +11,7 @@ export interface BuiltPage extends AsyncDisposable {
   readonly html: string;
   /** A `course.html` beside it has it in a frame. */
   readonly url: string;
-  /** With a clock of its own: the film goes on only while a test waits for something, and then as fast as it can be drawn. */
+  /** With a clock of its own: the film continues only while a test waits for something, and then as fast as it can be drawn. */
   open(address: string, options?: BrowserContextOptions): Promise<ShownPage>;
   openInRealTime(address: string, options?: BrowserContextOptions): Promise<ShownPage>;
   /** What a visitor would not see, or could not read, in any moment of the film at an address. */
@@ -67,7 +67,7 @@ export async function openFromDisk(): Promise<BuiltPage> {
   };
 }
 
-/** The stage hears of its new size with the first frame that has it, and is drawn in the next. */
+/** The stage learns its new size with the first frame that has it, and is drawn in the next. */
 async function hasTakenSize(width: number): Promise<void> {
   const frame = () => new Promise(requestAnimationFrame);
   while (innerWidth !== width) await frame();
@@ -141,7 +141,7 @@ export class ShownPage implements AsyncDisposable {
     await this.shows(this.page.locator('#say').filter({ hasText: text }));
   }
 
-  /** Lets the film go on until that is to be seen. */
+  /** Lets the film run until that is to be seen. */
   async shows(wanted: Locator): Promise<void> {
     for (let ms = 0; ms < filmMsMax; ms += stepMs) {
       if (await wanted.first().isVisible()) return;

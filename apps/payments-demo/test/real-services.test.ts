@@ -39,7 +39,7 @@ afterAll(async () => {
   await Promise.all([kafka?.stop(), postgres?.close(), redis?.close()]);
 });
 
-/** As a client should: the same again, with the same key, until it is told. */
+/** As a client should: the same again, with the same key, until it gets a response. */
 async function payUntilAccepted(key: string): Promise<void> {
   await expect
     .poll(async () => (await post(system, order, { 'idempotency-key': key })).status, { timeout: 60_000 })
@@ -65,7 +65,7 @@ function resumed(name: ConsumerName): Promise<void> {
 
 const keys = (name: string, count: number): string[] => Array.from({ length: count }, (_, index) => `${name}-${index}`);
 
-it('payments are accepted, stored, applied and told, once each, on Kafka, Postgres and Redis', async () => {
+it('payments are accepted, stored, applied and notified, once each, on Kafka, Postgres and Redis', async () => {
   await Promise.all(keys('first', 100).map(payUntilAccepted));
   expect(await settledBooks(system)).toMatchObject({
     accepted: 100,
@@ -103,8 +103,8 @@ it('while Kafka is down payments are accepted, and they are applied when it is b
   const [brokerId] = kafka.brokerIds as [number];
   kafka.freeze(brokerId);
   const failed = once(system.events, 'payment-failed');
-  const answers = await Promise.all(keys('third', 5).map((key) => post(system, order, { 'idempotency-key': key })));
-  expect(answers.map(({ status }) => status)).toEqual([201, 201, 201, 201, 201]);
+  const responses = await Promise.all(keys('third', 5).map((key) => post(system, order, { 'idempotency-key': key })));
+  expect(responses.map(({ status }) => status)).toEqual([201, 201, 201, 201, 201]);
   await failed;
   kafka.resume(brokerId);
   const books = await settledBooks(system);
@@ -112,7 +112,7 @@ it('while Kafka is down payments are accepted, and they are applied when it is b
   expect(books.applied).toBe(books.accepted);
 });
 
-it('while Postgres is down nothing is accepted, the consumer waits, and it skips nothing when it goes on', async () => {
+it('while Postgres is down nothing is accepted, the consumer waits, and it skips nothing when it resumes', async () => {
   const { applied } = await settledBooks(system);
   const crashed = system.crashConsumer();
   await system.pay(order, 'fourth');
@@ -133,7 +133,7 @@ it('while Postgres is down nothing is accepted, the consumer waits, and it skips
   expect(await settledBooks(system)).toMatchObject({ applied: applied + 21, pending: 0, isBalanced: true });
 });
 
-it('while Redis is down payments go on, and everybody is told afterwards', async () => {
+it('while Redis is down payments continue, and everybody is notified afterwards', async () => {
   await redis.stop();
   const waits = paused('notifications');
   await Promise.all(keys('sixth', 10).map((key) => system.pay(order, key)));
@@ -144,7 +144,7 @@ it('while Redis is down payments go on, and everybody is told afterwards', async
   expect(books.notified).toBe(books.accepted);
 });
 
-it('told to stop in the middle of a burst, the process answers what it has in hand, and every payment it accepted is applied', async () => {
+it('on SIGTERM in the middle of a burst, the process finishes its open requests, and every payment it accepted is applied', async () => {
   const before = await settledBooks(system);
   const service = new ServiceProcess('payments', await freePort(), {
     KAFKA_BROKERS: kafka.bootstrap.join(','),
@@ -156,14 +156,14 @@ it('told to stop in the middle of a burst, the process answers what it has in ha
   let stopping: Promise<number | null> | null = null;
   await Promise.all(
     keys('seventh', 400).map(async (key) => {
-      const answer = await post(service, order, { 'idempotency-key': key }).catch(() => null);
-      if (answer?.status === 201 && ++accepted === 50) stopping = service.end('SIGTERM');
+      const response = await post(service, order, { 'idempotency-key': key }).catch(() => null);
+      if (response?.status === 201 && ++accepted === 50) stopping = service.end('SIGTERM');
     }),
   );
   expect(await stopping).toBe(0);
   const books = await settledBooks(system);
   expect(books).toMatchObject({ differences: [], isBalanced: true });
-  // What was accepted and could not be told any more is applied as well; nothing that was told is missing.
+  // What was accepted and could not be acknowledged any more is applied as well; nothing that was acknowledged is missing.
   expect(books.accepted - before.accepted).toBeGreaterThanOrEqual(accepted);
   expect(books.applied).toBeGreaterThanOrEqual(books.accepted);
   expect(accepted).toBeGreaterThanOrEqual(50);

@@ -28,7 +28,7 @@ async function untilUrl(output: NodeJS.ReadableStream): Promise<string> {
 const unused = `127.0.0.1:${await pickPorts(1)}`;
 
 describe('the payment system as a command', () => {
-  it('starts with nothing installed, takes a payment, and stops in an orderly way when it is told to', async () => {
+  it('starts with nothing installed, takes a payment, and stops in an orderly way on a signal', async () => {
     const child = start('web.ts', { PORT: '0' });
     const closed = once(child, 'close');
     const url = await untilUrl(child.stdout);
@@ -69,7 +69,7 @@ describe('the payment system as a command', () => {
     silent.close();
   });
 
-  it('a database that does not answer is a sentence that shows no password, and nothing is left behind', async () => {
+  it('a database that does not respond is a sentence that shows no password, and nothing is left behind', async () => {
     const child = start('real.ts', {
       PORT: '0',
       KAFKA_BROKERS: unused,

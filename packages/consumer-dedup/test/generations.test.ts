@@ -54,7 +54,7 @@ interface Held {
   readonly done: ReturnType<ReturnType<typeof consumer>['process']>;
 }
 
-/** A handler that stays open until told, with its transaction. */
+/** A handler that stays open until released, with its transaction. */
 function hold(key: string): Held {
   const inHandler = latch();
   const finish = latch();

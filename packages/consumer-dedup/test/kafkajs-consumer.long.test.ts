@@ -34,7 +34,7 @@ it('D2: a conflict and a record without a key block their own partition, no othe
     hooks: {
       onPartitionBlocked(event) {
         blocked.push(event);
-        happened.tell();
+        happened.notify();
       },
     },
   });
@@ -48,7 +48,7 @@ it('D2: a conflict and a record without a key block their own partition, no othe
     dedup.eachMessage(
       (message: KafkaMessage) => {
         applied.push(String(message.value));
-        happened.tell();
+        happened.notify();
       },
       {
         onUncommittable({ status }, message) {
@@ -95,7 +95,7 @@ it('a message that outlasts the session timeout does not cost a kafkajs consumer
     dedup.eachMessage(async ({ value }: KafkaMessage) => {
       if (String(value) === 'slow') await pause(sessionTimeout + 2_000);
       applied.push(String(value));
-      happened.tell();
+      happened.notify();
     }),
   );
   await happened.until(() => applied.includes('next'));
@@ -113,7 +113,7 @@ async function run(consumer: Consumer, eachMessage: EachMessageHandler) {
 function signal() {
   let next = Promise.withResolvers<void>();
   return {
-    tell() {
+    notify() {
       next.resolve();
       next = Promise.withResolvers();
     },

@@ -259,7 +259,7 @@ describe('results on PGlite are those of pg', () => {
 });
 
 describe('D3: the bridges', () => {
-  it('transactionPool tells nested transactions apart', async () => {
+  it('transactionPool distinguishes nested transactions', async () => {
     const booked = await book(ledger, ({ client, run }) => {
       const db = kyselyOrm(kyselyOf(client));
       return db.transaction(async (tx) => {

@@ -14,7 +14,7 @@ import { expect, it } from 'vitest';
 import { postgresStore } from '../src/postgres/index.ts';
 
 const paymentCount = 20_000;
-/** The payment service is restarted this often; each time it resends what it does not know the fate of. */
+/** The payment service is restarted this often; each time it resends what has an unknown delivery status. */
 const restarts = 10;
 const resentPerRestart = paymentCount / 10 / restarts;
 const killCount = 10;
@@ -113,10 +113,10 @@ async function consume(cluster: MemoryCluster, { payments, ends }: Log, url: str
     });
     try {
       for await (const batch of batchesOf(consumer, ends)) {
-        // A process that dies before it has read everything is told by its exit, not by an error without a listener.
+        // A process that dies before it has read everything is noticed by its exit, not by an error without a listener.
         child.send(batch, () => {});
         if (killIsDue()) {
-          // At another place in the work each time.
+          // At another point in the work each time.
           setTimeout(() => child.kill('SIGKILL'), kills);
           kills++;
         }
@@ -143,7 +143,7 @@ async function consume(cluster: MemoryCluster, { payments, ends }: Log, url: str
   return kills;
 }
 
-/** Whether the process has answered, rather than died. */
+/** Whether the process has responded, rather than died. */
 async function acknowledged(child: ChildProcess): Promise<boolean> {
   if (child.exitCode !== null || child.signalCode !== null) return false;
   const stop = new AbortController();

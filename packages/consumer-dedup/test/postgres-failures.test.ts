@@ -367,7 +367,7 @@ describe('when a consumer’s transaction is idle', () => {
     const effect = ({ client }: { client: pg.PoolClient }) => client.query('INSERT INTO effects VALUES ($1)', [name]);
     const handlers: Record<string, (context: { client: pg.PoolClient }) => unknown> = {
       'blocks last': (context) => effect(context).then(block),
-      'goes on with the client': (context) =>
+      'continues with the client': (context) =>
         effect(context)
           .then(block)
           .then(() => effect(context)),

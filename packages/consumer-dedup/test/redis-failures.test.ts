@@ -132,8 +132,8 @@ describe('D4: a clock of Redis that was ahead when a key was claimed, by a consu
       anHourLater.writeDoubleBE(Date.now() + 3_600_000);
       await client.setrange(record!, leaseEndsAt, anHourLater);
       const left = async (): Promise<number> => {
-        const [answer] = await store.claim(namespace, requests(['a']), times);
-        return answer?.state === 'held' ? answer.remainingMs : 0;
+        const [response] = await store.claim(namespace, requests(['a']), times);
+        return response?.state === 'held' ? response.remainingMs : 0;
       };
       expect(await left()).toBe(times.leaseMs);
       await expect.poll(left).toBe(0);
@@ -145,8 +145,8 @@ describe('D4: a clock of Redis that was ahead when a key was claimed, by a consu
     const namespace = uniqueName('longer');
     for (const keys of [['a'], ['b', 'c']]) {
       await store.claim(namespace, requests(keys), { ...times, leaseMs: 30_000 });
-      const [answer] = await store.claim(namespace, requests(keys), times);
-      expect(answer).toMatchObject({ state: 'held', remainingMs: expect.closeTo(30_000, -4) });
+      const [response] = await store.claim(namespace, requests(keys), times);
+      expect(response).toMatchObject({ state: 'held', remainingMs: expect.closeTo(30_000, -4) });
     }
   });
 });
@@ -192,11 +192,11 @@ describe('eviction', () => {
         const refused = createDeduplicator({ store: redisStore({ client }), namespace: uniqueName('evicting') });
         await expect(refused.ready()).rejects.toThrow(policy);
         expect(reasonOf(await refused.process(messageOf('a'), () => undefined))).toBe('failed: store');
-        const told = createDeduplicator({
+        const configured = createDeduplicator({
           store: redisStore({ client, allowEviction: true }),
-          namespace: uniqueName('told'),
+          namespace: uniqueName('configured'),
         });
-        expect(reasonOf(await told.process(messageOf('a'), () => undefined))).toBe('processed');
+        expect(reasonOf(await configured.process(messageOf('a'), () => undefined))).toBe('processed');
       } finally {
         await client.config('SET', 'maxmemory-policy', 'noeviction');
       }

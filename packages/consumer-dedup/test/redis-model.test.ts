@@ -18,7 +18,7 @@ type Operation =
   | { kind: 'complete'; leases: number[]; results: boolean }
   | { kind: 'release'; leases: number[] };
 
-const places = fc.uniqueArray(fc.nat(30), { minLength: 1, maxLength: 6 });
+const indexes = fc.uniqueArray(fc.nat(30), { minLength: 1, maxLength: 6 });
 const operation: fc.Arbitrary<Operation> = fc.oneof(
   {
     weight: 4,
@@ -32,9 +32,9 @@ const operation: fc.Arbitrary<Operation> = fc.oneof(
   { weight: 1, arbitrary: fc.record({ kind: fc.constant('renew' as const), claim: fc.nat(10), isOver: fc.boolean() }) },
   {
     weight: 2,
-    arbitrary: fc.record({ kind: fc.constant('complete' as const), leases: places, results: fc.boolean() }),
+    arbitrary: fc.record({ kind: fc.constant('complete' as const), leases: indexes, results: fc.boolean() }),
   },
-  { weight: 2, arbitrary: fc.record({ kind: fc.constant('release' as const), leases: places }) },
+  { weight: 2, arbitrary: fc.record({ kind: fc.constant('release' as const), leases: indexes }) },
 );
 
 let service: RedisService;
@@ -111,18 +111,18 @@ class Pair {
     );
     const times = { leaseMs: leaseMsOf(isOver), retentionMs: testRetentionMs };
     const expected = await this.#model.claim(this.namespace, requests, times);
-    const answers = await store.claim(this.namespace, requests, times);
-    const comparable = (all: typeof answers) =>
-      all.map((answer) => {
-        if (answer.state === 'leased') return [answer.state, answer.attempt, answer.takeover];
-        return answer.state === 'held' ? answer.state : { ...answer.record, processedAtMs: 0 };
+    const responses = await store.claim(this.namespace, requests, times);
+    const comparable = (all: typeof responses) =>
+      all.map((response) => {
+        if (response.state === 'leased') return [response.state, response.attempt, response.takeover];
+        return response.state === 'held' ? response.state : { ...response.record, processedAtMs: 0 };
       });
-    expect(comparable(answers)).toEqual(comparable(expected));
-    const had = answers.flatMap((answer, place) => {
-      const model = expected[place]!;
-      if (answer.state !== 'leased' || model.state !== 'leased') return [];
-      const { key } = requests[place]!;
-      return [{ model: { key, fence: model.fence }, real: { key, fence: answer.fence, handle: answer.handle } }];
+    expect(comparable(responses)).toEqual(comparable(expected));
+    const had = responses.flatMap((response, index) => {
+      const model = expected[index]!;
+      if (response.state !== 'leased' || model.state !== 'leased') return [];
+      const { key } = requests[index]!;
+      return [{ model: { key, fence: model.fence }, real: { key, fence: response.fence, handle: response.handle } }];
     });
     this.#leases.push(...had);
     this.#claims.push(had);
@@ -130,7 +130,7 @@ class Pair {
   }
 
   #at(wanted: readonly number[]): { model: Lease; real: Lease }[] {
-    return wanted.flatMap((place) => this.#leases[place] ?? []);
+    return wanted.flatMap((index) => this.#leases[index] ?? []);
   }
 
   async #compare(
@@ -141,11 +141,11 @@ class Pair {
       this.#model,
       leases.map(({ model }) => model),
     );
-    const answers = await ask(
+    const responses = await ask(
       this.#together,
       leases.map(({ real }) => real),
     );
-    expect(answers).toEqual(expected);
+    expect(responses).toEqual(expected);
   }
 
   /** By Redis's own clock, as leases end by it. */
@@ -186,10 +186,10 @@ describe('D8: keys that were claimed together', () => {
     const namespace = uniqueName('kept');
     const store = redisStore({ client });
     const requests = ['a', 'b', 'c'].map(request);
-    const answers = await store.claim(namespace, requests, { leaseMs, retentionMs: testRetentionMs });
-    const leases = answers.map((answer, place) => {
-      if (answer.state !== 'leased') throw new Error('a new key must be claimable');
-      return { key: requests[place]!.key, fence: answer.fence, handle: answer.handle, result: null };
+    const responses = await store.claim(namespace, requests, { leaseMs, retentionMs: testRetentionMs });
+    const leases = responses.map((response, index) => {
+      if (response.state !== 'leased') throw new Error('a new key must be claimable');
+      return { key: requests[index]!.key, fence: response.fence, handle: response.handle, result: null };
     });
     return { store, namespace, leases, keys: ['a', 'b', 'c'].map((key) => `sendonce:${namespace}\0${key}`) };
   }
@@ -228,11 +228,11 @@ describe('D8: keys that were claimed together', () => {
     expect(await store.complete(namespace, leases, testRetentionMs)).toEqual([true, true, true]);
     expect(Math.min(...(await keptMs(keys)))).toBeGreaterThan(testRetentionMs - 5000);
     await client.del(...(await leaseRecords()));
-    const answers = await store.claim(namespace, ['a', 'b', 'c'].map(request), {
+    const responses = await store.claim(namespace, ['a', 'b', 'c'].map(request), {
       leaseMs: LEASE_MS,
       retentionMs: testRetentionMs,
     });
-    expect(answers.map(({ state }) => state)).toEqual(['done', 'done', 'done']);
+    expect(responses.map(({ state }) => state)).toEqual(['done', 'done', 'done']);
   });
 
   it('that are gone when the lease is renewed are lost, and can’t be marked', async () => {
@@ -254,10 +254,10 @@ describe('D8: keys that were claimed together', () => {
     expect(await store.renew(namespace, leases, LEASE_MS)).toEqual([false, false, true]);
     expect(Math.min(...(await keptMs(keys.slice(0, 2))))).toBeGreaterThan(9 * testRetentionMs);
     expect(await store.complete(namespace, leases, testRetentionMs)).toEqual([false, false, true]);
-    const renewed = ['a', 'b'].map((key, place) => {
-      const answer = others[place]!;
-      if (answer.state !== 'leased') throw new Error('a new key must be claimable');
-      return { key: Buffer.from(key), fence: answer.fence, handle: answer.handle };
+    const renewed = ['a', 'b'].map((key, index) => {
+      const response = others[index]!;
+      if (response.state !== 'leased') throw new Error('a new key must be claimable');
+      return { key: Buffer.from(key), fence: response.fence, handle: response.handle };
     });
     expect(await store.renew(namespace, renewed, LEASE_MS)).toEqual([true, true]);
   });
@@ -269,8 +269,8 @@ describe('D8: keys that were claimed together', () => {
     expect(await store.complete(namespace, leases, testRetentionMs)).toEqual([false, false, false]);
     const times = { leaseMs: LEASE_MS, retentionMs: testRetentionMs };
     const rivals = await Promise.all([1, 2, 3].map(() => store.claim(namespace, ['c', 'b', 'a'].map(request), times)));
-    for (const place of [0, 1, 2]) {
-      expect(rivals.map((answers) => answers[place]!.state).sort()).toEqual(['held', 'held', 'leased']);
+    for (const index of [0, 1, 2]) {
+      expect(rivals.map((responses) => responses[index]!.state).sort()).toEqual(['held', 'held', 'leased']);
     }
   });
 
@@ -282,19 +282,19 @@ describe('D8: keys that were claimed together', () => {
         isCluster: false,
         call: (command, ...args) => client.call(command, ...args),
         async callBuffer(command, ...args) {
-          const answer = await client.callBuffer(command, ...args);
+          const response = await client.callBuffer(command, ...args);
           if (++calls === 1) {
             const withResults = leases.map((lease) => ({ ...lease, result: `"of ${lease.key}"` }));
             expect(await store.complete(namespace, withResults, testRetentionMs)).toEqual([true, true, true]);
             expect(await store.complete(namespace, leases, testRetentionMs)).toEqual([true, true, true]);
           }
-          return answer;
+          return response;
         },
       },
     });
     const times = { leaseMs: LEASE_MS, retentionMs: testRetentionMs };
-    const answers = await meeting.claim(namespace, ['c', 'a', 'b'].map(request), times);
-    expect(answers.map((answer) => (answer.state === 'done' ? answer.record.result : answer.state))).toEqual([
+    const responses = await meeting.claim(namespace, ['c', 'a', 'b'].map(request), times);
+    expect(responses.map((response) => (response.state === 'done' ? response.record.result : response.state))).toEqual([
       '"of c"',
       '"of a"',
       '"of b"',
@@ -318,8 +318,8 @@ describe('D8: keys that were claimed together', () => {
     const times = { leaseMs: LEASE_MS, retentionMs: testRetentionMs };
     await expect(dying.claim(namespace, ['a', 'b', 'c'].map(request), times)).rejects.toThrow('died');
     expect(await store.complete(namespace, leases, testRetentionMs)).toEqual([false, false, false]);
-    const answers = await store.claim(namespace, ['a', 'b', 'c'].map(request), times);
-    for (const answer of answers) expect(answer).toMatchObject({ state: 'leased', attempt: 2, takeover: false });
+    const responses = await store.claim(namespace, ['a', 'b', 'c'].map(request), times);
+    for (const response of responses) expect(response).toMatchObject({ state: 'leased', attempt: 2, takeover: false });
   });
 
   it('can’t be marked, renewed or released by one who does not show the claim’s handle', async () => {

@@ -1,5 +1,5 @@
 /**
- * A consumer process that stays in its handler until it is told to go on, and then says what came of it.
+ * A consumer process that stays in its handler until it reads a line, and then prints the outcome.
  *
  *   node test/slow-worker.ts REDIS_URL NAMESPACE
  */

@@ -5,7 +5,7 @@ import { type AddressInfo, connect, createServer, type Socket } from 'node:net';
 export interface VanishingHost extends AsyncDisposable {
   /** One on loopback for each of the ports it was given; leads there. */
   readonly ports: readonly number[];
-  /** From now on nothing passes, either way, and nothing is closed: nobody hears that the host is gone. */
+  /** From now on nothing passes, either way, and nothing is closed: nobody notices that the host is gone. */
   vanish(): void;
 }
 

@@ -71,7 +71,7 @@ async function killAt(step: number, args: readonly string[]): Promise<string> {
   return String(where).trim();
 }
 
-/** The next consumer of the group goes on where the dead one was. */
+/** The next consumer of the group resumes where the dead one was. */
 async function takeOver(cluster: MemoryCluster, pool: pg.Pool, topic: string): Promise<void> {
   const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: topic });
   const transport = cluster.transport();

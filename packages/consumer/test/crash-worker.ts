@@ -1,6 +1,6 @@
 /**
  * A consumer process that dies. From its first message on it counts what it does: each statement to Postgres, and each commit of offsets,
- * before and after. At the step that it was told it stands still, so that nothing of this process happens any more,
+ * before and after. At the step that it was given it stands still, so that nothing of this process happens any more,
  * and says where. It does so at the end, too.
  *
  *   node test/crash-worker.ts BROKERS DATABASE TOPIC STEP
@@ -30,13 +30,13 @@ function happened(what: string): void {
   if (hasBegun && --stepsLeft === 0) standStill(what);
 }
 
-/** A statement that was sent is executed, whatever becomes of the process: where its answer arrives makes no other point. */
+/** A statement that was sent is executed, whatever becomes of the process: where its response arrives makes no other point. */
 class WatchedClient extends pg.Client {
   override query(...given: unknown[]): never {
-    const answer = (super.query as (...same: unknown[]) => unknown).apply(this, given);
+    const response = (super.query as (...same: unknown[]) => unknown).apply(this, given);
     const sql = (given[0] as pg.QueryConfig).text ?? String(given[0]);
     happened(`sent ${sql.endsWith('COMMIT') ? 'COMMIT' : sql.slice(0, 20)}`);
-    return answer as never;
+    return response as never;
   }
 }
 
@@ -45,11 +45,11 @@ const request = transport.request.bind(transport);
 transport.request = async (brokerId, api, body, options) => {
   if (api.name !== 'OffsetCommit') return request(brokerId, api, body, options);
   happened('offsets are about to be committed');
-  const answer = await request(brokerId, api, body, options);
+  const response = await request(brokerId, api, body, options);
   happened('offsets are committed');
   const committed = JSON.stringify(body, (_, value) => (typeof value === 'bigint' ? Number(value) : value));
   if (committed.includes(`"committedOffset":${sent.length}`)) standStill('the end');
-  return answer;
+  return response;
 };
 
 const store = postgresStore({ pool: new pg.Pool({ connectionString, Client: WatchedClient }) });

@@ -92,7 +92,7 @@ test('what a seek skipped stays skipped', async () => {
   const { consumer, handle, failOver } = await beforeFailover(ledger, {}, ['a'], []);
   consumer.pause();
   await ledger.send('unwanted', 'b');
-  await consumer.seek({ ...ledger.place, to: 2n });
+  await consumer.seek({ ...ledger.topicPartition, to: 2n });
   consumer.resume();
   await handle();
   await failOver();
@@ -107,7 +107,7 @@ test.each(['running', 'restarted'])(
     await ledger.send('a', 'b', 'c');
     await ledger.reset(1n);
     const { consumer, handle, failOver } = await beforeFailover(ledger, {}, [], []);
-    await consumer.seek({ ...ledger.place, to: 0n });
+    await consumer.seek({ ...ledger.topicPartition, to: 0n });
     await handle();
     if (state === 'restarted') await consumer.close();
     await failOver();

@@ -45,7 +45,7 @@ export const until = (isSo: () => unknown) => vi.waitUntil(isSo, { timeout: 15_0
 /** A topic of one partition in a cluster of its own, and the group `ledger`, which skips what it can't handle. */
 export class Ledger {
   readonly topic = `payments-${++ledgers}`;
-  readonly place = { topic: this.topic, partition: 0 };
+  readonly topicPartition = { topic: this.topic, partition: 0 };
   readonly cluster = createMemoryCluster({ brokers: 1, topics: { [this.topic]: {} } });
   readonly dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: 'ledger', commitOffsets: true });
   readonly #events: ConsumerEvent[] = [];

@@ -24,7 +24,7 @@ test.each(ways)(
   },
 );
 
-test.each(ways)('H1, %s: what a restored database lacks is handled again, and that is told', async (_, way) => {
+test.each(ways)('H1, %s: what a restored database lacks is handled again, and that is reported', async (_, way) => {
   const ledger = new Ledger();
   await ledger.send('a');
   await ledger.work(way);
@@ -41,7 +41,7 @@ test.each(ways)('H1, %s: what a restored database lacks is handled again, and th
   expect(incidents).toMatchObject([{ reason: expect.stringContaining('is read again') }]);
 });
 
-test.each(ways)('H1, %s: a new namespace is told, and does no effect a second time', async (_, way) => {
+test.each(ways)('H1, %s: a new namespace is reported, and does no effect a second time', async (_, way) => {
   const ledger = new Ledger();
   await ledger.send('a');
   await ledger.work(way);
@@ -101,17 +101,17 @@ test.each(['seek', 'reset'])(
     const ledger = new Ledger();
     await ledger.send('a', 'b');
     await ledger.reset(1n);
-    const begun = Promise.withResolvers<void>();
+    const started = Promise.withResolvers<void>();
     const thawed = Promise.withResolvers<void>();
     const zombie = await ledger.consume({
       handle: async (message, claim) => {
-        begun.resolve();
+        started.resolve();
         await thawed.promise;
         await applyPayment(message, claim);
       },
     });
-    await begun.promise;
-    if (how === 'seek') await zombie.seek({ ...ledger.place, to: 0n });
+    await started.promise;
+    if (how === 'seek') await zombie.seek({ ...ledger.topicPartition, to: 0n });
     await zombie.close({ timeoutMs: 0 });
     if (how === 'reset') await ledger.reset(0n);
     thawed.resolve();
@@ -124,14 +124,14 @@ test.each(['seek', 'reset'])(
 test('H1: a late commit response does not undo a seek to the same offset', async () => {
   const ledger = new Ledger();
   const own = ledger.cluster.transport();
-  const [committed, answered] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+  const [committed, responded] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
   const transport = changedTransport(own, {
     request: async (brokerId, api, body, options) => {
-      const answer = await own.request(brokerId, api, body, options);
-      if (api.key !== offsetCommit.key || !ledger.cluster.committedOffset('ledger', ledger.topic, 0)) return answer;
+      const response = await own.request(brokerId, api, body, options);
+      if (api.key !== offsetCommit.key || !ledger.cluster.committedOffset('ledger', ledger.topic, 0)) return response;
       committed.resolve();
-      await answered.promise;
-      return answer;
+      await responded.promise;
+      return response;
     },
   });
   const consumer = await ledger.consume({ transport });
@@ -139,16 +139,16 @@ test('H1: a late commit response does not undo a seek to the same offset', async
   await committed.promise;
   await ledger.send('no key', 'b');
   await until(() => consumer.health().partitions[0]?.offset === '3');
-  consumer.pause([ledger.place]);
-  await consumer.seek({ ...ledger.place, to: 1n });
-  answered.resolve();
+  consumer.pause([ledger.topicPartition]);
+  await consumer.seek({ ...ledger.topicPartition, to: 1n });
+  responded.resolve();
   await consumer.close();
   const onFailure = vi.fn(() => ({ outcome: 'skipped' }) as const);
   await ledger.work({ onFailure });
   expect(onFailure).toHaveBeenCalledOnce();
 });
 
-test.each(['an', 'no'])('H1: a group with %s offset of its own does not go on at another group’s', async (own) => {
+test.each(['an', 'no'])('H1: a group with %s offset of its own does not resume at another group’s', async (own) => {
   const ledger = new Ledger();
   if (own === 'an') await ledger.work();
   await ledger.send('a');

@@ -144,22 +144,25 @@ describe.each<[string, Library]>([
   });
 
   describe('partitioners', () => {
-    test.each(['DefaultPartitioner', 'LegacyPartitioner'] as const)('%s places keys as kafkajs does', async (name) => {
-      const { connect, read } = await start();
-      const producer = await connect({ createPartitioner: Partitioners[name] });
-      const messages = [...keyed(200), { key: '', value: '' }];
-      await producer.send({ topic: 'many', messages });
-      const partitionMetadata = Array.from({ length: 12 }, (_, partitionId) => ({ partitionId, leader: 1 }));
-      const choose = kafkajs.Partitioners[name]();
-      const expected = messages.map((message) => [
-        message.key,
-        choose({ topic: 'many', partitionMetadata, message } as PartitionerArgs),
-      ]);
-      const stored = partitionMetadata.flatMap(({ partitionId }) =>
-        read('many', partitionId).map(({ key }) => [String(key), partitionId]),
-      );
-      expect(Object.fromEntries(stored)).toEqual(Object.fromEntries(expected));
-    });
+    test.each(['DefaultPartitioner', 'LegacyPartitioner'] as const)(
+      '%s partitions keys as kafkajs does',
+      async (name) => {
+        const { connect, read } = await start();
+        const producer = await connect({ createPartitioner: Partitioners[name] });
+        const messages = [...keyed(200), { key: '', value: '' }];
+        await producer.send({ topic: 'many', messages });
+        const partitionMetadata = Array.from({ length: 12 }, (_, partitionId) => ({ partitionId, leader: 1 }));
+        const choose = kafkajs.Partitioners[name]();
+        const expected = messages.map((message) => [
+          message.key,
+          choose({ topic: 'many', partitionMetadata, message } as PartitionerArgs),
+        ]);
+        const stored = partitionMetadata.flatMap(({ partitionId }) =>
+          read('many', partitionId).map(({ key }) => [String(key), partitionId]),
+        );
+        expect(Object.fromEntries(stored)).toEqual(Object.fromEntries(expected));
+      },
+    );
 
     test('messages without a key go round-robin', async () => {
       const producer = await (await start()).connect();

@@ -50,7 +50,7 @@ describe('one write per message', () => {
     expect(values()).toEqual(numbers(60));
   });
 
-  test('calls with acks 0 keep their place, and do not wait for a response', async () => {
+  test('calls with acks 0 keep their order, and do not wait for a response', async () => {
     const { connect, cluster, values } = await start();
     const producer = await connect();
     await Promise.all(numbers(9).map((value, index) => producer.send({ ...message(value), acks: index % 2 ? 0 : -1 })));

@@ -82,7 +82,7 @@ test.for<[string, Form]>([
     expect((await fetch(await serve(producer), { method: 'POST', headers, body: 'payment-17' })).status).toBe(202);
 
     const seen: unknown[] = [];
-    const [parked, handled] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const [deadLettered, handled] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
     const handle = async (message: ConsumerMessage): Promise<void> => {
       await Promise.resolve();
       seen.push([
@@ -108,7 +108,7 @@ test.for<[string, Form]>([
         : undefined,
       transactions: form.hasTransactions ? transactions : undefined,
       onFailure: Object.assign(retryOnce, { delays: moving.delays }),
-      hooks: { ...telemetry.consumerHooks, onEvent: ({ type }) => type === 'message-parked' && parked.resolve() },
+      hooks: { ...telemetry.consumerHooks, onEvent: ({ type }) => type === 'message-parked' && deadLettered.resolve() },
     };
     await using consumer = await application.startActiveSpan('bootstrap', async (span) => {
       const created = await createConsumer(options);
@@ -116,7 +116,7 @@ test.for<[string, Form]>([
       span.end();
       return created;
     });
-    await parked.promise;
+    await deadLettered.promise;
     await returnParked({ ...connected(), producer: replaying, topic: 'failed' });
     await handled.promise;
     await consumer.close();

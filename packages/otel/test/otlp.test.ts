@@ -66,6 +66,6 @@ describe('over OTLP arrives what Zipkin drops', () => {
 
   test('numbers as numbers', () => {
     const sent = named('send payments').find(({ traceId }) => traceId === story.traceId)!;
-    expect(attributesOf(sent.attributes)['kafka.offset']).toBe(Number(story.place.offset));
+    expect(attributesOf(sent.attributes)['kafka.offset']).toBe(Number(story.metadata.offset));
   });
 });

@@ -12,7 +12,7 @@ import { observed } from '../src/testkit/observed.testkit.ts';
 let postgres: PostgresService;
 let pool: pg.Pool;
 const logger = { info() {}, warn() {} };
-const patiently = { timeout: 60_000 };
+const pollOptions = { timeout: 60_000 };
 
 beforeAll(async () => {
   postgres = await startPostgres({ own: true });
@@ -67,7 +67,7 @@ test('a request, the send of its outbox row and the consumer are one trace, and 
   });
 
   await expect
-    .poll(() => spans.names(), patiently)
+    .poll(() => spans.names(), pollOptions)
     .toEqual(expect.arrayContaining(['send payments', 'process payments']));
   const { traceId, spanId } = request.spanContext();
   expect(spans.one('send payments').parentSpanContext).toMatchObject({ traceId, spanId });
@@ -95,7 +95,7 @@ test('the gauges show the backlog, its age and failed rows, and -1 while they ar
     "INSERT INTO sendonce_outbox (topic, key, partition) VALUES ('payments', 'k', 9), ('payments', 'k', 0)",
   );
   await pool.query("UPDATE sendonce_outbox SET created_at = created_at - interval '1 day'");
-  await expect.poll(read, patiently).toEqual([2, expect.closeTo(86_400, -3), 1, 1]);
+  await expect.poll(read, pollOptions).toEqual([2, expect.closeTo(86_400, -3), 1, 1]);
   await relay.close();
   expect(await read()).toEqual([-1, -1, -1, 0]);
 });

@@ -14,7 +14,7 @@ const topic = 'payments';
 export interface PaymentStory {
   /** The trace of the payment that took three attempts. */
   readonly traceId: string;
-  readonly place: RecordMetadata;
+  readonly metadata: RecordMetadata;
 }
 
 /**
@@ -54,7 +54,7 @@ export async function playPaymentStory(exporter: SpanExporter, serviceName: stri
   cluster.faults.answerWith(notLeaderOrFollower);
   cluster.faults.loseReply({ nth: 2 });
   const first = pay('payment-17');
-  const place = await first.stored;
+  const metadata = await first.stored;
   await Promise.all([pay('payment-17').stored, pay('payment-18').stored]);
 
   const consumer = cluster.consumer({ groupId: 'ledger', topics: [topic] });
@@ -68,5 +68,5 @@ export async function playPaymentStory(exporter: SpanExporter, serviceName: stri
   await producer.close();
   await tracerProvider.forceFlush();
   await tracerProvider.shutdown();
-  return { traceId: first.traceId, place };
+  return { traceId: first.traceId, metadata };
 }

@@ -132,7 +132,7 @@ describe('Prometheus', () => {
     for (const name of names) expect(known, name).toContain(name);
   });
 
-  test('can answer every query of the dashboard', async () => {
+  test('has data for every query of the dashboard', async () => {
     const variables: [string, string][] = [
       ['$job', '.*'],
       ['$topic', '.*'],
@@ -143,18 +143,18 @@ describe('Prometheus', () => {
     for (const query of queries) {
       const asked = variables.reduce((text, [name, value]) => text.replaceAll(name, value), query);
       // A rate needs two scrapes of what has only just happened.
-      let answers = 0;
+      let results = 0;
       await until(async () => {
-        answers = (await prometheus.query(asked)).length;
-        return answers > 0;
+        results = (await prometheus.query(asked)).length;
+        return results > 0;
       });
-      expect(answers, asked).toBeGreaterThan(0);
+      expect(results, asked).toBeGreaterThan(0);
     }
   });
 
   test('has every metric of the catalogue, once it has happened', () => {
     const missing = [...metricsByPrometheusName.keys()].filter((name) => !known.has(name));
-    // A process is told of its churn once, and another test of it may have come first; the memory store has no transactions.
+    // A process is warned of its churn once, and another test of it may have come first; the memory store has no transactions.
     const elsewhere = [
       'sendonce_producer_churn_warnings_total',
       'sendonce_consumer_dedup_transaction_retries_total',

@@ -76,7 +76,7 @@ describe('Zipkin shows a payment from the request to the ledger', () => {
     expect(named('send payments')[0]!.tags).toMatchObject({
       'messaging.destination.name': 'payments',
       'messaging.destination.partition.id': '0',
-      'kafka.offset': String(story.place.offset),
+      'kafka.offset': String(story.metadata.offset),
       'sendonce.attempts': '3',
       'sendonce.retried': 'true',
       'sendonce.duplicate': 'possible',

@@ -723,7 +723,7 @@ describe('a relay', () => {
     expect(cluster.records('a')[0]!.headers).toEqual({ 'idempotency-key': 'stored' });
   });
 
-  it('reports an internal error while handling a response, and goes on', async () => {
+  it('reports an internal error while handling a response, and continues', async () => {
     const { commit, relay, sent } = await setUp(pool);
     const { acknowledged } = RowBuffer.prototype;
     const spy = vi.spyOn(RowBuffer.prototype, 'acknowledged').mockImplementationOnce(function (

@@ -144,7 +144,7 @@ it.each([
   await outbox.ensureSchema();
 });
 
-it('names what a role may not repair, and goes on without what is optional', async () => {
+it('names what a role may not repair, and continues without what is optional', async () => {
   const { schema, table, change } = await setUpOwned();
   const role = newTable();
   await change(

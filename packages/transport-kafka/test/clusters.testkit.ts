@@ -11,7 +11,7 @@ import {
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import type { SocketFactory } from '../src/index.ts';
 
-/** Brokers behind a proxy that loses, delays and resets what it is told to: real ones, or the reference broker. */
+/** Brokers behind a proxy that loses, delays and resets what a test orders: real ones, or the reference broker. */
 export interface ClusterUnderTest {
   readonly kafka: Pick<
     KafkaCluster,
@@ -28,13 +28,13 @@ type StartCluster = (options: { readonly brokers: 1 | 3 }) => Promise<ClusterUnd
 const transactionTimeoutCheckMs = 200;
 
 /** So that a dead broker, and a transaction that is too old, are noticed soon. */
-export const hurriedConfig = {
+export const shortTimeouts = {
   'broker.session.timeout.ms': 3_000,
   'transaction.abort.timed.out.transaction.cleanup.interval.ms': transactionTimeoutCheckMs,
 };
 
 const startRealKafka: StartCluster = async ({ brokers }) =>
-  behindProxy(await startKafkaBehindProxy({ brokers, config: hurriedConfig }));
+  behindProxy(await startKafkaBehindProxy({ brokers, config: shortTimeouts }));
 
 export const behindProxy = (cluster: KafkaBehindProxy): ClusterUnderTest => ({
   kafka: cluster.kafka,

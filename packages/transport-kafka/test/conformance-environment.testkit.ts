@@ -91,7 +91,7 @@ function createEnvironment(
       answer: cannot,
       requestsSeen: (api) => cluster.proxy.faults.requestsSeen(apiKeys[api]),
       connectionsOpened: () => cluster.proxy.connectionsOpened,
-      clear: () => cluster.proxy.faults.calm(),
+      clear: () => cluster.proxy.faults.clear(),
     },
     killBroker: (brokerId) => cluster.kafka.kill(brokerId),
     restartBroker: async (brokerId) => {

@@ -1,7 +1,7 @@
 import { selectConformanceCases } from '@sendonce/producer-core/testing';
 import { startKafkaBehindProxy } from '@sendonce/test-services';
 import { afterAll, afterEach, beforeAll, describe, test } from 'vitest';
-import { behindProxy, type ClusterUnderTest, hurriedConfig } from './clusters.testkit.ts';
+import { behindProxy, type ClusterUnderTest, shortTimeouts } from './clusters.testkit.ts';
 import {
   oneBrokerCapabilities,
   runConformanceCase,
@@ -11,11 +11,11 @@ import {
 let cluster: ClusterUnderTest;
 
 beforeAll(async () => {
-  cluster = behindProxy(await startKafkaBehindProxy({ version: '3.9.1', config: hurriedConfig }));
+  cluster = behindProxy(await startKafkaBehindProxy({ version: '3.9.1', config: shortTimeouts }));
   await untilProducerIdsAreGiven(cluster);
 });
 afterEach(() => {
-  cluster.proxy.faults.calm();
+  cluster.proxy.faults.clear();
   cluster.proxy.resetConnections();
 });
 afterAll(() => cluster?.stop());

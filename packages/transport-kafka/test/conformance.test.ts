@@ -20,7 +20,7 @@ describe.each(clusters)('on $name', ({ start }) => {
     await untilProducerIdsAreGiven(cluster);
   });
   afterEach(() => {
-    cluster.proxy.faults.calm();
+    cluster.proxy.faults.clear();
     cluster.proxy.resetConnections();
   });
   afterAll(async () => {

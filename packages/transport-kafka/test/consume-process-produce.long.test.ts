@@ -3,7 +3,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { describe, test } from 'vitest';
 import { dieAtEveryStep } from './consume-process-produce.testkit.ts';
 
-/** Over what the program dies, in the order in which it sends it: identity, group, offsets to go on from, record, offsets to commit, commit. */
+/** Over what the program dies, in the order in which it sends it: identity, group, offsets to resume from, record, offsets to commit, commit. */
 const steps = [
   ...['22 before', '22 after', '11 after', '9 after', '0 before', '0 after'],
   ...['28 before', '28 after', '26 before', '26 after'],

@@ -9,14 +9,14 @@ const electLeadersKey = 43;
 const preferredElection = 0;
 const timeoutMs = 20_000;
 
-export interface PartitionPlace {
+export interface Placement {
   readonly leader: number;
   readonly replicas: readonly number[];
   readonly inSync: readonly number[];
 }
 
-/** `undefined` while the broker that was asked has not heard of the topic. */
-async function placeOf(kafka: KafkaCluster, topic: string, partition: number): Promise<PartitionPlace | undefined> {
+/** `undefined` while the broker that was asked does not know the topic. */
+async function placementOf(kafka: KafkaCluster, topic: string, partition: number): Promise<Placement | undefined> {
   return withAdmin(kafka.bootstrap, async (admin) => {
     const { topics } = await admin.fetchTopicMetadata({ topics: [topic] });
     const found = topics[0]?.partitions.find(({ partitionId }) => partitionId === partition);
@@ -30,14 +30,14 @@ async function placeOf(kafka: KafkaCluster, topic: string, partition: number): P
 export async function untilPlaced(
   kafka: KafkaCluster,
   topic: string,
-  isReached: (place: PartitionPlace) => boolean,
+  isReached: (placement: Placement) => boolean,
   partition = 0,
-): Promise<PartitionPlace> {
+): Promise<Placement> {
   const endMs = performance.now() + timeoutMs;
   for (;;) {
-    const place = await placeOf(kafka, topic, partition);
-    if (place && isReached(place)) return place;
-    if (performance.now() > endMs) throw new Error(`${topic}-${partition} stays at ${JSON.stringify(place)}`);
+    const placement = await placementOf(kafka, topic, partition);
+    if (placement && isReached(placement)) return placement;
+    if (performance.now() > endMs) throw new Error(`${topic}-${partition} stays at ${JSON.stringify(placement)}`);
     await sleep(20);
   }
 }

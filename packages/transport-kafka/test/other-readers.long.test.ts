@@ -159,7 +159,7 @@ describe('Java’s clients', () => {
 });
 
 describe('kafkajs’s consumer with kafkajsCodecs()', () => {
-  test('reads every codec, stays before a batch beyond the limit, and goes on when that is raised', async () => {
+  test('reads every codec, stays before a batch beyond the limit, and continues when that is raised', async () => {
     const topic = 'for-kafkajs';
     await cluster.kafka.createTopic({ topic });
     const small = ['none', 'gzip', 'snappy', 'lz4', 'zstd'] as const;

@@ -11,7 +11,7 @@ import {
 import { createKafkaTransport } from '../src/index.ts';
 
 /** What a broker says of one partition. */
-type Verdict = readonly [errorCode: number, errorMessage: string | null];
+type ErrorResult = readonly [errorCode: number, errorMessage: string | null];
 
 /** Asks for other leaders and other brokers, one partition at a time. */
 export async function connectPlacementClient(brokers: readonly string[]) {
@@ -22,22 +22,22 @@ export async function connectPlacementClient(brokers: readonly string[]) {
   return {
     createAll: async (topics: Given<ValueOf<(typeof createTopics)['request']>>['topics']) =>
       (await ask(createTopics, { topics })).topics,
-    create: async (name: string, replicas: readonly (readonly number[])[], more = {}): Promise<Verdict> => {
+    create: async (name: string, replicas: readonly (readonly number[])[], more = {}): Promise<ErrorResult> => {
       const assignments = replicas.map((brokerIds, partitionIndex) => ({ partitionIndex, brokerIds }));
       const byDefault = { numPartitions: -1, replicationFactor: -1 };
       const { topics } = await ask(createTopics, { topics: [{ name, ...byDefault, assignments, ...more }] });
       return [topics[0]!.errorCode, topics[0]!.errorMessage];
     },
-    elect: async (type: 'preferred' | 'unclean', topic: string, partition: number): Promise<Verdict> => {
+    elect: async (type: 'preferred' | 'unclean', topic: string, partition: number): Promise<ErrorResult> => {
       const topicPartitions = [{ topic, partitions: [partition] }];
-      const answer = await ask(electLeaders, { electionType: type === 'preferred' ? 0 : 1, topicPartitions });
-      const { errorCode, errorMessage } = answer.replicaElectionResults[0]!.partitionResult[0]!;
+      const response = await ask(electLeaders, { electionType: type === 'preferred' ? 0 : 1, topicPartitions });
+      const { errorCode, errorMessage } = response.replicaElectionResults[0]!.partitionResult[0]!;
       return [errorCode, errorMessage];
     },
     /** Partitions of a topic where something was to do. */
     electAll: async (topic: string): Promise<readonly number[] | undefined> => {
-      const answer = await ask(electLeaders, { electionType: 0, topicPartitions: null });
-      return answer.replicaElectionResults
+      const response = await ask(electLeaders, { electionType: 0, topicPartitions: null });
+      return response.replicaElectionResults
         .find((each) => each.topic === topic)
         ?.partitionResult.map(({ partitionId }) => partitionId);
     },
@@ -46,16 +46,16 @@ export async function connectPlacementClient(brokers: readonly string[]) {
       partition: number,
       replicas: readonly number[] | null,
       mayResize = true,
-    ): Promise<Verdict> => {
+    ): Promise<ErrorResult> => {
       const topics = [{ name, partitions: [{ partitionIndex: partition, replicas }] }];
-      const answer = await ask(alterPartitionReassignments, { topics, allowReplicationFactorChange: mayResize });
-      const { errorCode, errorMessage } = answer.responses[0]!.partitions[0]!;
+      const response = await ask(alterPartitionReassignments, { topics, allowReplicationFactorChange: mayResize });
+      const { errorCode, errorMessage } = response.responses[0]!.partitions[0]!;
       return [errorCode, errorMessage];
     },
     /** Of the partitions that move: all replicas, those that come, those that go. */
     moving: async (topic: string) => {
-      const answer = await ask(listPartitionReassignments, { topics: null });
-      return answer.topics
+      const response = await ask(listPartitionReassignments, { topics: null });
+      return response.topics
         .filter(({ name }) => name === topic)
         .flatMap(({ partitions }) =>
           partitions.map(({ replicas, addingReplicas, removingReplicas }) => [

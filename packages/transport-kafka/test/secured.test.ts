@@ -174,36 +174,36 @@ describe('TLS and SASL on a real broker', () => {
     expect(proxy.connectionsOpened).toBe(1);
   });
 
-  test('credentials that are taken away end a session at its end: typed errors, no storm, no secret anywhere; and it goes on when they are back', async () => {
+  test('credentials that are taken away end a session at its end: typed errors, no flood of connections, no secret anywhere; and it resumes when they are back', async () => {
     const topic = 'payments';
     const alterCredentials = (...change: string[]) =>
       kafka.runTool('kafka.admin.ConfigCommand', [
         ...['--bootstrap-server', kafka.bootstrap[0]!, '--alter', '--entity-type', 'users', '--entity-name', 'bob'],
         ...change,
       ]);
-    const told: unknown[] = [];
-    const tell = (...what: unknown[]) => {
-      told.push(...what);
+    const reported: unknown[] = [];
+    const report = (...what: unknown[]) => {
+      reported.push(...what);
       return undefined;
     };
     const hooks: Required<ProducerHooks> = {
-      onProducerStarted: tell,
-      onProducerClosed: tell,
-      onProducerIdRequested: tell,
-      onProducerIdAnswered: tell,
-      onRecord: tell,
-      onRecordRefused: tell,
-      onBatchDrained: tell,
-      onBatchSplit: tell,
-      onAttemptStarted: tell,
-      onAttemptEnded: tell,
-      onBatchSettled: tell,
-      onTransactionStarted: tell,
-      onTransactionEnded: tell,
-      onEvent: tell,
+      onProducerStarted: report,
+      onProducerClosed: report,
+      onProducerIdRequested: report,
+      onProducerIdAnswered: report,
+      onRecord: report,
+      onRecordRefused: report,
+      onBatchDrained: report,
+      onBatchSplit: report,
+      onAttemptStarted: report,
+      onAttemptEnded: report,
+      onBatchSettled: report,
+      onTransactionStarted: report,
+      onTransactionEnded: report,
+      onEvent: report,
     };
     const transport = transportTo('sasl', user('scram-sha-256', password, 'bob'));
-    const producer = await createProducer({ transport, hooks, logger: { info: tell, warn: tell } });
+    const producer = await createProducer({ transport, hooks, logger: { info: report, warn: report } });
     await producer.send({ topic, value: 'before' });
     await alterCredentials('--delete-config', 'SCRAM-SHA-256');
     const failures: unknown[] = [];
@@ -220,7 +220,7 @@ describe('TLS and SASL on a real broker', () => {
     expect(producer.stats().attempts).toBeLessThan(sends + 10);
     await producer.close();
     for (const secret of [password, Buffer.from(password).toString('base64')]) {
-      const everything = inspect([told, failures, producer.stats(), producer, transport], {
+      const everything = inspect([reported, failures, producer.stats(), producer, transport], {
         depth: Number.POSITIVE_INFINITY,
         maxArrayLength: null,
         showHidden: true,

@@ -92,7 +92,11 @@ describe.each(clusters)('on $name', ({ start }) => {
         const { leader } = await untilPlaced(cluster.kafka, topic, () => true);
         const next = (leader % 3) + 1;
         await reassign(cluster.kafka, topic, [next]);
-        await untilPlaced(cluster.kafka, topic, (place) => place.leader === next && place.replicas.length === 1);
+        await untilPlaced(
+          cluster.kafka,
+          topic,
+          (placement) => placement.leader === next && placement.replicas.length === 1,
+        );
       }
       const { acknowledged, failures } = await run.end();
       expect(failures).toEqual([]);
@@ -111,7 +115,11 @@ describe.each(clusters)('on $name', ({ start }) => {
       await create(1);
       for (const replicas of [[2], [1]]) {
         await reassign(cluster.kafka, topic, replicas);
-        await untilPlaced(cluster.kafka, topic, (place) => place.leader === replicas[0] && place.replicas.length === 1);
+        await untilPlaced(
+          cluster.kafka,
+          topic,
+          (placement) => placement.leader === replicas[0] && placement.replicas.length === 1,
+        );
       }
       const { producer, events } = await producerOf({
         requestTimeoutMs: 2_000,
@@ -131,7 +139,7 @@ describe.each(clusters)('on $name', ({ start }) => {
   test('KIP-320, KIP-951: a fetch with a wrong leader epoch gets an error and the current leader', async () => {
     const topic = 'terms';
     await cluster.kafka.createTopic({ topic, replicationFactor: 2 });
-    const { leader: former, replicas } = await untilPlaced(cluster.kafka, topic, (place) => place.leader > 0);
+    const { leader: former, replicas } = await untilPlaced(cluster.kafka, topic, (placement) => placement.leader > 0);
     const stranger = cluster.kafka.brokerIds.find((brokerId) => !replicas.includes(brokerId))!;
     const leader = await moveLeader(cluster.kafka, topic);
     const transport = createKafkaTransport({ brokers: cluster.kafka.bootstrap, clientId: 'reader' });
@@ -139,8 +147,8 @@ describe.each(clusters)('on $name', ({ start }) => {
     await transport.connect();
     const options = { timeoutMs: 20_000, connection: 'reader' };
     const described = await transport.request(null, metadata, { topics: [{ name: topic }] }, options);
-    const { topicId, partitions: places } = described.body.topics[0]!;
-    const { leaderEpoch } = places[0]!;
+    const { topicId, partitions: placements } = described.body.topics[0]!;
+    const { leaderEpoch } = placements[0]!;
     const fetched = async (brokerId: number, currentLeaderEpoch: number) => {
       const partitions = [{ partition: 0, currentLeaderEpoch, fetchOffset: 0n, partitionMaxBytes: 1_000 }];
       const asked = { sessionEpoch: -1, topics: [{ topicId, partitions }] };
@@ -159,7 +167,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       return body.topics[0]!.partitions[0]!.errorCode;
     };
     const address = [[leader, Number(cluster.kafka.bootstrap[leader - 1]!.split(':')[1])]];
-    // A broker hears of its new part a moment after the controller has decided.
+    // A broker learns its new role a moment after the controller has decided.
     await until('the new leader', async () => (await offsetFound(leader, leaderEpoch)) === 0);
     await until('the former one', async () => (await offsetFound(former, leaderEpoch)) === 6);
     expect(await fetched(leader, leaderEpoch)).toEqual([0, -1, []]);
@@ -175,11 +183,11 @@ describe.each(clusters)('on $name', ({ start }) => {
     test('acks all with too few in-sync replicas: retried until the replica is back, nothing lost or repeated', async () => {
       const topic = 'all-three';
       await cluster.kafka.createTopic({ topic, replicationFactor: 3, config: { 'min.insync.replicas': 3 } });
-      const answers: (string | null)[] = [];
+      const errorNames: (string | null)[] = [];
       const { producer } = await producerOf({
-        // What the replica's loss surprises is answered only when the request's own time is over.
+        // What the replica's loss surprises gets a response only when the request's own time is over.
         requestTimeoutMs: 2_000,
-        hooks: { onAttemptEnded: (_, { errorName }) => answers.push(errorName) },
+        hooks: { onAttemptEnded: (_, { errorName }) => errorNames.push(errorName) },
       });
       await using _ = producer;
       const run = sendSteadily((serial) => producer.send({ topic, value: String(serial) }));
@@ -187,7 +195,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       const { leader } = await untilPlaced(cluster.kafka, topic, ({ inSync }) => inSync.length === 3);
       const follower = cluster.kafka.brokerIds.find((id) => id !== leader)!;
       await cluster.kafka.kill(follower);
-      await until('a refusal', () => answers.includes('NOT_ENOUGH_REPLICAS'));
+      await until('a refusal', () => errorNames.includes('NOT_ENOUGH_REPLICAS'));
       const held = run.acknowledged.length;
       await cluster.kafka.restart(follower);
       await until('records again', () => run.acknowledged.length > held + 20, 60_000);
@@ -351,8 +359,8 @@ describe.each(clusters)('on $name', ({ start }) => {
     };
     const say = async (request: Given<ValueOf<(typeof consumerGroupHeartbeat)['request']>>, groupId = 'g') => {
       const body = { groupId, memberId: 'm', rebalanceTimeoutMs: -1, ...request };
-      const answer = await transport.request(await coordinator(groupId), consumerGroupHeartbeat, body, options);
-      return [answer.body.errorCode, answer.body.errorMessage];
+      const response = await transport.request(await coordinator(groupId), consumerGroupHeartbeat, body, options);
+      return [response.body.errorCode, response.body.errorMessage];
     };
     const joining = { memberEpoch: 0, rebalanceTimeoutMs: 45_000, topicPartitions: [] };
 

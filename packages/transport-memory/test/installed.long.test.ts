@@ -58,7 +58,7 @@ it('npx starts the broker, and Ctrl-C ends it', async () => {
   const [line] = await once(createInterface(npx.stdout), 'line');
   expect(line).toMatch(/127\.0\.0\.1:\d+$/);
   const ended = once(npx, 'exit');
-  // A terminal tells all that runs in it.
+  // A terminal signals all that runs in it.
   process.kill(-npx.pid!, 'SIGINT');
   await ended;
 });

@@ -19,7 +19,7 @@ it("Java's console tools and the performance tool for consumers work as with Kaf
       child.once('close', () => resolve(output));
       child.stdin.end(input);
     });
-  // Java waits for thirty seconds before it gives up on a reply; a connection that breaks in its place tells it at once.
+  // Java waits for thirty seconds before it gives up on a reply; a connection that breaks instead makes it retry at once.
   const lost = cluster.faults.resetConnection({ topic: 'payments' }, 'after');
   await run('ConsoleProducer', [], 'one\ntwo\nthree\n');
   expect(lost.strikes).toBe(1);

@@ -1,6 +1,6 @@
 import type { ProducerHooks } from '@sendonce/producer-core';
 
-/** A producer in the storm: one record a call, idempotence on, everything else as the client comes. */
+/** A producer in the chaos run: one record a call, idempotence on, everything else as the client comes. */
 export interface ChaosClient {
   /** Resolves when the record is acknowledged. Rejects when the client gives up; `fate` says what it knows then. */
   send(partition: number, value: string): Promise<void>;

@@ -17,7 +17,7 @@ async function build(): Promise<string> {
   return binary;
 }
 
-/** A Go program that is told `ID PARTITION VALUE`, a line a record, and answers `ID` or `ID ERROR`. */
+/** A Go program that reads `ID PARTITION VALUE`, a line a record, and prints `ID` or `ID ERROR`. */
 class GoProducer implements ChaosClient {
   readonly #child: ChildProcess;
   readonly #waiting = new Map<number, PromiseWithResolvers<void>>();

@@ -1,4 +1,4 @@
-/** A message that was stored, as its sender was told. */
+/** A message that was stored, as its sender saw it acknowledged. */
 export interface StoredMessage {
   readonly partition: number;
   readonly value: string;
@@ -11,7 +11,7 @@ export interface HandledMessage {
   readonly atMs: number;
 }
 
-/** How a group of consumers got through one storm. */
+/** How a group of consumers got through one chaos run. */
 export interface ConsumingFigures {
   readonly stored: number;
   /** Messages that nobody got. */

@@ -8,8 +8,8 @@
  */
 import { clientNames } from '../../../bench/consume/member-command.ts';
 import { argumentsOr } from '../../arguments.ts';
-import { startStormCluster } from '../storm.ts';
-import { runConsumingStorm } from './storm.ts';
+import { startChaosCluster } from '../run.ts';
+import { runConsumingChaos } from './run.ts';
 
 const usage = `usage: npm run chaos:consume -- [--client ${clientNames.join(';')}] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]`;
 const { values } = argumentsOr(usage, {
@@ -34,13 +34,13 @@ if (!clients.every((name) => clientNames.includes(name)) || !(minutes > 0 && rat
 }
 
 const inSeconds = (ms: number): string => (ms / 1_000).toFixed(1);
-await using cluster = await startStormCluster();
+await using cluster = await startChaosCluster();
 console.log(
   '| client | seed | messages | never handled | more than once | longest silence of a partition, s | until all was handled, s |\n| --- | ---: | ---: | ---: | ---: | ---: | ---: |',
 );
 for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
   for (const client of clients) {
-    const report = await runConsumingStorm(cluster, { client, seed, minutes, rate });
+    const report = await runConsumingChaos(cluster, { client, seed, minutes, rate });
     const { stored, neverHandled, repeated, longestSilenceMs, recoveryMs, ended, faults } = report;
     const cells = [client, seed, stored, neverHandled, repeated, inSeconds(longestSilenceMs), inSeconds(recoveryMs)];
     console.log(`| ${cells.join(' | ')} |`);

@@ -1,12 +1,12 @@
 /**
- * The service of `service.ts` in a storm: three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed, and
- * while the service and its Postgres die in turn. Clients pay, and ask again until they are told. In the end each payment must be in the books
+ * The service of `service.ts` in a chaos run: three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed, and
+ * while the service and its Postgres die in turn. Clients pay, and ask again until they get a response. In the end each payment must be in the books
  * whole and once.
  *
  *   npm run chaos:payments -- [--minutes 2] [--rate 20] [--seed 1]
  */
 import { argumentsOr } from '../../arguments.ts';
-import { runPaymentsStorm } from './storm.ts';
+import { runPaymentsChaos } from './run.ts';
 
 const usage = 'usage: npm run chaos:payments -- [--minutes 2] [--rate 20] [--seed 1]';
 const { values } = argumentsOr(usage, {
@@ -23,11 +23,11 @@ if (!(minutes > 0 && rate > 0 && Number.isInteger(seed))) {
 }
 const say = (line: string): void =>
   console.log(`${String(Math.round(performance.now() / 1_000)).padStart(5)} s  ${line}`);
-const { faults, ...report } = await runPaymentsStorm({ minutes, rate, seed, say });
+const { faults, ...report } = await runPaymentsChaos({ minutes, rate, seed, say });
 console.table(report);
 console.table(faults);
 const isRight =
   report.accepted > 0 &&
-  report.missing + report.appliedTwice + report.halfBooked + report.unknown + report.parked === 0;
+  report.missing + report.appliedTwice + report.halfBooked + report.unknown + report.deadLettered === 0;
 console.log(isRight ? 'Each payment was booked whole and once.' : 'FAILED');
 process.exitCode = isRight ? 0 : 1;

@@ -3,7 +3,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, test, vi } from 'vitest';
 import { type Payment, startService } from './service.ts';
 
-test('the service that goes through the storm, without Kafka: a payment whose client asked twice is applied once', async () => {
+test('the service that goes through the chaos run, without Kafka: a payment whose client asked twice is applied once', async () => {
   const cluster = createMemoryCluster({ topics: { payments: { partitions: 3 }, 'payments.failed': {} } });
   const applied: string[] = [];
   const service = await startService({

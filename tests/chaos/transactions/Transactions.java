@@ -8,8 +8,8 @@ import org.apache.kafka.common.errors.TimeoutException;
 import org.apache.kafka.common.serialization.StringSerializer;
 
 /**
- * Java's transactions in the storm: Transactions HOST:PORT,... TOPIC TRANSACTION_TIMEOUT_MS REQUEST_TIMEOUT_MS. Reads
- * "ID commit|abort PARTITION,PARTITION" lines, makes a transaction of each with a record "ID:INDEX" a partition, and answers
+ * Java's transactions in the chaos run: Transactions HOST:PORT,... TOPIC TRANSACTION_TIMEOUT_MS REQUEST_TIMEOUT_MS. Reads
+ * "ID commit|abort PARTITION,PARTITION" lines, makes a transaction of each with a record "ID:INDEX" a partition, and prints
  * "ID committed", "ID aborted" or "ID unknown". Ends when its input does.
  */
 public class Transactions {
@@ -46,7 +46,7 @@ public class Transactions {
         }
     }
 
-    /** After a timeout the same call has to be made again. */
+    /** After a timeout the same call has to be retried. */
     static void commit() {
         try {
             producer.commitTransaction();

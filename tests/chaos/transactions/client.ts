@@ -6,15 +6,15 @@ export interface TransactionOrder {
 }
 
 /** What a client says of a transaction. */
-export type ToldOutcome = 'committed' | 'aborted' | 'unknown';
+export type ReportedOutcome = 'committed' | 'aborted' | 'unknown';
 
 /**
- * One transaction after the other, under one transactional id. Trouble is treated as the client's documentation asks for, and where a producer is
+ * One transaction after the other, under one transactional id. Errors are treated as the client's documentation asks for, and where a producer is
  * finished, another one with the same id takes its place.
  */
 export interface TransactionalClient {
   /** Never rejects. */
-  transact(order: TransactionOrder): Promise<ToldOutcome>;
+  transact(order: TransactionOrder): Promise<ReportedOutcome>;
   /** Ends it, whatever is still pending. */
   close(): Promise<void>;
 }
@@ -25,5 +25,5 @@ export interface TransactionalSetup {
   readonly transactionTimeoutMs: number;
 }
 
-/** For clients other than ours, in their favour: with the 30 s that they come with they would miss most of a short storm. */
+/** For clients other than ours, in their favour: with the 30 s that they come with they would miss most of a short chaos run. */
 export const requestTimeoutMs = 5_000;

@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
-import { type ToldTransaction, transactionFigures } from './figures.ts';
+import { type ReportedTransaction, transactionFigures } from './figures.ts';
 
-const told = (id: number, outcome: ToldTransaction['outcome'], end: 'commit' | 'abort' = 'commit') => ({
+const reported = (id: number, outcome: ReportedTransaction['outcome'], end: 'commit' | 'abort' = 'commit') => ({
   id,
   partitions: [0, 1],
   end,
@@ -11,12 +11,12 @@ const seen = (partition: number, offset: number, value: string) => ({ partition,
 
 test('each broken promise of a transaction has a figure of its own', () => {
   const all = [
-    told(1, 'committed'),
-    told(2, 'aborted', 'abort'),
-    told(3, 'unknown'),
-    told(4, null),
-    told(5, 'committed'),
-    told(6, 'aborted'),
+    reported(1, 'committed'),
+    reported(2, 'aborted', 'abort'),
+    reported(3, 'unknown'),
+    reported(4, null),
+    reported(5, 'committed'),
+    reported(6, 'aborted'),
   ];
   const well = [seen(0, 0, '1:0'), seen(1, 0, '1:1'), seen(0, 9, '5:0'), seen(1, 9, '5:1')];
   const kept = { committed: 2, aborted: 2, unknown: 1, pending: 1 };

@@ -1,10 +1,10 @@
 import { checkTransactions, type TransactionEvidence } from '@sendonce/simulation/transaction-checker';
-import type { ToldOutcome, TransactionOrder } from './client.ts';
+import type { ReportedOutcome, TransactionOrder } from './client.ts';
 
 /** A transaction as it was ordered, and what its client said of it. */
-export interface ToldTransaction extends TransactionOrder {
+export interface ReportedTransaction extends TransactionOrder {
   /** `null`: nothing, until we stopped waiting. */
-  outcome: ToldOutcome | null;
+  outcome: ReportedOutcome | null;
 }
 
 /** A record as a reader of committed records got it. */
@@ -14,15 +14,15 @@ export interface SeenRecord {
   readonly value: string;
 }
 
-/** One storm in figures. What is wrong counts by transaction and kind. */
+/** One chaos run in figures. What is wrong counts by transaction and kind. */
 export interface TransactionFigures {
   readonly committed: number;
   readonly aborted: number;
   readonly unknown: number;
   readonly pending: number;
-  /** Told as committed, and not all of it is seen. */
+  /** Reported as committed, and not all of it is seen. */
   readonly lost: number;
-  /** Told or ordered as aborted, and something of it is seen. */
+  /** Reported or ordered as aborted, and something of it is seen. */
   readonly abortedSeen: number;
   readonly inPart: number;
   /** Records that are seen again, or before one that was sent earlier. */
@@ -31,10 +31,13 @@ export interface TransactionFigures {
 }
 
 /** Holds what readers of committed records see against what the client said. */
-export function transactionFigures(told: readonly ToldTransaction[], seen: readonly SeenRecord[]): TransactionFigures {
-  const entries = told.map(({ id, partitions, end, outcome }) => ({
+export function transactionFigures(
+  reported: readonly ReportedTransaction[],
+  seen: readonly SeenRecord[],
+): TransactionFigures {
+  const entries = reported.map(({ id, partitions, end, outcome }) => ({
     id,
-    application: 'storm',
+    application: 'chaos',
     process: 1,
     records: partitions.map((partition, index) => ({ value: `${id}:${index}`, partition, offset: null })),
     consumed: null,
@@ -48,12 +51,13 @@ export function transactionFigures(told: readonly ToldTransaction[], seen: reado
   }));
   const found = checkTransactions({ entries, views, positions: new Map() });
   const count = (property: string): number => found.filter((violation) => violation.property === property).length;
-  const toldAs = (outcome: ToldOutcome | null): number => told.filter((each) => each.outcome === outcome).length;
+  const reportedAs = (outcome: ReportedOutcome | null): number =>
+    reported.filter((each) => each.outcome === outcome).length;
   return {
-    committed: toldAs('committed'),
-    aborted: toldAs('aborted'),
-    unknown: toldAs('unknown'),
-    pending: toldAs(null),
+    committed: reportedAs('committed'),
+    aborted: reportedAs('aborted'),
+    unknown: reportedAs('unknown'),
+    pending: reportedAs(null),
     lost: count('what was committed is seen'),
     abortedSeen: count('what was aborted is not seen'),
     inPart: count('a transaction is seen whole or not at all'),

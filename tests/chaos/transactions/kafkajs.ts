@@ -1,8 +1,8 @@
 import { Kafka, logLevel, type Producer } from 'kafkajs';
 import { closeInTime } from '../clients/chaos-client.ts';
 import {
+  type ReportedOutcome,
   requestTimeoutMs,
-  type ToldOutcome,
   type TransactionalClient,
   type TransactionalSetup,
   type TransactionOrder,
@@ -38,8 +38,8 @@ export async function startKafkajs(setup: TransactionalSetup): Promise<Transacti
     if (finished !== null) await closeInTime(finished.disconnect());
   }
 
-  async function transact({ id, partitions, end }: TransactionOrder): Promise<ToldOutcome> {
-    let outcome: ToldOutcome = 'aborted';
+  async function transact({ id, partitions, end }: TransactionOrder): Promise<ReportedOutcome> {
+    let outcome: ReportedOutcome = 'aborted';
     try {
       const transaction = await (await connected()).transaction();
       try {

@@ -1,5 +1,5 @@
 /**
- * `npm run chaos -- --transactions`: the storm of `npm run chaos` over one transaction after the other, a tenth of which are to be aborted. Then
+ * `npm run chaos -- --transactions`: the chaos run of `npm run chaos` over one transaction after the other, a tenth of which are to be aborted. Then
  * what readers of committed records see is held against what the client said.
  *
  *   npm run chaos -- --transactions [--client sendonce,franz-go,java,kafkajs] [--minutes 0.5] [--seed 1] [--seeds 1]
@@ -7,8 +7,8 @@
  * Every client goes through the same seeds. Prints a table. Exits with 1 when sendonce breaks a promise.
  */
 import { argumentsOr } from '../../arguments.ts';
-import { startStormCluster } from '../storm.ts';
-import { runTransactionStorm, transactionalClients } from './storm.ts';
+import { startChaosCluster } from '../run.ts';
+import { runTransactionChaos, transactionalClients } from './run.ts';
 
 const names = Object.keys(transactionalClients);
 const usage = `usage: npm run chaos -- --transactions [--client ${names.join()}] [--minutes 0.5] [--seed 1] [--seeds 1]`;
@@ -29,13 +29,13 @@ if (!clients.every((name) => names.includes(name)) || !(minutes > 0 && Number.is
 }
 
 const inSeconds = (ms: number): string => (ms / 1_000).toFixed(1);
-await using cluster = await startStormCluster();
+await using cluster = await startChaosCluster();
 console.log(
   '| client | seed | committed | aborted | unknown | pending | committed, not seen | aborted, seen | seen in part | seen twice | out of order | readers held up, s | until nothing was open, s |\n| --- | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: | ---: |',
 );
 for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
   for (const client of clients) {
-    const { longestHeldMs, recoveryMs, faults, ...figures } = await runTransactionStorm(cluster, {
+    const { longestHeldMs, recoveryMs, faults, ...figures } = await runTransactionChaos(cluster, {
       client,
       seed,
       minutes,

@@ -26,7 +26,7 @@ export class OpenWatch {
     let knowsBrokers = false;
     while (!signal.aborted) {
       try {
-        // Tells the transport where they are.
+        // Lets the transport learn the brokers’ addresses.
         if (!knowsBrokers) await this.#transport.metadata([this.#topic]);
         knowsBrokers = true;
         const stable = await this.#ends(brokerId, 1);
@@ -51,8 +51,8 @@ export class OpenWatch {
     const partitions = this.#partitions.map((partitionIndex) => ({ partitionIndex, timestamp: latest }));
     const body = { replicaId: -1, isolationLevel, timeoutMs, topics: [{ name: this.#topic, partitions }] };
     const options = { timeoutMs, connection: 'watch' };
-    const answer = await this.#transport.request(brokerId, listOffsets, body, options);
-    const led = answer.body.topics.flatMap((topic) => topic.partitions).filter(({ errorCode }) => errorCode === 0);
+    const response = await this.#transport.request(brokerId, listOffsets, body, options);
+    const led = response.body.topics.flatMap((topic) => topic.partitions).filter(({ errorCode }) => errorCode === 0);
     return new Map(led.map(({ partitionIndex, offset }) => [partitionIndex, offset]));
   }
 }

@@ -6,8 +6,8 @@ import { promisify } from 'node:util';
 import { cacheFolder, kafkaJars, provideGo } from '@sendonce/test-services';
 import { closeInTime } from '../clients/chaos-client.ts';
 import {
+  type ReportedOutcome,
   requestTimeoutMs,
-  type ToldOutcome,
   type TransactionalClient,
   type TransactionalSetup,
   type TransactionOrder,
@@ -15,21 +15,21 @@ import {
 
 const buildTimeoutMs = 240_000;
 
-/** A program that is told `ID commit|abort PARTITION,PARTITION`, a line a transaction, and answers `ID OUTCOME`. */
+/** A program that reads `ID commit|abort PARTITION,PARTITION`, a line a transaction, and prints `ID OUTCOME`. */
 class TransactionalProgram implements TransactionalClient {
   readonly #child: ChildProcess;
-  readonly #waiting = new Map<string, (outcome: ToldOutcome) => void>();
+  readonly #waiting = new Map<string, (outcome: ReportedOutcome) => void>();
 
   constructor(child: ChildProcess) {
     this.#child = child;
     createInterface({ input: child.stdout! }).on('line', (line) => {
       const [id = '', outcome] = line.split(' ');
-      this.#waiting.get(id)?.(outcome as ToldOutcome);
+      this.#waiting.get(id)?.(outcome as ReportedOutcome);
       this.#waiting.delete(id);
     });
   }
 
-  transact({ id, partitions, end }: TransactionOrder): Promise<ToldOutcome> {
+  transact({ id, partitions, end }: TransactionOrder): Promise<ReportedOutcome> {
     return new Promise((resolve) => {
       this.#waiting.set(`${id}`, resolve);
       this.#child.stdin!.write(`${id} ${end} ${partitions.join()}\n`);

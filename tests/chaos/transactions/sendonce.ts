@@ -1,6 +1,6 @@
 import { createProducer, type TransactionalProducer, TransactionError } from '@sendonce/producer-core';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
-import type { ToldOutcome, TransactionalClient, TransactionalSetup, TransactionOrder } from './client.ts';
+import type { ReportedOutcome, TransactionalClient, TransactionalSetup, TransactionOrder } from './client.ts';
 
 const closeTimeoutMs = 10_000;
 
@@ -16,10 +16,10 @@ export async function startSendonce(setup: TransactionalSetup): Promise<Transact
     });
   let producer = await create();
 
-  async function transact({ id, partitions, end }: TransactionOrder): Promise<ToldOutcome> {
+  async function transact({ id, partitions, end }: TransactionOrder): Promise<ReportedOutcome> {
     const wanted = new Error('This one is to be aborted.');
     try {
-      // Where no broker answers it rejects: nothing was begun, and the next transaction tries again.
+      // Where no broker responds it rejects: no transaction was opened, and the next transaction tries again.
       if (producer.state === 'fenced') producer = await create();
       await producer.transaction((tx) => {
         for (const [index, partition] of partitions.entries()) tx.send({ topic, partition, value: `${id}:${index}` });

@@ -3,7 +3,7 @@ import { rmSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 
 /**
- * Ends services when this process ends, however it ends: SIGKILL included, of which no handler would hear.
+ * Ends services when this process ends, however it ends: SIGKILL included, which no handler sees.
  *
  * A shell outside our process group waits for its input to close, which the system does for us when we die. Then it kills
  * every process that has a file `<name>.pid` in the folder, removes the containers named in `<name>.container`, and the folder.

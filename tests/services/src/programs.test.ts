@@ -21,11 +21,11 @@ function add(name: string, script = ''): void {
   chmodSync(join(folder, name), 0o755);
 }
 
-/** An `apt-get` that writes down what it is told, knows the packages `offered`, and makes of each a program that is called like it. */
+/** An `apt-get` that writes down its arguments, knows the packages `offered`, and makes of each a program that is called like it. */
 function addApt(...offered: readonly string[]): void {
   add(
     'apt-get',
-    `echo "$@" >> '${folder}/told'
+    `echo "$@" >> '${folder}/calls'
     for last in "$@"; do :; done
     case "$*" in *update*) exit 0 ;; esac
     case " ${offered.join(' ')} " in *" $last "*) ;; *) exit 100 ;; esac
@@ -60,14 +60,14 @@ describe('programs that tests start', () => {
     expect(findProgram(programs.chromium)).toBe(join(folder, 'chrome'));
   });
 
-  it('anybody else is told how to get it, and nothing is changed', () => {
+  it('other users get installation instructions, and nothing is changed', () => {
     asUser(1000);
     addApt('redis-server');
     expect(mayInstall()).toBe(false);
     expect(() => provideProgram(programs.redis)).toThrow(
       /^redis-server is missing.*apt-get install redis-server.*brew install redis.*set REDIS_URL/s,
     );
-    expect(() => readFileSync(join(folder, 'told'))).toThrow('ENOENT');
+    expect(() => readFileSync(join(folder, 'calls'))).toThrow('ENOENT');
   });
 
   it('a Java that is too old, or only says where to get one, is none', () => {

@@ -167,7 +167,9 @@ export function missingPrograms(withLong = false): readonly Program[] {
   const missing = all
     .filter(({ long }) => withLong || !long)
     .filter((program) => findProgram(program) === null && !(program.unpacked && hasApt()));
-  return missing.some(({ docker }) => docker) && dockerAnswers() ? missing.filter(({ docker }) => !docker) : missing;
+  return missing.some(({ docker }) => docker) && dockerIsAvailable()
+    ? missing.filter(({ docker }) => !docker)
+    : missing;
 }
 
 /** As root on Debian or Ubuntu: a container, or a machine that is there for this. */
@@ -201,7 +203,7 @@ export function howToGet(missing: readonly Program[]): string {
   ].join('\n');
 }
 
-export function dockerAnswers(): boolean {
+export function dockerIsAvailable(): boolean {
   return spawnSync('docker', ['info'], { stdio: 'ignore', timeout: 10_000 }).status === 0;
 }
 

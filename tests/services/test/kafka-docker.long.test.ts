@@ -7,7 +7,7 @@ import { afterEach, beforeEach, describe, expect, test } from 'vitest';
 import { startKafka } from '../src/index.ts';
 import { kafkaJars } from '../src/kafka/jars.ts';
 
-// There is no Docker engine where these tests run. `docker` is a script that writes down what it is told, and does it with this
+// There is no Docker engine where these tests run. `docker` is a script that writes down its arguments, and does it with this
 // machine's own Java, to which it gives the paths of our jars for those inside the image.
 
 const pathOf = (program: string): string => {
@@ -35,20 +35,20 @@ function addDocker(script: string): void {
   chmodSync(join(folder, 'docker'), 0o755);
 }
 
-const toldTo = (): string[] =>
-  readFileSync(join(folder, 'told'), 'utf8')
+const dockerCalls = (): string[] =>
+  readFileSync(join(folder, 'calls'), 'utf8')
     .split('\n')
     .filter((line) => line !== '');
 
-async function untilTold(command: RegExp): Promise<void> {
-  for (let tries = 0; !toldTo().some((line) => command.test(line)); tries++) {
-    if (tries === 200) throw new Error(`docker was not told to ${command} within ten seconds`);
+async function untilCalled(command: RegExp): Promise<void> {
+  for (let tries = 0; !dockerCalls().some((line) => command.test(line)); tries++) {
+    if (tries === 200) throw new Error(`docker was not called with ${command} within ten seconds`);
     await sleep(50);
   }
 }
 
 const engine = (jars: string) => `
-echo "$@" >> '${folder}/told'
+echo "$@" >> '${folder}/calls'
 case "$1" in
   run)
     shift
@@ -69,7 +69,7 @@ esac`;
 describe('Kafka for tests, where Java and Maven are missing', () => {
   test.each([
     ['there is no Docker either', undefined],
-    ['Docker’s engine does not answer', 'exit 1'],
+    ['Docker’s engine does not respond', 'exit 1'],
   ])('%s: it says what to install', async (_, docker) => {
     onlyHas('sh');
     if (docker !== undefined) addDocker(docker);
@@ -80,7 +80,7 @@ describe('Kafka for tests, where Java and Maven are missing', () => {
     );
   });
 
-  test('a Docker engine answers: the official image runs everything, and no container outlives the process that asked', async () => {
+  test('a Docker engine is available: the official image runs everything, and no container outlives the process that asked', async () => {
     onlyHas('sh', 'cat', 'rm', 'sleep');
     addDocker(engine(await kafkaJars('4.1.1')));
     const script = `const { startKafka } = await import(${JSON.stringify(join(import.meta.dirname, '../src/index.ts'))});
@@ -100,28 +100,28 @@ describe('Kafka for tests, where Java and Maven are missing', () => {
     });
     const line = await new Promise<string>((resolve, reject) => {
       asking.stdout.once('data', (chunk) => resolve(String(chunk)));
-      asking.once('exit', (code) => reject(new Error(`ended with ${code}; docker was told: ${toldTo().join('\n')}`)));
+      asking.once('exit', (code) => reject(new Error(`ended with ${code}; docker calls: ${dockerCalls().join('\n')}`)));
     });
     const { listed, data } = JSON.parse(line) as { listed: string; data: string };
     expect(listed).toBe('payments\n');
     asking.removeAllListeners('exit');
     asking.kill('SIGKILL');
-    await untilTold(/^rm --force/);
+    await untilCalled(/^rm --force/);
 
     const clusterFolder = dirname(dirname(data));
     const user = `${process.getuid!()}:${process.getgid!()}`;
     const options = `--network host --user ${user} --volume ${clusterFolder}:${clusterFolder} --entrypoint java apache/kafka:4.1.1`;
     const name = `${clusterFolder.split('/').at(-1)!}-broker-1`;
-    const told = toldTo();
-    expect(told[0]).toBe('info');
-    expect(told[1]).toMatch(
+    const calls = dockerCalls();
+    expect(calls[0]).toBe('info');
+    expect(calls[1]).toMatch(
       new RegExp(`^run --rm --interactive ${options} .*-cp /opt/kafka/libs/\\* kafka.tools.StorageTool format`),
     );
     const brokerRun = new RegExp(
       `^run --rm --interactive --name ${name} ${options} .*-cp /opt/kafka/libs/\\* kafka.Kafka ${clusterFolder}/broker-1/server.properties$`,
     );
-    expect(told.filter((each) => brokerRun.test(each))).toHaveLength(3);
-    expect(told.filter((each) => !each.startsWith('run ') && each !== 'info')).toEqual([
+    expect(calls.filter((each) => brokerRun.test(each))).toHaveLength(3);
+    expect(calls.filter((each) => !each.startsWith('run ') && each !== 'info')).toEqual([
       `pause ${name}`,
       `unpause ${name}`,
       `kill --signal TERM ${name}`,

@@ -51,7 +51,7 @@ export async function playKafkaStorm(narration: Narration, options: KafkaStormOp
     narration.say(
       `${payments.toLocaleString('en-US')} payments go to topic ${topic} of the broker at ${bootstrap}, through a proxy that loses requests and replies and resets connections (seed ${seed}).`,
     );
-    path.faults.storm(faultRates, { seed, maxDelayMs });
+    path.faults.injectRandom(faultRates, { seed, maxDelayMs });
     // Whatever chance brings, these replies get lost.
     for (const skip of repliesLostAfter) path.faults.order('lose-reply', { skip });
     const sent = await sendPayments(
@@ -65,7 +65,7 @@ export async function playKafkaStorm(narration: Narration, options: KafkaStormOp
         },
       },
     );
-    path.faults.calm();
+    path.faults.clear();
     const counts = [...path.faults.counts].map(([kind, count]) => [kind, count] as const);
     narration.table({ title: 'What went wrong on the way', columns: ['fault', 'times'], rows: counts });
     narration.event('reading everything back with kafkajs’s consumer');

@@ -63,7 +63,7 @@ describe('the buttons', () => {
     expect(after).toMatchObject({ stored: before.stored + count, applied: before.applied + count });
   });
 
-  it('“stream”: goes on until it is pressed again', async () => {
+  it('“stream”: continues until it is pressed again', async () => {
     const { audit } = await hand.settled();
     await hand.lab.press('stream');
     await hand.until((snapshot) => snapshot.audit.accepted > audit.accepted + 2);
@@ -215,7 +215,7 @@ describe('the live stage', () => {
     }
   });
 
-  it('on a phone: breaks something, and tells what becomes of it', async () => {
+  it('on a phone: breaks something, and shows the outcome', async () => {
     const page = await opened('/', { width: 390, height: 844 });
     await page.locator('#trouble').click();
     await page.locator('[data-action="lose-reply"]').click();
@@ -268,8 +268,8 @@ describe('the server takes orders from its own page alone', () => {
     ['a form', { 'content-type': 'text/plain', 'sec-fetch-site': 'none' }, 415],
     ['another name that leads here', { ...json, host: 'evil.example' }, 403],
     ['somebody at a terminal', json, 409],
-  ])('%s: %j is answered %i', async (_, headers, status) => {
-    // There is no such button: whoever gets through is told so.
+  ])('%s: %j gets status %i', async (_, headers, status) => {
+    // There is no such button: whoever gets through receives that error.
     expect(await ask('POST', '/lab/no-such-button', headers as Record<string, string>)).toBe(status);
   });
 
@@ -278,7 +278,7 @@ describe('the server takes orders from its own page alone', () => {
     expect(await ask('GET', path)).toBe(200);
   });
 
-  it('a HEAD of the stream takes nobody’s place', async () => {
+  it('a HEAD of the stream takes no client slot', async () => {
     expect(await ask('HEAD', '/events')).toBe(404);
   });
 

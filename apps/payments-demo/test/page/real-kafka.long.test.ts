@@ -51,7 +51,7 @@ function until(isWanted: (snapshot: Snapshot) => boolean): Promise<Snapshot> {
 const settledAt = (accepted: number) =>
   until(({ audit }) => audit.accepted === accepted && audit.verdict === 'balanced');
 
-const told = ({ stories }: Snapshot) => stories.map((parts) => parts.join(' → '));
+const storyLines = ({ stories }: Snapshot) => stories.map((parts) => parts.join(' → '));
 
 it('a lost reply, a killed and a frozen broker on a real Kafka: each payment is stored and applied once', async () => {
   await lab.press('pay-one');
@@ -61,7 +61,7 @@ it('a lost reply, a killed and a frozen broker on a real Kafka: each payment is 
 
   await lab.press('lose-reply');
   const afterLoss = await settledAt(2);
-  expect(told(afterLoss)).toContainEqual(
+  expect(storyLines(afterLoss)).toContainEqual(
     expect.stringMatching(/no answer in time → same numbers sent again, to broker A → acknowledged: stored once/),
   );
 

@@ -5,13 +5,13 @@ import type { Ask } from '../../src/group/group-scripts.testkit.ts';
 
 interface Connection {
   readonly socket: Socket;
-  /** Those that wait for an answer, oldest first: brokers answer a connection's requests in order. */
+  /** Those that wait for a response, oldest first: brokers respond to a connection's requests in order. */
   readonly waiting: ((frame: Buffer) => void)[];
 }
 
 const frameBytesMax = 10_000_000;
 
-/** Asks a real broker, without any of the code that is tested by what it answers but the tables. */
+/** Asks a real broker, without any of the code that is tested by its responses but the tables. */
 export class BrokerClient implements Disposable {
   readonly #port: number;
   readonly #connections = new Map<string, Promise<Connection>>();
@@ -22,10 +22,10 @@ export class BrokerClient implements Disposable {
 
   readonly ask: Ask = async (name, api, version, body) => {
     const { socket, waiting } = await this.#connection(name);
-    const answered = new Promise<Buffer>((resolve) => waiting.push(resolve));
+    const responded = new Promise<Buffer>((resolve) => waiting.push(resolve));
     const clientId = name || 'tool';
     socket.write(Buffer.concat(api.encodeRequest(version, { correlationId: 0, clientId }, body)));
-    return api.decodeResponse(version, await answered).body;
+    return api.decodeResponse(version, await responded).body;
   };
 
   [Symbol.dispose](): void {

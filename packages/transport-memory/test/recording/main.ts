@@ -7,7 +7,7 @@ import { BrokerClient } from './broker-client.ts';
 import { RandomScript, themes } from './random-script.ts';
 
 /**
- * Records what a real broker answers to random scripts of groups (KIP-848), for `vectors/consumer-groups-kafka-4.1.json`:
+ * Records what a real broker responds to random scripts of groups (KIP-848), for `vectors/consumer-groups-kafka-4.1.json`:
  * `node --conditions=@sendonce/source packages/transport-memory/test/recording/main.ts`
  *
  * Each script is played several times, on topics with other ids. Only those that came out the same each time are kept: the others depend on

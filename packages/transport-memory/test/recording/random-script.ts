@@ -66,8 +66,8 @@ export const themes: readonly Theme[] = [
   },
 ];
 
-/** What a member was told last. */
-interface Told {
+/** What a member last received. */
+interface Known {
   epoch: number;
   previousEpoch: number;
   owned: Assignment;
@@ -81,14 +81,14 @@ const out = { isIn: false, epoch: 0, owned: {} };
 
 /** Invents a script while it plays it: most steps are what a client would do next, some are what none should. */
 export class RandomScript {
-  readonly steps: (readonly [...GroupStep, answer: unknown])[] = [];
+  readonly steps: (readonly [...GroupStep, response: unknown])[] = [];
   readonly #theme: Theme;
   readonly #player: GroupScriptPlayer;
   readonly #random: () => number;
-  readonly #told = new Map<string, Told>();
+  readonly #known = new Map<string, Known>();
   /** Instances that the group knows as classic members. */
   readonly #classicInstances = new Set<string>();
-  /** Classic members that have to join again before the group goes on. */
+  /** Classic members that have to join again before the group continues. */
   #mustJoin = false;
 
   constructor(theme: Theme, player: GroupScriptPlayer, random: () => number) {
@@ -96,7 +96,7 @@ export class RandomScript {
     this.#player = player;
     this.#random = random;
     for (const member of [...Object.keys(theme.members), ...Object.keys(theme.classic)]) {
-      this.#told.set(member, { epoch: 0, previousEpoch: 0, owned: {}, isIn: false });
+      this.#known.set(member, { epoch: 0, previousEpoch: 0, owned: {}, isIn: false });
     }
   }
 
@@ -122,7 +122,7 @@ export class RandomScript {
   // ---- members of KIP-848
 
   async #step(member: string): Promise<void> {
-    const { isIn, epoch, previousEpoch, owned } = this.#told.get(member)!;
+    const { isIn, epoch, previousEpoch, owned } = this.#known.get(member)!;
     const instance = this.#theme.members[member];
     const say = (said: Said) => () => this.#heartbeat(member, { ...(instance && { instance }), ...said });
     await this.#oneOf([
@@ -153,29 +153,29 @@ export class RandomScript {
   }
 
   async #heartbeat(member: string, said: Said): Promise<void> {
-    const answer = (await this.#play(['heartbeat', [member, said]])) as {
+    const response = (await this.#play(['heartbeat', [member, said]])) as {
       error: number;
       epoch: number;
       assignment?: Assignment;
     };
-    const told = this.#told.get(member)!;
+    const known = this.#known.get(member)!;
     const wasUpgraded = this.#isClassic;
-    if (answer.error !== 0) {
+    if (response.error !== 0) {
       // Fenced, or unknown: it has to begin anew.
-      if (said.epoch === told.epoch) Object.assign(told, out);
+      if (said.epoch === known.epoch) Object.assign(known, out);
       return;
     }
-    if (answer.epoch !== told.epoch) told.previousEpoch = told.epoch;
-    told.epoch = Math.max(0, answer.epoch);
-    told.isIn = answer.epoch >= 0;
-    told.owned = told.isIn ? (answer.assignment ?? told.owned) : {};
-    if (!told.isIn && !wasUpgraded && this.#isClassic) this.#mustJoin = this.#classicIn.length > 0;
+    if (response.epoch !== known.epoch) known.previousEpoch = known.epoch;
+    known.epoch = Math.max(0, response.epoch);
+    known.isIn = response.epoch >= 0;
+    known.owned = known.isIn ? (response.assignment ?? known.owned) : {};
+    if (!known.isIn && !wasUpgraded && this.#isClassic) this.#mustJoin = this.#classicIn.length > 0;
   }
 
   // ---- members of the classic protocol
 
   async #classicStep(member: string): Promise<void> {
-    const { isIn, epoch } = this.#told.get(member)!;
+    const { isIn, epoch } = this.#known.get(member)!;
     const instance = this.#theme.classic[member];
     // Who takes the place of a static member does not disturb the others.
     const isReplacement = instance && this.#classicInstances.has(instance);
@@ -192,17 +192,17 @@ export class RandomScript {
   }
 
   async #beat(member: string, generation: number): Promise<void> {
-    const told = this.#told.get(member)!;
-    const answer = (await this.#play(['beat', [member, generation]])) as { error: number };
-    if (answer.error === rebalanceInProgress)
+    const known = this.#known.get(member)!;
+    const response = (await this.#play(['beat', [member, generation]])) as { error: number };
+    if (response.error === rebalanceInProgress)
       await (this.#isClassic ? this.#joinTogether([]) : this.#joinAlone(member));
-    else if (answer.error !== 0 && generation === told.epoch) Object.assign(told, out);
+    else if (response.error !== 0 && generation === known.epoch) Object.assign(known, out);
   }
 
   async #quit(member: string): Promise<void> {
-    const answer = (await this.#play(['quit', [member]])) as { error: number };
-    if (answer.error === 0) this.#classicInstances.delete(this.#theme.classic[member] ?? '');
-    Object.assign(this.#told.get(member)!, out);
+    const response = (await this.#play(['quit', [member]])) as { error: number };
+    if (response.error === 0) this.#classicInstances.delete(this.#theme.classic[member] ?? '');
+    Object.assign(this.#known.get(member)!, out);
     this.#mustJoin = this.#isClassic && this.#classicIn.length > 0;
   }
 
@@ -222,7 +222,7 @@ export class RandomScript {
 
   async #join(members: readonly string[], hasRestarted = false): Promise<void> {
     const joining: Joining[] = members.map((member) => {
-      const { owned } = this.#told.get(member)!;
+      const { owned } = this.#known.get(member)!;
       const instance = this.#theme.classic[member];
       return {
         member,
@@ -232,25 +232,25 @@ export class RandomScript {
         ...(Object.keys(owned).length > 0 && { owned }),
       };
     });
-    const answers = (await this.#play(['join', joining])) as { member: string; error: number; generation: number }[];
-    for (const { member, error, generation } of answers) {
-      Object.assign(this.#told.get(member)!, { isIn: error === 0, epoch: Math.max(0, generation) });
+    const responses = (await this.#play(['join', joining])) as { member: string; error: number; generation: number }[];
+    for (const { member, error, generation } of responses) {
+      Object.assign(this.#known.get(member)!, { isIn: error === 0, epoch: Math.max(0, generation) });
       const instance = this.#theme.classic[member];
       if (error === 0 && instance) this.#classicInstances.add(instance);
     }
   }
 
   async #sync(members: readonly string[]): Promise<void> {
-    const answers = (await this.#play(['sync', members])) as { member: string; assignment?: Assignment }[];
-    for (const { member, assignment = {} } of answers) this.#told.get(member)!.owned = assignment;
+    const responses = (await this.#play(['sync', members])) as { member: string; assignment?: Assignment }[];
+    for (const { member, assignment = {} } of responses) this.#known.get(member)!.owned = assignment;
   }
 
   get #classicIn(): string[] {
-    return Object.keys(this.#theme.classic).filter((member) => this.#told.get(member)!.isIn);
+    return Object.keys(this.#theme.classic).filter((member) => this.#known.get(member)!.isIn);
   }
 
   get #isClassic(): boolean {
-    return !Object.keys(this.#theme.members).some((member) => this.#told.get(member)!.isIn);
+    return !Object.keys(this.#theme.members).some((member) => this.#known.get(member)!.isIn);
   }
 
   // ---- the rest
@@ -269,13 +269,13 @@ export class RandomScript {
   }
 
   #identities(): [string, number][] {
-    return [...this.#told].map(([member, { epoch }]) => [member, epoch]);
+    return [...this.#known].map(([member, { epoch }]) => [member, epoch]);
   }
 
   async #play(step: GroupStep): Promise<unknown> {
-    const answer = await this.#player.play(step);
-    this.steps.push([...step, answer]);
-    return answer;
+    const response = await this.#player.play(step);
+    this.steps.push([...step, response]);
+    return response;
   }
 
   /** Each as often as its weight says. */

@@ -1,5 +1,5 @@
-// franz-go in the storm: main HOST:PORT,... TOPIC REQUEST_TIMEOUT_MS (0: as it comes). Reads "ID PARTITION VALUE" lines, and
-// answers "ID" when the record is acknowledged, "ID ERROR" when the client gave up. Ends when its input does.
+// franz-go in the chaos run: main HOST:PORT,... TOPIC REQUEST_TIMEOUT_MS (0: as it comes). Reads "ID PARTITION VALUE" lines, and
+// prints "ID" when the record is acknowledged, "ID ERROR" when the client gave up. Ends when its input does.
 package main
 
 import (
@@ -31,7 +31,7 @@ func main() {
 	}
 	var mutex sync.Mutex
 	output := bufio.NewWriter(os.Stdout)
-	answer := func(line string) {
+	report := func(line string) {
 		mutex.Lock()
 		defer mutex.Unlock()
 		fmt.Fprintln(output, line)
@@ -44,9 +44,9 @@ func main() {
 		record := &kgo.Record{Partition: int32(partition), Value: []byte(parts[2])}
 		client.Produce(context.Background(), record, func(_ *kgo.Record, err error) {
 			if err == nil {
-				answer(parts[0])
+				report(parts[0])
 			} else {
-				answer(parts[0] + " " + strings.ReplaceAll(err.Error(), "\n", " "))
+				report(parts[0] + " " + strings.ReplaceAll(err.Error(), "\n", " "))
 			}
 		})
 	}

@@ -3,11 +3,11 @@ import { mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
 import { startGuardian } from '../guardian.ts';
 import { pickPorts } from '../ports.ts';
-import { dockerAnswers, findProgram, programs, provideProgram } from '../programs.ts';
+import { dockerIsAvailable, findProgram, programs, provideProgram } from '../programs.ts';
 import { type Account, newServiceFolder, serviceAccount } from './account.ts';
-import { postgresAnswers } from './answers.ts';
 import { dockerCommand } from './docker.ts';
 import { type PostgresVersion, postgresPrograms } from './postgres-versions.ts';
+import { postgresIsReady } from './readiness.ts';
 import { type ServiceCommand, ServiceProcess } from './service-process.ts';
 
 export interface PostgresOptions {
@@ -80,8 +80,8 @@ async function startOwn({
   const program = ownFolder ? join(ownFolder, 'postgres') : serverProgram();
   const guardian = startGuardian(folder);
   const [port] = (await pickPorts(1)) as [number];
-  const answers = () => postgresAnswers(port);
-  const base = { name: 'postgres', folder, guardian, answers };
+  const isReady = () => postgresIsReady(port);
+  const base = { name: 'postgres', folder, guardian, isReady };
   const all = { ...defaultSettings, ...settings };
   const command: ServiceCommand =
     program === null
@@ -120,7 +120,7 @@ const defaultSettings: Readonly<Record<string, string>> = {
 
 /** `null` where Docker has to take its place. */
 function serverProgram(): string | null {
-  return findProgram(programs.postgres) ?? (dockerAnswers() ? null : provideProgram(programs.postgres));
+  return findProgram(programs.postgres) ?? (dockerIsAvailable() ? null : provideProgram(programs.postgres));
 }
 
 function serverCommand(settings: Readonly<Record<string, string>>): string[] {
@@ -147,7 +147,7 @@ function createData(program: string, folder: string, account: Account): string {
 }
 
 async function startBouncer(
-  command: Omit<ServiceCommand, 'program' | 'args' | 'answers'>,
+  command: Omit<ServiceCommand, 'program' | 'args' | 'isReady'>,
   postgresPort: number,
 ): Promise<{ process: ServiceProcess; url: string }> {
   const program = provideProgram(programs.pgbouncer);
@@ -173,8 +173,8 @@ async function startBouncer(
       '',
     ].join('\n'),
   );
-  const answers = () => postgresAnswers(port);
-  const process = new ServiceProcess({ ...command, program, args: [settings], answers });
+  const isReady = () => postgresIsReady(port);
+  const process = new ServiceProcess({ ...command, program, args: [settings], isReady });
   await process.start();
   return { process, url: `postgres://postgres@127.0.0.1:${port}/postgres` };
 }

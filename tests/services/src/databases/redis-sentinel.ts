@@ -6,7 +6,7 @@ import { startGuardian } from '../guardian.ts';
 import { pickPorts } from '../ports.ts';
 import { programs, provideProgram } from '../programs.ts';
 import { newServiceFolder } from './account.ts';
-import { redisAnswers } from './answers.ts';
+import { redisIsReady } from './readiness.ts';
 import { redisNode } from './redis.ts';
 import { ServiceProcess } from './service-process.ts';
 
@@ -16,7 +16,7 @@ export interface RedisSentinelService {
   readonly name: string;
   /** Resolves when the replica has all that was written so far. */
   replicate(): Promise<void>;
-  /** The replica hears of nothing that is written from now on. Connections that are open stay; new ones to the primary are refused. */
+  /** The replica receives nothing that is written from now on. Connections that are open stay; new ones to the primary are refused. */
   cutReplication(): Promise<void>;
   /** Kills the primary (SIGKILL), and resolves when the sentinels have made the replica the primary. */
   failOver(): Promise<void>;
@@ -53,8 +53,8 @@ export async function startRedisSentinel(): Promise<RedisSentinelService> {
     const settings = join(folder, `${name}.conf`);
     mkdirSync(join(folder, name));
     writeFileSync(settings, sentinelSettings(port, primaryPort, join(folder, name)));
-    const answers = () => redisAnswers(port);
-    return new ServiceProcess({ name, program, args: [settings, '--sentinel'], folder, guardian, answers });
+    const isReady = () => redisIsReady(port);
+    return new ServiceProcess({ name, program, args: [settings, '--sentinel'], folder, guardian, isReady });
   });
   const processes = [primaryProcess, replicaProcess, ...sentinelProcesses];
   await Promise.all([primaryProcess.start(), replicaProcess.start()]);

@@ -4,10 +4,10 @@ import { setTimeout as delay } from 'node:timers/promises';
 import { Redis } from 'ioredis';
 import { type Guardian, startGuardian } from '../guardian.ts';
 import { pickPorts } from '../ports.ts';
-import { dockerAnswers, findProgram, programs, provideProgram } from '../programs.ts';
+import { dockerIsAvailable, findProgram, programs, provideProgram } from '../programs.ts';
 import { newServiceFolder } from './account.ts';
-import { redisAnswers } from './answers.ts';
 import { dockerCommand } from './docker.ts';
+import { redisIsReady } from './readiness.ts';
 import { ServiceProcess } from './service-process.ts';
 
 export interface RedisOptions {
@@ -111,9 +111,9 @@ export function redisNode(
   mkdirSync(data);
   const all = { bind: '127.0.0.1', port: String(port), dir: data, save: '', 'protected-mode': 'no', ...settings };
   const args = Object.entries(all).flatMap(([setting, value]) => [`--${setting}`, value]);
-  const base = { name, folder, guardian, answers: () => redisAnswers(port) };
+  const base = { name, folder, guardian, isReady: () => redisIsReady(port) };
   const clustered = 'cluster-enabled' in settings;
-  if (clustered || findProgram(programs.redis) !== null || !dockerAnswers())
+  if (clustered || findProgram(programs.redis) !== null || !dockerIsAvailable())
     return new ServiceProcess({ ...base, program: provideProgram(programs.redis), args });
   const inContainer = Object.entries({ 'protected-mode': 'no', save: "''", ...settings });
   const server = ['redis-server', ...inContainer.flatMap(([setting, value]) => [`--${setting}`, value])];

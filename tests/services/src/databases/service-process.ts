@@ -14,8 +14,8 @@ export interface ServiceCommand {
   readonly folder: string;
   readonly account?: Account;
   readonly guardian: Guardian;
-  /** Whether it answers yet. */
-  answers(): Promise<boolean>;
+  /** Whether it responds yet. */
+  isReady(): Promise<boolean>;
 }
 
 const readyPollMs = 20;
@@ -32,10 +32,10 @@ export class ServiceProcess {
     this.#command = command;
   }
 
-  /** Resolves when it answers. Rejects, with the end of its own output, when it ends before. */
+  /** Resolves when it responds. Rejects, with the end of its own output, when it ends before. */
   async start(): Promise<void> {
     if (this.#child !== null) throw new Error(`${this.#command.name} is running already.`);
-    const { name, program, args, folder, account = {}, guardian, answers } = this.#command;
+    const { name, program, args, folder, account = {}, guardian, isReady } = this.#command;
     const output = openSync(this.#outputFile, 'a');
     // Its own process group: Ctrl-C in the terminal must not end it before the test has read what it wants.
     const child = spawn(program, args, { cwd: folder, detached: true, stdio: ['ignore', output, output], ...account });
@@ -53,11 +53,11 @@ export class ServiceProcess {
       child.once('error', onEnd);
     });
     const deadlineMs = performance.now() + readyTimeoutMs;
-    while (!(await answers())) {
+    while (!(await isReady())) {
       if (this.#child === null) throw new Error(`${name} ended:\n${this.#lastOutput()}`);
       if (performance.now() > deadlineMs) {
         await this.end('SIGKILL');
-        throw new Error(`${name} does not answer:\n${this.#lastOutput()}`);
+        throw new Error(`${name} does not respond:\n${this.#lastOutput()}`);
       }
       await delay(readyPollMs);
     }

@@ -145,7 +145,7 @@ export function seededRandom(seed: number): () => number {
 /** Faults ordered one by one, and faults at random. */
 export class FaultPlan {
   readonly counts = new Map<FaultKind, number>();
-  /** Told of each fault as it happens, for a trace. */
+  /** Called for each fault as it happens, for a trace. */
   onFault: ((kind: FaultKind, brokerId: number, apiKey: number) => void) | undefined;
   readonly #requests = new Map<number, number>();
   readonly #releases: (() => void)[] = [];
@@ -161,7 +161,7 @@ export class FaultPlan {
     return rule;
   }
 
-  /** The next matching replies wait until they are released; {@link calm} releases them too. */
+  /** The next matching replies wait until they are released; {@link clear} releases them too. */
   hold(match: FaultMatch = {}): HeldReplies {
     const released = Promise.withResolvers<void>();
     let count = 0;
@@ -190,14 +190,14 @@ export class FaultPlan {
   }
 
   /** From now on each request and reply meets faults at these rates; delays last up to `maxDelayMs`. */
-  storm(rates: FaultRates, { seed = 1, maxDelayMs = 500 }: { seed?: number; maxDelayMs?: number } = {}): void {
+  injectRandom(rates: FaultRates, { seed = 1, maxDelayMs = 500 }: { seed?: number; maxDelayMs?: number } = {}): void {
     this.#rates = Object.entries(rates) as [FaultKind, number][];
     this.#maxDelayMs = maxDelayMs;
     this.#random = seededRandom(seed);
   }
 
   /** No more faults, neither ordered nor random. */
-  calm(): void {
+  clear(): void {
     this.#rates = [];
     this.#rules = [];
     for (const release of this.#releases.splice(0)) release();

@@ -49,7 +49,7 @@ function listen(server: Server): Promise<number> {
 
 /**
  * A TCP proxy in front of `brokers` Kafka brokers that knows where requests and replies begin and end, and applies the
- * faults it is told to. Ports first, destinations later: brokers must know the proxy's ports when they start, to advertise them.
+ * faults a test orders. Ports first, destinations later: brokers must know the proxy's ports when they start, to advertise them.
  * With `tls` clients speak TLS to the proxy, which speaks plainly to the brokers.
  */
 export async function startFaultProxy({ brokers, tls }: { brokers: number; tls?: TlsOptions }): Promise<FaultProxy> {

@@ -1,7 +1,7 @@
 import { type FaultProxy, startFaultProxy } from '../fault-proxy/proxy.ts';
 import { type KafkaCluster, type KafkaOptions, startOwnKafka } from './cluster.ts';
 
-/** A cluster that clients reach through a proxy which loses, delays and resets what it is told to. */
+/** A cluster that clients reach through a proxy which loses, delays and resets what a test orders. */
 export interface KafkaBehindProxy extends AsyncDisposable {
   /** `kafka.bootstrap` goes round the proxy: for creating topics and reading back. */
   readonly kafka: KafkaCluster;

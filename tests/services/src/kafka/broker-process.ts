@@ -4,7 +4,7 @@ import { join } from 'node:path';
 import type { Guardian } from '../guardian.ts';
 import type { BrokerSignal, LastingCommand } from './programs.ts';
 
-/** `frozen` is a process that got SIGSTOP: its sockets stay open, and nothing answers. */
+/** `frozen` is a process that got SIGSTOP: its sockets stay open, and nothing responds. */
 export type BrokerState = 'stopped' | 'running' | 'frozen';
 
 export interface BrokerProcessOptions {
@@ -67,7 +67,7 @@ export class BrokerProcess {
     });
   }
 
-  /** SIGSTOP: the process stays, its sockets stay open, nothing is answered. */
+  /** SIGSTOP: the process stays, its sockets stay open, it sends no responses. */
   freeze(): void {
     this.#expect('running', 'freeze');
     this.#signal('SIGSTOP');

@@ -24,7 +24,7 @@ export interface BrokerSetup {
   readonly logDir: string;
   /** Broker ids and controller ports of all brokers. */
   readonly voters: readonly { readonly brokerId: number; readonly controllerPort: number }[];
-  /** The port that the PROXIED listener tells clients to use, where there is a proxy. */
+  /** The port that the PROXIED listener advertises, where there is a proxy. */
   readonly advertisedProxyPort?: number | undefined;
   readonly secured?: (SecuredListeners & { readonly certificates: Certificates }) | undefined;
   readonly overrides?: Readonly<Record<string, string | number | boolean>> | undefined;

@@ -53,12 +53,12 @@ export interface KafkaCluster extends AsyncDisposable {
   state(brokerId: number): BrokerState;
   /** The folder with a folder for each partition, as `kafka.tools.DumpLogSegments` reads it. */
   logDir(brokerId: number): string;
-  /** Stops a broker where it stands (SIGSTOP): connections stay open, nothing is answered. */
+  /** Stops a broker where it stands (SIGSTOP): connections stay open, it sends no responses. */
   freeze(brokerId: number): void;
   resume(brokerId: number): void;
   /** SIGKILL, now. */
   kill(brokerId: number): Promise<void>;
-  /** Stops a running broker in an orderly way, starts it, and waits until it answers. Starts one that was killed. */
+  /** Stops a running broker in an orderly way, starts it, and waits until it responds. Starts one that was killed. */
   restart(brokerId: number): Promise<void>;
   createTopic(topic: NewTopic): Promise<void>;
   /** What a topic holds now, read by kafkajs's consumer. */
@@ -105,7 +105,7 @@ function newClusterId(): string {
   return id.startsWith('-') ? newClusterId() : id;
 }
 
-/** Starts brokers on loopback ports that it picks; resolves when every broker answers. */
+/** Starts brokers on loopback ports that it picks; resolves when every broker responds. */
 export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCluster> {
   const { brokers: count = 1, version = '4.1.1', advertise, racks, secured } = options;
   const name = `kafka-${process.pid}-${randomBytes(4).toString('hex')}`;

@@ -1,6 +1,6 @@
 import type { KafkaCluster } from './cluster.ts';
 
-/** How many producers the broker remembers for partition 0 of the topic, as its own tool tells (DescribeProducers). */
+/** How many producers the broker remembers for partition 0 of the topic, as its own tool reports (DescribeProducers). */
 export async function describedProducers(kafka: KafkaCluster, topic: string): Promise<number> {
   const output = await kafka.runTool('org.apache.kafka.tools.TransactionsCommand', [
     '--bootstrap-server',

@@ -12,7 +12,7 @@ export function externalCluster(bootstrap: readonly string[]): KafkaCluster {
     proxiedPorts: [],
     secured: undefined,
     brokerPort: (brokerId) => Number(bootstrap[brokerId - 1]?.split(':')[1]),
-    pid: refuse('tell a process id'),
+    pid: refuse('get a process id'),
     state: () => 'running',
     logDir: refuse('read the log folder'),
     freeze: refuse('freeze a broker'),

@@ -1,6 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
-import { dockerAnswers, findProgram, programs, providePrograms } from '../programs.ts';
+import { dockerIsAvailable, findProgram, programs, providePrograms } from '../programs.ts';
 import { classArchiveArgs } from './class-archive.ts';
 import { type KafkaVersion, kafkaJars } from './jars.ts';
 
@@ -33,13 +33,13 @@ export const kafkaImage = (version: KafkaVersion) => `apache/kafka:${version}`;
 const imageClassPath = '/opt/kafka/libs/*';
 
 /**
- * Kafka for tests: Maven Central's jars on this machine's Java; else, where a Docker engine answers, the official image; else Java and
+ * Kafka for tests: Maven Central's jars on this machine's Java; else, where a Docker engine responds, the official image; else Java and
  * Maven are installed where that may be done, or an error says how to get them. `folder` holds everything a cluster writes.
  */
 export async function kafkaPrograms(version: KafkaVersion, folder: string): Promise<KafkaPrograms> {
   const needed = [programs.java, programs.maven];
   const areThere = needed.every((program) => findProgram(program) !== null);
-  if (!areThere && dockerAnswers()) return dockerPrograms(kafkaImage(version), folder);
+  if (!areThere && dockerIsAvailable()) return dockerPrograms(kafkaImage(version), folder);
   providePrograms(needed);
   const classPath = join(await kafkaJars(version), '*');
   return localPrograms([...(await classArchiveArgs(version, classPath)), '-cp', classPath]);

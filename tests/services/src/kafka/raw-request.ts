@@ -25,7 +25,7 @@ export function rawRequest(
       socket.destroy();
       reject(error);
     };
-    const timer = setTimeout(() => fail(new Error(`No answer on port ${port} within ${timeoutMs} ms.`)), timeoutMs);
+    const timer = setTimeout(() => fail(new Error(`No response on port ${port} within ${timeoutMs} ms.`)), timeoutMs);
     socket.once('connect', () => socket.write(Buffer.concat([head, body])));
     socket.once('error', fail);
     socket.once('end', () => fail(new Error(`The broker on port ${port} closed the connection.`)));

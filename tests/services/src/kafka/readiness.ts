@@ -19,7 +19,7 @@ async function askCluster(port: number): Promise<{ brokers: number; hasControlle
   return { brokers, hasController: reply.readInt32BE(at) >= 0 };
 }
 
-/** Resolves when the broker answers and knows at least `brokers` brokers and a controller. `assertAlive` may throw to give up. */
+/** Resolves when the broker responds and knows at least `brokers` brokers and a controller. `assertAlive` may throw to give up. */
 export async function waitUntilReady(
   port: number,
   brokers: number,
@@ -27,7 +27,7 @@ export async function waitUntilReady(
   assertAlive: () => void,
 ): Promise<void> {
   const deadline = performance.now() + timeoutMs;
-  let last = 'no answer yet';
+  let last = 'no response yet';
   while (performance.now() < deadline) {
     assertAlive();
     try {

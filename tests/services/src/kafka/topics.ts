@@ -48,7 +48,7 @@ export async function withAdminOf<T>(client: Kafka, use: (admin: Admin) => Promi
   }
 }
 
-/** Creates topics and waits until every partition's leader answers. */
+/** Creates topics and waits until every partition's leader responds. */
 export function createTopics(bootstrap: readonly string[], topics: readonly NewTopic[]): Promise<void> {
   return withAdmin(bootstrap, (admin) => createTopicsBy(admin, topics));
 }
@@ -56,7 +56,7 @@ export function createTopics(bootstrap: readonly string[], topics: readonly NewT
 /** As {@link createTopics}, by an admin client that is connected. */
 export async function createTopicsBy(admin: Admin, topics: readonly NewTopic[]): Promise<void> {
   await admin.createTopics({
-    // kafkajs would give up when the broker that it asks has not heard of the topic yet.
+    // kafkajs would give up when the broker that it asks does not know the topic yet.
     waitForLeaders: false,
     topics: topics.map(({ topic, partitions = 1, replicationFactor = 1, config = {} }) => ({
       topic,
@@ -68,7 +68,7 @@ export async function createTopicsBy(admin: Admin, topics: readonly NewTopic[]):
   for (const { topic } of topics) await offsetsOf(admin, topic);
 }
 
-/** Asks until every leader answers: metadata may name one before that broker knows of it, or one that has just moved. */
+/** Asks until every leader responds: metadata may name one before that broker knows of it, or one that has just moved. */
 export async function offsetsOf(admin: Admin, topic: string): ReturnType<Admin['fetchTopicOffsets']> {
   const deadlineMs = performance.now() + leadersTimeoutMs;
   for (;;) {

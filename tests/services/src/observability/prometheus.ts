@@ -94,13 +94,13 @@ export async function startPrometheus({
     ],
     folder,
     guardian,
-    answers: async () => (await fetch(`${url}/-/ready`).catch(() => null))?.ok === true,
+    isReady: async () => (await fetch(`${url}/-/ready`).catch(() => null))?.ok === true,
   });
   await server.start();
   const get = async (path: string): Promise<unknown> => {
     const response = await fetch(`${url}/api/v1/${path}`);
     const { status, data, error } = (await response.json()) as { status: string; data: unknown; error?: string };
-    if (status !== 'success') throw new Error(`Prometheus could not answer ${path}: ${error}`);
+    if (status !== 'success') throw new Error(`Prometheus failed on ${path}: ${error}`);
     return data;
   };
   const close = async (): Promise<void> => {

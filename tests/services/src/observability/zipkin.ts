@@ -85,13 +85,13 @@ export async function startZipkin({ port: wanted }: ZipkinOptions = {}): Promise
     ],
     folder,
     guardian,
-    answers: async () => (await fetch(`${url}/health`).catch(() => null))?.ok === true,
+    isReady: async () => (await fetch(`${url}/health`).catch(() => null))?.ok === true,
   });
   await server.start();
   const get = async (path: string): Promise<unknown> => {
     const response = await fetch(`${url}/api/v2/${path}`);
     if (response.status === 404) return [];
-    if (!response.ok) throw new Error(`Zipkin answered ${response.status} to ${path}: ${await response.text()}`);
+    if (!response.ok) throw new Error(`Zipkin responded ${response.status} to ${path}: ${await response.text()}`);
     return await response.json();
   };
   const close = async (): Promise<void> => {

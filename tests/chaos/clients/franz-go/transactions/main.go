@@ -1,5 +1,5 @@
-// franz-go's transactions in the storm: main HOST:PORT,... TOPIC TRANSACTION_TIMEOUT_MS REQUEST_TIMEOUT_MS. Reads
-// "ID commit|abort PARTITION,PARTITION" lines, makes a transaction of each with a record "ID:INDEX" a partition, and answers
+// franz-go's transactions in the chaos run: main HOST:PORT,... TOPIC TRANSACTION_TIMEOUT_MS REQUEST_TIMEOUT_MS. Reads
+// "ID commit|abort PARTITION,PARTITION" lines, makes a transaction of each with a record "ID:INDEX" a partition, and prints
 // "ID committed", "ID aborted" or "ID unknown". Ends when its input does.
 package main
 

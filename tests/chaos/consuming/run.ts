@@ -6,11 +6,11 @@ import { createProducer } from '@sendonce/producer-core';
 import { type KafkaBehindProxy, seededRandom } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { memberCommand } from '../../../bench/consume/member-command.ts';
-import { createStormTopic, rates, stormPartitions } from '../storm.ts';
-import { toldLater, troubleBrokers } from '../trouble.ts';
+import { chaosPartitions, createChaosTopic, rates } from '../run.ts';
+import { awaitedLater, injectBrokerFaults } from '../service-faults.ts';
 import { type ConsumingFigures, consumingFigures, type HandledMessage, type StoredMessage } from './figures.ts';
 
-export interface ConsumingStormOptions {
+export interface ConsumingChaosOptions {
   readonly client: string;
   readonly seed: number;
   readonly minutes: number;
@@ -18,7 +18,7 @@ export interface ConsumingStormOptions {
   readonly rate: number;
 }
 
-export interface ConsumingStormReport extends ConsumingFigures {
+export interface ConsumingChaosReport extends ConsumingFigures {
   /** Members whose process ended by itself. */
   readonly ended: number;
   /** From the end of the last fault until every message was handled, or until we stopped waiting. */
@@ -62,50 +62,50 @@ class Group implements AsyncDisposable {
 }
 
 /**
- * One run: a topic and a group of its own, storm, calm, count. The members reach the brokers through the proxy, and the sender goes round it.
- * The storm begins when every partition was heard of.
+ * One run: a topic and a group of its own, faults, recovery, count. The members reach the brokers through the proxy, and the sender goes round it.
+ * The chaos run begins when every partition has delivered a message.
  */
-export async function runConsumingStorm(
+export async function runConsumingChaos(
   cluster: KafkaBehindProxy,
-  { client, seed, minutes, rate }: ConsumingStormOptions,
-): Promise<ConsumingStormReport> {
+  { client, seed, minutes, rate }: ConsumingChaosOptions,
+): Promise<ConsumingChaosReport> {
   const { kafka, proxy, bootstrap } = cluster;
   const topic = `chaos-consume-${client.replaceAll(/\W+/g, '-')}-${seed}-${Date.now()}`;
-  await createStormTopic(cluster, topic);
+  await createChaosTopic(cluster, topic);
   await using producer = await createProducer({ transport: createKafkaTransport({ brokers: kafka.bootstrap }) });
   const stored: StoredMessage[] = [];
   let sent = 0;
   const send = (): Promise<void> => {
-    const partition = sent % stormPartitions;
-    const value = `${partition}:${Math.floor(sent++ / stormPartitions)}`;
+    const partition = sent % chaosPartitions;
+    const value = `${partition}:${Math.floor(sent++ / chaosPartitions)}`;
     return producer.send({ topic, partition, value }).then(() => {
       stored.push({ partition, value, storedAtMs: performance.now() });
     });
   };
-  await Promise.all(Array.from({ length: stormPartitions }, send));
+  await Promise.all(Array.from({ length: chaosPartitions }, send));
 
   await using group = new Group();
   const { command, args } = await memberCommand(client, { bootstrap, topic, groupId: topic }, 0);
   for (let member = 0; member < members; member++) group.join(command, args);
   await until(() => group.seen.size === sent, longestStartMs);
   if (group.seen.size < sent) throw new Error(`${client} did not get the first messages.`);
-  // They are no part of the storm.
+  // They are no part of the chaos run.
   stored.length = 0;
 
   const faultsBefore = new Map<string, number>(proxy.faults.counts);
   const over = new AbortController();
-  proxy.faults.storm(rates, { seed, maxDelayMs });
-  const trouble = toldLater(troubleBrokers(cluster, seededRandom(seed ^ 0x5eed), over.signal, () => {}));
+  proxy.faults.injectRandom(rates, { seed, maxDelayMs });
+  const injecting = awaitedLater(injectBrokerFaults(cluster, seededRandom(seed ^ 0x5eed), over.signal, () => {}));
   const startedMs = performance.now();
   const sending: Promise<void>[] = [];
   while (performance.now() - startedMs < minutes * 60_000) {
-    while (sending.length < ((performance.now() - startedMs) / 1_000) * rate) sending.push(toldLater(send()));
+    while (sending.length < ((performance.now() - startedMs) / 1_000) * rate) sending.push(awaitedLater(send()));
     await sleep(tickMs);
   }
   over.abort();
-  const brokerTrouble = await trouble;
-  proxy.faults.calm();
-  const calmMs = performance.now();
+  const brokerFaults = await injecting;
+  proxy.faults.clear();
+  const faultsEndedMs = performance.now();
   await Promise.all(sending);
   await until(() => stored.every(({ value }) => group.seen.has(value)), longestRecoveryMs);
   const endMs = performance.now();
@@ -115,8 +115,8 @@ export async function runConsumingStorm(
   return {
     ...consumingFigures(stored, group.handled, endMs),
     ended: group.ended,
-    recoveryMs: Math.round(endMs - calmMs),
-    faults: Object.fromEntries([...brokerTrouble, ...onTheWay]),
+    recoveryMs: Math.round(endMs - faultsEndedMs),
+    faults: Object.fromEntries([...brokerFaults, ...onTheWay]),
   };
 }
 

@@ -1,12 +1,12 @@
 import { connect } from 'node:net';
 
-/** Sends `request` to a loopback port; whether the first bytes of the answer are `expected`. */
-function answersWith(port: number, request: Buffer, expected: string): Promise<boolean> {
+/** Sends `request` to a loopback port; whether the first bytes of the response are `expected`. */
+function respondsWith(port: number, request: Buffer, expected: string): Promise<boolean> {
   return new Promise((resolve) => {
     const socket = connect({ host: '127.0.0.1', port });
-    const settle = (answer: boolean) => {
+    const settle = (isExpected: boolean) => {
       socket.destroy();
-      resolve(answer);
+      resolve(isExpected);
     };
     socket.setTimeout(2_000, () => settle(false));
     socket.once('connect', () => socket.write(request));
@@ -16,15 +16,15 @@ function answersWith(port: number, request: Buffer, expected: string): Promise<b
   });
 }
 
-/** Whether PostgreSQL, or PgBouncer, lets someone in: it answers an `R` to the first message, and an `E` while it starts. */
-export function postgresAnswers(port: number): Promise<boolean> {
+/** Whether PostgreSQL, or PgBouncer, lets someone in: it sends an `R` in response to the first message, and an `E` while it starts. */
+export function postgresIsReady(port: number): Promise<boolean> {
   const parameters = Buffer.from('user\0postgres\0database\0postgres\0\0');
   const head = Buffer.alloc(8);
   head.writeInt32BE(head.length + parameters.length, 0);
   head.writeInt32BE(196_608, 4);
-  return answersWith(port, Buffer.concat([head, parameters]), 'R');
+  return respondsWith(port, Buffer.concat([head, parameters]), 'R');
 }
 
-export function redisAnswers(port: number): Promise<boolean> {
-  return answersWith(port, Buffer.from('PING\r\n'), '+PONG');
+export function redisIsReady(port: number): Promise<boolean> {
+  return respondsWith(port, Buffer.from('PING\r\n'), '+PONG');
 }

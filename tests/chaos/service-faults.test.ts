@@ -1,24 +1,24 @@
 import { createServer, type Server } from 'node:net';
 import { pickPorts } from '@sendonce/test-services';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { restartBroker, startDatabase } from './trouble.ts';
+import { restartBroker, startDatabase } from './service-faults.ts';
 
 const late = new Error('It was not ready in time.');
 
-/** Answers every request with nothing, which is an answer. */
+/** Sends an empty response to every request. */
 function brokerOf(): Server {
   const server = createServer((socket) => socket.once('data', () => socket.end(Buffer.from([0, 0, 0, 4, 0, 0, 0, 1]))));
   onTestFinished(() => void server.close());
   return server;
 }
 
-test('a broker that needs longer than anybody waits is waited for until it answers', async () => {
+test('a broker that needs longer than anybody waits is waited for until it responds', async () => {
   const [port] = await pickPorts(1);
   let looks = 0;
   const kafka = {
     restart: () => Promise.reject(late),
     brokerPort: () => port!,
-    // Asked after each look that got no answer.
+    // Asked after each look that got no response.
     state: () => {
       if (++looks === 2) brokerOf().listen(port, '127.0.0.1');
       return 'running' as const;

@@ -5,12 +5,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { type KafkaBehindProxy, pickPorts, seededRandom } from '@sendonce/test-services';
 import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
 import { Pool } from 'pg';
-import { rates, startStormCluster, stormPartitions } from '../storm.ts';
-import { restartBroker, startDatabase, toldLater } from '../trouble.ts';
+import { chaosPartitions, rates, startChaosCluster } from '../run.ts';
+import { awaitedLater, restartBroker, startDatabase } from '../service-faults.ts';
 import { createEntries } from './ledger.ts';
 import type { Payment } from './service.ts';
 
-export interface PaymentsStormOptions {
+export interface PaymentsChaosOptions {
   readonly seed: number;
   readonly minutes: number;
   /** Payments a second. */
@@ -18,8 +18,8 @@ export interface PaymentsStormOptions {
   readonly say: (line: string) => void;
 }
 
-export interface PaymentsStormReport {
-  /** Payments that their clients were told of. Each must be in the books once, with its debit and its credit. */
+export interface PaymentsChaosReport {
+  /** Payments that were acknowledged to their clients. Each must be in the books once, with its debit and its credit. */
   readonly accepted: number;
   readonly missing: number;
   readonly appliedTwice: number;
@@ -29,9 +29,9 @@ export interface PaymentsStormReport {
   readonly unknown: number;
   /** Requests, those that were repeated included. */
   readonly requests: number;
-  /** Messages in the log: a payment whose answer got lost is there again. */
+  /** Messages in the log: a payment whose response got lost is there again. */
   readonly stored: number;
-  readonly parked: number;
+  readonly deadLettered: number;
   /** The longest time in which nothing was applied, while payments were accepted. */
   readonly longestSilenceMs: number;
   readonly faults: Readonly<Record<string, number>>;
@@ -42,7 +42,7 @@ const maxDelayMs = 1_000;
 const retryPauseMs = 300;
 const clientTimeoutMs = 15_000;
 const openMax = 500;
-const lookMs = 500;
+const pollMs = 500;
 const sayEveryMs = 60_000;
 /** In the end it is waited for as long as anything moves. */
 const longestEndMs = 180_000;
@@ -91,7 +91,7 @@ class ServiceProcess {
   }
 }
 
-/** Clients that pay, and ask again with the same key until they are told. */
+/** Clients that pay, and ask again with the same key until they get a response. */
 class Clients {
   readonly accepted: string[] = [];
   requests = 0;
@@ -104,15 +104,15 @@ class Clients {
 
   async payFor(durationMs: number, rate: number): Promise<void> {
     const startedMs = performance.now();
-    for (let begun = 0; performance.now() - startedMs < durationMs; begun++) {
-      await sleep(Math.max(0, startedMs + (begun * 1_000) / rate - performance.now()));
+    for (let started = 0; performance.now() - startedMs < durationMs; started++) {
+      await sleep(Math.max(0, startedMs + (started * 1_000) / rate - performance.now()));
       while (this.#open.size >= openMax) await Promise.race(this.#open);
-      const open: Promise<void> = this.#pay(`payment-${begun}`).finally(() => this.#open.delete(open));
+      const open: Promise<void> = this.#pay(`payment-${started}`).finally(() => this.#open.delete(open));
       this.#open.add(open);
     }
   }
 
-  async allTold(): Promise<void> {
+  async allAccepted(): Promise<void> {
     await Promise.all(this.#open);
   }
 
@@ -139,7 +139,7 @@ class Clients {
 }
 
 /** Everything fails in turn. The next accident comes when payments are accepted again, so that a busy machine has its time. */
-async function causeAccidents(
+async function injectFaults(
   { kafka, proxy }: KafkaBehindProxy,
   service: ServiceProcess,
   postgres: PostgresService,
@@ -150,7 +150,7 @@ async function causeAccidents(
   const counts = new Map<string, number>();
   const pause = (ms: number) => sleep(ms, undefined, { signal }).catch(() => {});
   const anyBroker = (): number => kafka.brokerIds[Math.floor(random() * kafka.brokerIds.length)]!;
-  const accidents: Readonly<Record<string, () => unknown>> = {
+  const injected: Readonly<Record<string, () => unknown>> = {
     'service killed': () => service.kill('SIGKILL'),
     'broker killed': async () => {
       const brokerId = anyBroker();
@@ -173,13 +173,13 @@ async function causeAccidents(
     'connections reset': () => proxy.resetConnections(anyBroker()),
   };
   for (;;) {
-    for (const [name, cause] of Object.entries(accidents)) {
+    for (const [name, cause] of Object.entries(injected)) {
       await pause(accidentPauseMs.least + random() * (accidentPauseMs.most - accidentPauseMs.least));
       if (signal.aborted) return counts;
       counts.set(name, (counts.get(name) ?? 0) + 1);
       await cause();
       const { length } = clients.accepted;
-      while (clients.accepted.length < length + recoveredAfter && !signal.aborted) await pause(lookMs);
+      while (clients.accepted.length < length + recoveredAfter && !signal.aborted) await pause(pollMs);
     }
   }
 }
@@ -212,7 +212,7 @@ class Books {
     return performance.now() - this.#lastMs;
   }
 
-  /** `accepted`: what clients were told by now. Nothing can be missing while all of it is there. */
+  /** `accepted`: what was acknowledged to clients by now. Nothing can be missing while all of it is there. */
   async look(accepted: number): Promise<void> {
     const [applied, entries] = await this.#pool
       .query('SELECT count(DISTINCT payment)::int AS applied, count(*)::int AS entries FROM entries WHERE amount < 0')
@@ -235,20 +235,20 @@ class Books {
 }
 
 async function createTopics({ kafka }: KafkaBehindProxy): Promise<void> {
-  await kafka.createTopic({ topic: 'payments', partitions: stormPartitions, replicationFactor: 3 });
+  await kafka.createTopic({ topic: 'payments', partitions: chaosPartitions, replicationFactor: 3 });
   await kafka.createTopic({ topic: 'payments.failed', partitions: 1, replicationFactor: 3 });
 }
 
-/** Payments at a steady rate, while everything fails that can. Then calm, and the books are compared with what clients were told. */
-export async function runPaymentsStorm({
+/** Payments at a steady rate, while everything fails that can. Then the faults end, and the books are compared with what was acknowledged to clients. */
+export async function runPaymentsChaos({
   seed,
   minutes,
   rate,
   say,
-}: PaymentsStormOptions): Promise<PaymentsStormReport> {
+}: PaymentsChaosOptions): Promise<PaymentsChaosReport> {
   await using started = new AsyncDisposableStack();
   const [cluster, postgres] = await Promise.all([
-    startStormCluster().then((service) => started.use(service)),
+    startChaosCluster().then((service) => started.use(service)),
     startPostgres({ own: true }).then((service) => started.use(service)),
   ]);
   await createTopics(cluster);
@@ -263,14 +263,14 @@ export async function runPaymentsStorm({
 
   const { proxy, kafka } = cluster;
   const over = new AbortController();
-  proxy.faults.storm(rates, { seed, maxDelayMs });
-  const trouble = toldLater(causeAccidents(cluster, service, postgres, clients, seededRandom(seed), over.signal));
+  proxy.faults.injectRandom(rates, { seed, maxDelayMs });
+  const injecting = awaitedLater(injectFaults(cluster, service, postgres, clients, seededRandom(seed), over.signal));
   const books = new Books(pool);
   let isWatched = true;
   let saidMs = performance.now();
   const watching = (async () => {
     while (isWatched) {
-      await sleep(lookMs);
+      await sleep(pollMs);
       await books.look(clients.accepted.length);
       if (performance.now() - saidMs < sayEveryMs) continue;
       saidMs = performance.now();
@@ -282,11 +282,11 @@ export async function runPaymentsStorm({
   })();
   await clients.payFor(minutes * 60_000, rate);
   over.abort();
-  const accidents = await trouble;
-  proxy.faults.calm();
-  say('calm');
-  await clients.allTold();
-  while (books.applied < clients.accepted.length && books.silenceMs < longestEndMs) await sleep(lookMs);
+  const injected = await injecting;
+  proxy.faults.clear();
+  say('faults ended');
+  await clients.allAccepted();
+  while (books.applied < clients.accepted.length && books.silenceMs < longestEndMs) await sleep(pollMs);
   isWatched = false;
   await watching;
   const bookings = await books.bookings();
@@ -300,8 +300,8 @@ export async function runPaymentsStorm({
     unknown: [...booked].filter((key) => !accepted.has(key)).length,
     requests: clients.requests,
     stored: (await kafka.readAll('payments')).length,
-    parked: (await kafka.readAll('payments.failed')).length,
+    deadLettered: (await kafka.readAll('payments.failed')).length,
     longestSilenceMs: Math.round(books.longestSilenceMs),
-    faults: Object.fromEntries([...accidents, ...proxy.faults.counts]),
+    faults: Object.fromEntries([...injected, ...proxy.faults.counts]),
   };
 }

@@ -10,10 +10,10 @@ import {
 
 import { clients } from './clients/index.ts';
 import { type Figures, figuresOf, idOf, type SentRecord } from './figures.ts';
+import { awaitedLater, injectBrokerFaults } from './service-faults.ts';
 import { joinHooks, type Trace } from './trace.ts';
-import { toldLater, troubleBrokers } from './trouble.ts';
 
-export interface StormOptions {
+export interface ChaosOptions {
   readonly client: string;
   readonly seed: number;
   readonly minutes: number;
@@ -26,7 +26,7 @@ export interface StormOptions {
   readonly trace?: Trace | undefined;
 }
 
-export interface StormReport {
+export interface ChaosReport {
   readonly audit: Figures;
   /** Records acknowledged before the last fault ended, a second. */
   readonly acknowledgedPerSecond: number;
@@ -35,7 +35,7 @@ export interface StormReport {
   readonly faults: Readonly<Record<string, number>>;
 }
 
-export const stormPartitions = 6;
+export const chaosPartitions = 6;
 const replicationFactor = 3;
 const tickMs = 20;
 const longestRecoveryMs = 60_000;
@@ -56,8 +56,8 @@ export const rates: FaultRates = {
   'trickle-reply': 0.01,
 };
 
-/** Three brokers behind a proxy: for one storm or for several, one after the other. */
-export function startStormCluster(): Promise<KafkaBehindProxy> {
+/** Three brokers behind a proxy: for one chaos run or for several, one after the other. */
+export function startChaosCluster(): Promise<KafkaBehindProxy> {
   return startKafkaBehindProxy({
     brokers: 3,
     config: {
@@ -68,12 +68,12 @@ export function startStormCluster(): Promise<KafkaBehindProxy> {
   });
 }
 
-/** After a storm a broker may still be on its way back, and then there are not enough for the replicas. */
-export async function createStormTopic({ kafka }: KafkaBehindProxy, topic: string): Promise<void> {
+/** After a chaos run a broker may still be on its way back, and then there are not enough for the replicas. */
+export async function createChaosTopic({ kafka }: KafkaBehindProxy, topic: string): Promise<void> {
   const deadlineMs = performance.now() + longestTopicMs;
   for (;;) {
     try {
-      await kafka.createTopic({ topic, partitions: stormPartitions, replicationFactor });
+      await kafka.createTopic({ topic, partitions: chaosPartitions, replicationFactor });
       return;
     } catch (error) {
       if (performance.now() > deadlineMs) throw error;
@@ -83,7 +83,7 @@ export async function createStormTopic({ kafka }: KafkaBehindProxy, topic: strin
 }
 
 /**
- * Reads the topic until two readings in a row agree: just after a storm leaders still move, and a new one shows less than it has
+ * Reads the topic until two readings in a row agree: just after a chaos run leaders still move, and a new one shows less than it has
  * until its followers confirm it.
  */
 async function readBack({ kafka }: KafkaBehindProxy, topic: string): Promise<StoredRecord[]> {
@@ -109,8 +109,8 @@ class Ledger {
 
   next(): SentRecord {
     const record: SentRecord = {
-      partition: this.sent.length % stormPartitions,
-      serial: Math.floor(this.sent.length / stormPartitions),
+      partition: this.sent.length % chaosPartitions,
+      serial: Math.floor(this.sent.length / chaosPartitions),
       sentAtMs: performance.now(),
       outcome: 'pending',
     };
@@ -127,14 +127,14 @@ class Ledger {
   }
 }
 
-/** One run: a topic of its own, storm, calm, audit. When it ends every broker is running. */
-export async function runStorm(cluster: KafkaBehindProxy, options: StormOptions): Promise<StormReport> {
+/** One run: a topic of its own, faults, recovery, audit. When it ends every broker is running. */
+export async function runChaos(cluster: KafkaBehindProxy, options: ChaosOptions): Promise<ChaosReport> {
   const { client: name, seed, minutes, rate, requestTimeoutMs, hooks, trace } = options;
   const start = clients[name];
   if (!start) throw new Error(`There is no client ${name}; there are ${Object.keys(clients).join(', ')}.`);
   const { proxy } = cluster;
   const topic = `chaos-${name}-${seed}-${Date.now()}`;
-  await createStormTopic(cluster, topic);
+  await createChaosTopic(cluster, topic);
   const client = await start({
     bootstrap: cluster.bootstrap,
     topic,
@@ -154,8 +154,8 @@ export async function runStorm(cluster: KafkaBehindProxy, options: StormOptions)
   const over = new AbortController();
   const note = (text: string) => trace?.note(text);
   proxy.faults.onFault = (kind, brokerId, apiKey) => note(`${kind} at broker ${brokerId}, request kind ${apiKey}`);
-  proxy.faults.storm(rates, { seed, maxDelayMs });
-  const trouble = toldLater(troubleBrokers(cluster, seededRandom(seed ^ 0x5eed), over.signal, note));
+  proxy.faults.injectRandom(rates, { seed, maxDelayMs });
+  const injecting = awaitedLater(injectBrokerFaults(cluster, seededRandom(seed ^ 0x5eed), over.signal, note));
   const startedMs = performance.now();
   const total = Math.round(minutes * 60 * rate);
   while (sent.length < total) {
@@ -164,13 +164,13 @@ export async function runStorm(cluster: KafkaBehindProxy, options: StormOptions)
     await sleep(tickMs);
   }
   over.abort();
-  const brokerTrouble = await trouble;
-  proxy.faults.calm();
-  note('calm');
-  const calmMs = performance.now();
-  const acknowledgedInStorm = sent.filter(({ outcome }) => outcome === 'acknowledged').length;
-  while (pending.size > 0 && performance.now() - calmMs < longestRecoveryMs) await sleep(tickMs);
-  const recoveryMs = Math.round(performance.now() - calmMs);
+  const brokerFaults = await injecting;
+  proxy.faults.clear();
+  note('faults ended');
+  const faultsEndedMs = performance.now();
+  const acknowledgedDuringFaults = sent.filter(({ outcome }) => outcome === 'acknowledged').length;
+  while (pending.size > 0 && performance.now() - faultsEndedMs < longestRecoveryMs) await sleep(tickMs);
+  const recoveryMs = Math.round(performance.now() - faultsEndedMs);
   // What is still pending counts as pending, whatever closing does to it.
   const outcome = sent.map((record) => ({ ...record }));
   await client.close();
@@ -184,8 +184,8 @@ export async function runStorm(cluster: KafkaBehindProxy, options: StormOptions)
   );
   return {
     audit: figuresOf(outcome, stored),
-    acknowledgedPerSecond: Math.round(acknowledgedInStorm / ((calmMs - startedMs) / 1000)),
+    acknowledgedPerSecond: Math.round(acknowledgedDuringFaults / ((faultsEndedMs - startedMs) / 1000)),
     recoveryMs,
-    faults: Object.fromEntries([...brokerTrouble, ...onTheWay]),
+    faults: Object.fromEntries([...brokerFaults, ...onTheWay]),
   };
 }

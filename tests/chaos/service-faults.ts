@@ -6,7 +6,7 @@ import type { PostgresService } from '@sendonce/test-services/databases';
  * What happened to the brokers, and to all connections of one, counted. The proxy counts what happened to single requests.
  * `late requests` came to their broker after the client had given up their connection.
  */
-export type BrokerTrouble =
+export type BrokerFault =
   | 'frozen'
   | 'killed'
   | 'connections reset'
@@ -20,16 +20,16 @@ const downMs = { least: 500, most: 3_000 };
 const pauseMs = { least: 1_000, most: 4_000 };
 const electLeaders = 43;
 const apiVersions = 18;
-const lookMs = 500;
-const answerMs = 1_000;
+const pollMs = 500;
+const responseTimeoutMs = 1_000;
 /** A busy machine takes long to start a broker. */
 const longestStartMs = 180_000;
 const startsAtMost = 3;
 
 /**
- * A rejection that whoever awaits the promise after the storm hears of. Until then nobody has handled it, and that would end the process.
+ * Marks a promise that is awaited only after the run as handled: an earlier rejection would end the process.
  */
-export function toldLater<T>(promise: Promise<T>): Promise<T> {
+export function awaitedLater<T>(promise: Promise<T>): Promise<T> {
   promise.catch(() => {});
   return promise;
 }
@@ -46,28 +46,28 @@ export async function restartBroker(
     await kafka.restart(brokerId);
   } catch (error) {
     const deadlineMs = performance.now() + longestStartMs;
-    while (!(await answers(kafka.brokerPort(brokerId)))) {
+    while (!(await responds(kafka.brokerPort(brokerId)))) {
       if (kafka.state(brokerId) === 'stopped' || performance.now() > deadlineMs) throw error;
-      await sleep(lookMs);
+      await sleep(pollMs);
     }
   }
 }
 
-function answers(port: number): Promise<boolean> {
-  return rawRequest(port, apiVersions, 0, Buffer.alloc(0), answerMs).then(
+function responds(port: number): Promise<boolean> {
+  return rawRequest(port, apiVersions, 0, Buffer.alloc(0), responseTimeoutMs).then(
     () => true,
     () => false,
   );
 }
 
-/** Starts a database that was stopped. One that does not answer in time has been ended, and needs another start. */
+/** Starts a database that was stopped. One that does not respond in time has been ended, and needs another start. */
 export async function startDatabase(database: Pick<PostgresService, 'start'>): Promise<void> {
   for (let starts = 1; ; starts++) {
     try {
       return await database.start();
     } catch (error) {
       if (starts === startsAtMost) throw error;
-      await sleep(lookMs);
+      await sleep(pollMs);
     }
   }
 }
@@ -85,15 +85,15 @@ async function moveLeadersBack({ kafka }: KafkaBehindProxy, brokerId: number): P
  * with two in-sync replicas always has a way on.
  * Ends, with every broker running, soon after `signal` aborts.
  */
-export async function troubleBrokers(
+export async function injectBrokerFaults(
   cluster: KafkaBehindProxy,
   random: () => number,
   signal: AbortSignal,
   note: (text: string) => void,
-): Promise<Map<BrokerTrouble, number>> {
+): Promise<Map<BrokerFault, number>> {
   const { kafka, proxy } = cluster;
-  const counts = new Map<BrokerTrouble, number>();
-  const add = (what: BrokerTrouble, count = 1) => counts.set(what, (counts.get(what) ?? 0) + count);
+  const counts = new Map<BrokerFault, number>();
+  const add = (what: BrokerFault, count = 1) => counts.set(what, (counts.get(what) ?? 0) + count);
   const between = ({ least, most }: { least: number; most: number }) => least + random() * (most - least);
   const pause = (ms: number) => sleep(ms, undefined, { signal }).catch(() => {});
   while (!signal.aborted) {

@@ -3,10 +3,10 @@ import { createProducer } from '@sendonce/producer-core';
 import { type KafkaBehindProxy, seededRandom } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { Kafka, logLevel } from 'kafkajs';
-import { createStormTopic, rates, stormPartitions } from '../storm.ts';
-import { toldLater, troubleBrokers } from '../trouble.ts';
+import { chaosPartitions, createChaosTopic, rates } from '../run.ts';
+import { awaitedLater, injectBrokerFaults } from '../service-faults.ts';
 import type { TransactionalClient, TransactionalSetup } from './client.ts';
-import { type SeenRecord, type ToldTransaction, type TransactionFigures, transactionFigures } from './figures.ts';
+import { type ReportedTransaction, type SeenRecord, type TransactionFigures, transactionFigures } from './figures.ts';
 import { startKafkajs } from './kafkajs.ts';
 import { OpenWatch } from './open-watch.ts';
 import { startFranzGo, startJava } from './program.ts';
@@ -16,13 +16,13 @@ export const transactionalClients: Readonly<
   Record<string, (setup: TransactionalSetup) => Promise<TransactionalClient>>
 > = { sendonce: startSendonce, 'franz-go': startFranzGo, java: startJava, kafkajs: startKafkajs };
 
-export interface TransactionStormOptions {
+export interface TransactionChaosOptions {
   readonly client: string;
   readonly seed: number;
   readonly minutes: number;
 }
 
-export interface TransactionStormReport extends TransactionFigures {
+export interface TransactionChaosReport extends TransactionFigures {
   /** How long readers of committed records stood before one open transaction. */
   readonly longestHeldMs: number;
   /** From the end of the last fault until nothing was open any more. */
@@ -30,7 +30,7 @@ export interface TransactionStormReport extends TransactionFigures {
   readonly faults: Readonly<Record<string, number>>;
 }
 
-/** Of 60 s, which the clients come with (franz-go: 40), nobody would see the end in a short storm. */
+/** Of 60 s, which the clients come with (franz-go: 40), nobody would see the end in a short chaos run. */
 const transactionTimeoutMs = 10_000;
 const maxDelayMs = 1_000;
 /** Pauses between transactions: others use the machine, too. */
@@ -39,38 +39,38 @@ const abortedShare = 0.1;
 const longestRecoveryMs = 60_000;
 const endValue = 'end';
 
-/** One run: a topic of its own, one transaction after the other while it storms, calm, and what readers of committed records see. */
-export async function runTransactionStorm(
+/** One run: a topic of its own, one transaction after the other under faults, recovery, and what readers of committed records see. */
+export async function runTransactionChaos(
   cluster: KafkaBehindProxy,
-  { client: name, seed, minutes }: TransactionStormOptions,
-): Promise<TransactionStormReport> {
+  { client: name, seed, minutes }: TransactionChaosOptions,
+): Promise<TransactionChaosReport> {
   const { bootstrap, kafka, proxy } = cluster;
   const topic = `chaos-transactions-${name}-${seed}-${Date.now()}`;
-  await createStormTopic(cluster, topic);
+  await createChaosTopic(cluster, topic);
   const client = await transactionalClients[name]!({ bootstrap, topic, transactionTimeoutMs });
   const random = seededRandom(seed);
-  const told: ToldTransaction[] = [];
+  const reported: ReportedTransaction[] = [];
   const transact = async (): Promise<void> => {
-    const partitions = Array.from({ length: stormPartitions }, (_, partition) => partition).filter(
-      (partition) => partition === told.length % stormPartitions || random() < 0.5,
+    const partitions = Array.from({ length: chaosPartitions }, (_, partition) => partition).filter(
+      (partition) => partition === reported.length % chaosPartitions || random() < 0.5,
     );
     const end = random() < abortedShare ? 'abort' : 'commit';
-    const transaction: ToldTransaction = { id: told.length, partitions, end, outcome: null };
-    told.push(transaction);
+    const transaction: ReportedTransaction = { id: reported.length, partitions, end, outcome: null };
+    reported.push(transaction);
     transaction.outcome = await client.transact(transaction);
   };
-  // Whatever a client does only once is no part of the storm.
+  // Whatever a client does only once is no part of the chaos run.
   await transact();
 
   const watchTransport = createKafkaTransport({ brokers: kafka.bootstrap, clientId: 'watch' });
-  const watch = new OpenWatch(watchTransport, topic, stormPartitions);
+  const watch = new OpenWatch(watchTransport, topic, chaosPartitions);
   const watched = new AbortController();
   const watching = kafka.brokerIds.map((brokerId) => watch.watch(brokerId, watched.signal));
   const faultsBefore = new Map<string, number>(proxy.faults.counts);
   const over = new AbortController();
-  proxy.faults.storm(rates, { seed, maxDelayMs });
-  const trouble = toldLater(troubleBrokers(cluster, seededRandom(seed ^ 0x5eed), over.signal, () => {}));
-  const working = toldLater(
+  proxy.faults.injectRandom(rates, { seed, maxDelayMs });
+  const injecting = awaitedLater(injectBrokerFaults(cluster, seededRandom(seed ^ 0x5eed), over.signal, () => {}));
+  const working = awaitedLater(
     (async () => {
       while (!over.signal.aborted) {
         await transact();
@@ -80,15 +80,15 @@ export async function runTransactionStorm(
   );
   await sleep(minutes * 60_000);
   over.abort();
-  const brokerTrouble = await trouble;
-  proxy.faults.calm();
-  const calmMs = performance.now();
+  const brokerFaults = await injecting;
+  proxy.faults.clear();
+  const faultsEndedMs = performance.now();
   await Promise.race([working, sleep(longestRecoveryMs, undefined, { ref: false })]);
   // What is still pending counts as pending, whatever closing does to it.
-  const outcome = told.map((transaction) => ({ ...transaction }));
+  const outcome = reported.map((transaction) => ({ ...transaction }));
   await client.close();
   const seen = await readCommitted(kafka.bootstrap, topic);
-  const recoveryMs = Math.round(performance.now() - calmMs);
+  const recoveryMs = Math.round(performance.now() - faultsEndedMs);
   watched.abort();
   await Promise.all(watching);
   await watchTransport.close();
@@ -99,7 +99,7 @@ export async function runTransactionStorm(
     ...transactionFigures(outcome, seen),
     longestHeldMs: Math.round(watch.longestMs),
     recoveryMs,
-    faults: Object.fromEntries([...brokerTrouble, ...onTheWay]),
+    faults: Object.fromEntries([...brokerFaults, ...onTheWay]),
   };
 }
 
@@ -107,7 +107,7 @@ export async function runTransactionStorm(
 async function readCommitted(bootstrap: readonly string[], topic: string): Promise<SeenRecord[]> {
   await using producer = await createProducer({ transport: createKafkaTransport({ brokers: bootstrap }) });
   await producer.sendBatch(
-    Array.from({ length: stormPartitions }, (_, partition) => ({ topic, partition, value: endValue })),
+    Array.from({ length: chaosPartitions }, (_, partition) => ({ topic, partition, value: endValue })),
   );
   const consumer = new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING }).consumer({ groupId: topic });
   await consumer.connect();
@@ -126,7 +126,7 @@ async function readCommitted(bootstrap: readonly string[], topic: string): Promi
         const value = String(message.value);
         if (value === endValue) ended.add(partition);
         else seen.push({ partition, offset: BigInt(message.offset), value });
-        if (ended.size === stormPartitions) resolve(seen);
+        if (ended.size === chaosPartitions) resolve(seen);
       };
       consumer.run({ autoCommit: false, eachMessage }).catch(reject);
     });

@@ -3,7 +3,7 @@ import { playKafkaStorm } from '../src/kafka/kafka-storm.ts';
 import { Narration } from '../src/narration/narration.ts';
 import type { ScriptItem } from '../src/narration/script.ts';
 
-it('the storm on a real broker ends with every payment stored exactly once, in order', async () => {
+it('the chaos scene on a real broker ends with every payment stored exactly once, in order', async () => {
   const script: ScriptItem[] = [];
   const narration = new Narration((item) => script.push(item));
   await playKafkaStorm(narration, {
@@ -17,14 +17,14 @@ it('the storm on a real broker ends with every payment stored exactly once, in o
   expect(checks.filter(({ held }) => !held)).toEqual([]);
 });
 
-it('Ctrl-C in the middle of the storm ends it, and takes the broker down', async () => {
+it('Ctrl-C in the middle of the scene ends it, and takes the broker down', async () => {
   const interruption = new AbortController();
   const narration = new Narration(() => interruption.abort(new Error('Ctrl-C')));
-  const storm = playKafkaStorm(narration, {
+  const playing = playKafkaStorm(narration, {
     kafka: 'start',
     seed: 1,
     payments: 1_000_000,
     signal: interruption.signal,
   });
-  await expect(storm).rejects.toThrow('Ctrl-C');
+  await expect(playing).rejects.toThrow('Ctrl-C');
 });
