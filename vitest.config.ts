@@ -5,15 +5,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 const conditions = ['@sendonce/source'];
 /** Slow tests that rarely break: run by `npm run test:long`, not by `npm test`. */
 const long = '**/*.long.test.ts';
-const chaosTest = 'tests/chaos/test/producing.test.ts';
 const docsWithServices = 'scripts/docs/services.test.ts';
-/** These mostly wait on real timeouts and use little CPU, so three at a time fit on two cores. */
-const patient = [
-  chaosTest,
-  'packages/transport-kafka/test/conformance.test.ts',
-  'packages/consumer-dedup/test/conformance.test.ts',
-  'packages/consumer-dedup/test/redis-sentinel.test.ts',
-];
 
 /** Brokers and databases are slow, especially to start. */
 const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
@@ -23,12 +15,15 @@ const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
  */
 const serviceRetry = process.env.CI === undefined ? 0 : 1;
 
-/** The chaos test takes longest, so it starts first. */
-class ChaosFirst extends BaseSequencer {
+/** Within its project, a file whose path contains one of these starts first, so that no run ends with one slow file on its own. */
+const slowest = ['simulation/', 'conformance', 'three-brokers', 'crash-matrix', 'docs/', 'payments-demo/'];
+
+class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
-    const sorted = await super.sort(files);
-    const isChaos = ({ moduleId }: TestSpecification): boolean => moduleId.endsWith(chaosTest);
-    return [...sorted.filter(isChaos), ...sorted.filter((file) => !isChaos(file))];
+    const rank = ({ moduleId }: TestSpecification): number =>
+      [...slowest, ''].findIndex((part) => moduleId.includes(part));
+    const projects = Map.groupBy(await super.sort(files), ({ project }) => project);
+    return [...projects.values()].flatMap((own) => own.toSorted((a, b) => rank(a) - rank(b)));
   }
 }
 
@@ -36,10 +31,14 @@ export default defineConfig({
   resolve: { conditions },
   ssr: { resolve: { conditions } },
   test: {
-    execArgv: ['--conditions=@sendonce/source'],
+    // kafkajs causes that warning.
+    execArgv: ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning'],
     pool: 'forks',
-    setupFiles: ['tests/seed-properties.ts'],
-    sequence: { sequencer: ChaosFirst },
+    // The projects share one queue. Tests with services wait about as long as they compute, so two more workers than cores keep the cores busy.
+    maxWorkers: availableParallelism() + 2,
+    fsModuleCache: true,
+    setupFiles: ['tests/setup/each-file.ts'],
+    sequence: { sequencer: SlowestFirst },
     // `npm test -- --project unit --coverage` writes coverage/index.html.
     coverage: {
       include: ['packages/*/src/**/*.ts'],
@@ -58,34 +57,20 @@ export default defineConfig({
             '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts',
           ],
           exclude: ['**/node_modules/**', '{bench,tests/chaos}/test/**', docsWithServices, long],
-          testTimeout: 30_000,
-          // By itself vitest leaves one core free, which on two means one file at a time, after all other projects.
-          maxWorkers: Math.max(2, availableParallelism()),
-          sequence: { groupOrder: 0 },
+          // A process per file would cost more than most files' tests. The setup file resets the modules instead.
+          isolate: false,
+          testTimeout: 90_000,
+          hookTimeout: 90_000,
         },
       },
       {
-        // Real brokers and databases, after everything else. They wait about as long as they work, so two files at a time fill two cores.
         extends: true,
         test: {
           name: 'services',
           include: ['{packages/*,apps/*,tests/*,bench}/test/**/*.test.ts', docsWithServices],
-          exclude: ['**/node_modules/**', ...patient, long],
+          exclude: ['**/node_modules/**', long],
           ...serviceTimeouts,
           retry: serviceRetry,
-          maxWorkers: 2,
-          sequence: { groupOrder: 1 },
-        },
-      },
-      {
-        extends: true,
-        test: {
-          name: 'patient',
-          include: patient,
-          ...serviceTimeouts,
-          retry: serviceRetry,
-          maxWorkers: 3,
-          sequence: { groupOrder: 2 },
         },
       },
       {
@@ -95,10 +80,9 @@ export default defineConfig({
           include: [long],
           exclude: ['**/node_modules/**'],
           ...serviceTimeouts,
-          // The chaos and soak tests mostly wait, for a quarter of an hour, so other tests run meanwhile.
           maxWorkers: 2,
           maxConcurrency: availableParallelism(),
-          sequence: { groupOrder: 3 },
+          sequence: { groupOrder: 1 },
         },
       },
     ],

@@ -94,7 +94,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
 
   // Starts real brokers and databases for tests. Private, and nothing that ships may import it.
   '@sendonce/test-services': {
-    imports: ['kafkajs', 'ioredis', 'pg', 'prisma', '@prisma/client', '@prisma/adapter-pg'],
+    imports: ['kafkajs', 'ioredis', 'pg', 'prisma', '@prisma/client', '@prisma/adapter-pg', '@electric-sql/pglite'],
   },
   // Producer and memory broker under random faults. Private: nobody installs it.
   '@sendonce/simulation': {

@@ -1,6 +1,7 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { PGlite } from '@electric-sql/pglite';
+import { skipWasmOptimization } from '@sendonce/test-services/pglite';
 import { Cluster, type ClusterNode, type NatMap, Redis } from 'ioredis';
 import pg from 'pg';
 import { type DedupStore, memoryStore } from '../src/index.ts';
@@ -50,6 +51,7 @@ function memory(folder: string): CrashStore {
 }
 
 async function pglite(folder: string): Promise<CrashStore> {
+  skipWasmOptimization();
   const db = await PGlite.create(folder);
   await db.exec(createEffects);
   const store = pgliteStore({ db });

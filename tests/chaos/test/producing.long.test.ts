@@ -6,6 +6,8 @@ import { expectExactlyOnce } from './producing.testkit.ts';
 
 const seed = Math.floor(Math.random() * 1_000_000);
 
+test('a minute of faults, with a fixed seed', () => expectExactlyOnce(20_261, 1), 600_000);
+
 test(`five minutes of faults, with a fresh seed (${seed})`, () => expectExactlyOnce(seed, 5), 600_000);
 
 describe('other people’s clients can be compared', () => {

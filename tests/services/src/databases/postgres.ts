@@ -1,6 +1,7 @@
-import { spawnSync } from 'node:child_process';
-import { mkdirSync, realpathSync, writeFileSync } from 'node:fs';
+import { execFileSync, spawnSync } from 'node:child_process';
+import { chmodSync, cpSync, existsSync, mkdirSync, realpathSync, writeFileSync } from 'node:fs';
 import { dirname, join } from 'node:path';
+import { fetchOnce } from '../downloads.ts';
 import { startGuardian } from '../guardian.ts';
 import { pickPorts } from '../ports.ts';
 import { dockerIsAvailable, findProgram, programs, provideProgram } from '../programs.ts';
@@ -89,7 +90,7 @@ async function startOwn({
           ...base,
           ...dockerCommand(dockerImage, 5432, port, { POSTGRES_HOST_AUTH_METHOD: 'trust' }, serverCommand(all)),
         }
-      : { ...base, account, program, args: localArguments(createData(program, folder, account), port, all) };
+      : { ...base, account, program, args: localArguments(await createData(program, folder, account), port, all) };
   const postgres = new ServiceProcess(command);
   await postgres.start();
   const bouncers: ServiceProcess[] = [];
@@ -136,14 +137,27 @@ function localArguments(data: string, port: number, settings: Readonly<Record<st
   return ['-D', data, '-h', '127.0.0.1', '-p', String(port), '-k', '', ...settingArguments(settings)];
 }
 
-function createData(program: string, folder: string, account: Account): string {
+/** Copies the cached data directory of this server version, which takes a fraction of `initdb`'s time. */
+async function createData(program: string, folder: string, account: Account): Promise<string> {
   const data = join(folder, 'data');
+  const version = execFileSync(program, ['--version'], { encoding: 'utf8' }).trim().replaceAll(/\W+/g, '-');
+  const empty = await fetchOnce(join('postgres-data', version), async (unfinished) => {
+    initializeData(program, data, folder, account);
+    cpSync(data, unfinished, { recursive: true });
+  });
+  if (existsSync(data)) return data;
+  cpSync(empty, data, { recursive: true });
+  chmodSync(data, 0o700);
+  if (account.uid !== undefined) execFileSync('chown', ['-R', `${account.uid}:${account.gid}`, data]);
+  return data;
+}
+
+function initializeData(program: string, data: string, folder: string, account: Account): void {
   // What is found in PATH may be a link: initdb is beside the program itself.
   const initdb = join(dirname(realpathSync(program)), 'initdb');
   const args = ['-D', data, '-U', 'postgres', '-A', 'trust', '-E', 'UTF8', '--locale=C', '--no-sync'];
   const { status, stderr, error } = spawnSync(initdb, args, { cwd: folder, encoding: 'utf8', ...account });
   if (status !== 0) throw new Error(`initdb failed: ${error?.message ?? stderr}`);
-  return data;
 }
 
 async function startBouncer(

@@ -18,13 +18,18 @@ listeners=PLAINTEXT://127.0.0.1:${port},CONTROLLER://127.0.0.1:${controllerPort}
 log.dirs=${join(folder, 'data')}
 `;
 
-/**
- * Arguments that let a JVM take Kafka's classes from an archive (class data sharing): brokers start in little more than half the processor
- * time. The first call makes the archive. A JVM writes it when it ends, so a broker is started for that, and ended in order.
- */
-export async function classArchiveArgs(version: KafkaVersion, classPath: string): Promise<string[]> {
+/** What an earlier broker left that lets later ones start faster. */
+export interface ClassArchive {
+  /** Let a JVM take Kafka's classes from an archive (class data sharing), which nearly halves the CPU time of a start. */
+  readonly jvmArgs: readonly string[];
+  /** The `bootstrap.checkpoint` that `StorageTool format` writes for a cluster without SCRAM users. */
+  readonly bootstrapCheckpoint: string;
+}
+
+/** The first call makes the archive. A JVM writes it when it ends, so a broker is started for that, and ended in order. */
+export async function classArchive(version: KafkaVersion, classPath: string): Promise<ClassArchive | null> {
   // Brokers of the older version are started too rarely to win it back.
-  if (version !== '4.1.1') return [];
+  if (version !== '4.1.1') return null;
   const folder = await fetchOnce(join('kafka', `${version}-classes`), async (unfinished) => {
     const [port, controllerPort] = await pickPorts(2);
     const file = join(unfinished, 'server.properties');
@@ -50,5 +55,6 @@ export async function classArchiveArgs(version: KafkaVersion, classPath: string)
     }
   });
   // One that another Java made is not used, and nothing is said about it where tests read what a tool prints.
-  return [`-XX:SharedArchiveFile=${join(folder, archiveName)}`, '-Xlog:cds*=off'];
+  const jvmArgs = [`-XX:SharedArchiveFile=${join(folder, archiveName)}`, '-Xlog:cds*=off'];
+  return { jvmArgs, bootstrapCheckpoint: join(folder, 'data', 'bootstrap.checkpoint') };
 }

@@ -12,7 +12,7 @@ import { type Certificates, makeCertificates } from './certificates.ts';
 import type { KafkaVersion } from './jars.ts';
 import { type KafkaPrograms, kafkaPrograms } from './programs.ts';
 import { waitUntilReady } from './readiness.ts';
-import { formatStorage } from './storage.ts';
+import { formatStorage, newKafkaUuid } from './storage.ts';
 import { createTopics, type NewTopic, readAllRecords, type StoredRecord } from './topics.ts';
 
 export interface KafkaOptions {
@@ -69,8 +69,15 @@ export interface KafkaCluster extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-const defaultJvmArgs = ['-Xms256m', '-Xmx512m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1'];
-const toolJvmArgs = ['-Xmx256m', '-XX:+UseSerialGC', '-XX:TieredStopAtLevel=1', '-Xshare:auto'];
+/** For JVMs that live for seconds: no optimizing compiler, no verification of Kafka's classes. */
+const quickStart = [
+  '-XX:+UseSerialGC',
+  '-XX:TieredStopAtLevel=1',
+  '-XX:+UnlockDiagnosticVMOptions',
+  '-XX:-BytecodeVerificationRemote',
+];
+const defaultJvmArgs = ['-Xms256m', '-Xmx512m', ...quickStart];
+const toolJvmArgs = ['-Xmx256m', ...quickStart];
 const readyTimeoutMs = 90_000;
 const stopTimeoutMs = 20_000;
 const maxToolOutputBytes = 64 * 1024 * 1024;
@@ -99,12 +106,6 @@ async function pickBrokerPorts(count: number): Promise<BrokerPorts[]> {
   });
 }
 
-/** 22 letters, the first not a dash: Kafka's tool would take that for an option. */
-function newClusterId(): string {
-  const id = randomBytes(16).toString('base64url');
-  return id.startsWith('-') ? newClusterId() : id;
-}
-
 /** Starts brokers on loopback ports that it picks; resolves when every broker responds. */
 export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCluster> {
   const { brokers: count = 1, version = '4.1.1', advertise, racks, secured } = options;
@@ -123,7 +124,7 @@ export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCl
     const certificates = secured ? makeCertificates(folder) : undefined;
     const ports = await pickBrokerPorts(count);
     const jvmArgs = [...(options.jvmArgs ?? defaultJvmArgs), ...loggingArgs];
-    const clusterId = newClusterId();
+    const clusterId = newKafkaUuid();
     const voters = ports.map(({ controller }, i) => ({ brokerId: i + 1, controllerPort: controller }));
     const processes = await Promise.all(
       ports.map(async (own, i) => {
@@ -131,17 +132,19 @@ export async function startOwnKafka(options: KafkaOptions = {}): Promise<KafkaCl
         const brokerFolder = join(folder, `broker-${brokerId}`);
         mkdirSync(brokerFolder);
         const propertiesFile = join(brokerFolder, 'server.properties');
+        const logDir = join(brokerFolder, 'data');
         const text = brokerProperties({
           brokerId,
           ports: own,
-          logDir: join(brokerFolder, 'data'),
+          logDir,
           voters,
           advertisedProxyPort: advertise?.[i],
           secured: secured && certificates ? { ...secured, certificates } : undefined,
           overrides: { ...options.config, ...(racks && { 'broker.rack': racks[i]! }) },
         });
         writeFileSync(propertiesFile, text);
-        await formatStorage(programs, propertiesFile, clusterId, [...toolJvmArgs, ...loggingArgs], secured?.users);
+        const storage = { clusterId, brokerId, logDir, propertiesFile };
+        await formatStorage(programs, storage, [...toolJvmArgs, ...loggingArgs], secured?.users);
         const command = programs.broker(`${name}-broker-${brokerId}`, jvmArgs, propertiesFile);
         return new BrokerProcess({ brokerId, folder: brokerFolder, command, guardian });
       }),

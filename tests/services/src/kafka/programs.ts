@@ -1,7 +1,7 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
 import { dockerIsAvailable, findProgram, programs, providePrograms } from '../programs.ts';
-import { classArchiveArgs } from './class-archive.ts';
+import { classArchive } from './class-archive.ts';
 import { type KafkaVersion, kafkaJars } from './jars.ts';
 
 export interface Command {
@@ -20,6 +20,8 @@ export interface LastingCommand extends Command {
 
 /** Where Kafka's Java programs come from, and how they are run. Arguments are those of `java`, without a class path. */
 export interface KafkaPrograms {
+  /** Where there is one, storage can be formatted without a JVM. */
+  readonly bootstrapCheckpoint?: string | undefined;
   /** One that ends by itself. */
   tool(jvmArgs: readonly string[], mainClass: string, args: readonly string[]): Command;
   /** A broker. `name` is unique on this machine. */
@@ -42,7 +44,9 @@ export async function kafkaPrograms(version: KafkaVersion, folder: string): Prom
   if (!areThere && dockerIsAvailable()) return dockerPrograms(kafkaImage(version), folder);
   providePrograms(needed);
   const classPath = join(await kafkaJars(version), '*');
-  return localPrograms([...(await classArchiveArgs(version, classPath)), '-cp', classPath]);
+  const archive = await classArchive(version, classPath);
+  const local = localPrograms([...(archive?.jvmArgs ?? []), '-cp', classPath]);
+  return { ...local, bootstrapCheckpoint: archive?.bootstrapCheckpoint };
 }
 
 function localPrograms(classPath: readonly string[]): KafkaPrograms {
