@@ -25,15 +25,19 @@ function encodeBatch(records: readonly DecodedRecord[], header: RecordBatchHeade
 }
 
 /**
- * Rule C11, MESSAGE_TOO_LARGE: two uncompressed batches with the records of one, the first with the larger half. They share the
- * whole's range of sequence numbers and are ready to send. `codecs` must have the whole's, if it is compressed.
+ * Rule C11, MESSAGE_TOO_LARGE: two uncompressed batches with the records of one, the first with `firstCount` or the larger half.
+ * They share the whole's range of sequence numbers and are ready to send. `codecs` must have the whole's, if it is compressed.
  * @throws {RangeError} when there is only one record.
  * @throws {RecordBatchError} when the batch is invalid.
  */
-export function splitBatch(whole: Buffer, codecs: readonly CompressionCodec[] = []): [first: Buffer, second: Buffer] {
+export function splitBatch(
+  whole: Buffer,
+  codecs: readonly CompressionCodec[] = [],
+  firstCount?: number,
+): [first: Buffer, second: Buffer] {
   const { header, records } = decode(whole, codecs);
   if (records.length < 2) throw new RangeError("A batch of one record can't be split");
-  const middle = Math.ceil(records.length / 2);
+  const middle = firstCount ?? Math.ceil(records.length / 2);
   return [encodeBatch(records.slice(0, middle), header, 0), encodeBatch(records.slice(middle), header, middle)];
 }
 

@@ -1,5 +1,6 @@
 import { outsideCallers, type SendonceError } from '@sendonce/kafka-protocol/common';
 import { batchHeaderBytes, encodedRecordSize, RecordBatchWriter } from '@sendonce/kafka-protocol/record-batch';
+import { BufferFullError } from '../errors.ts';
 import type { MetadataRefresher } from '../metadata/metadata-refresher.ts';
 import type { DeferredCallbacks } from '../observe/deferred-callbacks.ts';
 import type { Observer } from '../observe/observer.ts';
@@ -18,6 +19,7 @@ import { choosePartition } from './choose-partition.ts';
 import { Fifo } from './fifo.ts';
 import { reportOldTimestamp } from './old-timestamps.ts';
 import { ownRecord } from './own-record.ts';
+import type { RecordRun } from './record-run.ts';
 import { bufferFullError, metadataTimeoutError, noPartitionError, recordTooLargeError } from './refusals.ts';
 import { type TopicArrival, TopicState, WaitingRecord } from './topic-state.ts';
 
@@ -36,6 +38,9 @@ export type TakeMode = 'wait' | 'now';
 
 /** The sticky partition gets at least this many bytes, so that batches are worth a request. */
 const stickySwitchBytesMin = 16_384;
+
+/** A run leaves this much of its batch for the headers that hooks add to its last record. */
+const hookBytes = 1_024;
 
 /** The IDs of this many dropped topics are kept, to detect that one was recreated meanwhile. */
 const formerTopicsMax = 1_000;
@@ -103,11 +108,16 @@ export class Accumulator {
     rejectOrIndex: RejectOrIndex,
     mode: TakeMode,
     signal: AbortSignal | undefined,
+    run?: RecordRun,
   ): void {
     const topic = this.topic(record.topic);
     const timestamp = record.timestamp ?? this.#options.runtime.wallClockMs();
     if (record.timestamp !== undefined)
       reportOldTimestamp(topic, record.timestamp, this.#options, this.#ports.observer);
+    if (run !== undefined && run.start !== null) {
+      this.#extendRun(run, topic, record, timestamp, settler, rejectOrIndex);
+      return;
+    }
     // The partition is chosen now even if records wait for memory, so that this one cannot overtake a record waiting for a new
     // partition. Records that a partitioner sends while those are admitted queue behind them.
     const partition = topic.isAdmitting || topic.partitions.length === 0 ? null : this.#partitionOf(topic, record);
@@ -119,6 +129,7 @@ export class Accumulator {
       this.#append(partition, record, timestamp, settler, rejectOrIndex, null) !== null
     ) {
       this.#flushes.pendingRecords++;
+      if (run !== undefined) this.#startRun(run, topic, partition);
     } else if (mode === 'now') {
       throw bufferFullError(this.#memory.limitBytes, 'enqueue does not block; await producer.ready() first.');
     } else {
@@ -126,6 +137,42 @@ export class Accumulator {
       waiting.partition = partition.index;
       this.#memoryWaiters.push(waiting);
     }
+  }
+
+  #startRun(run: RecordRun, topic: TopicState, partition: Partition): void {
+    const batch = partition.open;
+    if (batch === null) return;
+    const firstIndex = batch.recordCount - 1;
+    const isOpen = (): boolean => partition.open === batch && batch.recordCount === firstIndex + run.length;
+    const hasRoomFor = (record: ProducerRecord): boolean => {
+      if (!isOpen() || record.topic !== topic.name) return false;
+      const bytes =
+        batch.writer!.size + encodedRecordSize(record.key ?? null, record.value, record.headers) + hookBytes;
+      const limitBytes = Math.min(batch.limitBytes, Math.max(batch.buffer!.length, this.#memory.availableBytes));
+      return bytes <= limitBytes && choosePartition(topic, record, this.#options.partitioner) === partition.index;
+    };
+    run.length = 1;
+    run.start = { partition, isOpen, hasRoomFor };
+  }
+
+  #extendRun(
+    run: RecordRun,
+    topic: TopicState,
+    record: ProducerRecord,
+    timestamp: number,
+    settler: Settler,
+    rejectOrIndex: RejectOrIndex,
+  ): void {
+    const { partition, isOpen } = run.start!;
+    const batch = partition.topic === topic && isOpen() ? partition.open : null;
+    if (batch === null || this.#appendTo(batch, record, timestamp) !== 'appended') {
+      throw new BufferFullError('The batch of the record’s run takes no more records. The record was not sent.');
+    }
+    batch.followers ??= new Set();
+    batch.followers.add(batch.recordCount);
+    this.#appended(partition, batch, settler, rejectOrIndex, timestamp);
+    this.#flushes.pendingRecords++;
+    run.length++;
   }
 
   #wantMetadata(topic: TopicState, isFirst: boolean): void {

@@ -12,6 +12,7 @@ import { forwarded, isForwarded, permittedHeaders } from '../record/forwarded.ts
 import type { ProducerRecord, RecordHeaders, RecordMetadata } from '../record/record.ts';
 import type { Accumulator, TakeMode } from './accumulator.ts';
 import { ownRecord } from './own-record.ts';
+import type { RecordRun } from './record-run.ts';
 
 /** Wraps a record's settler when a hook watches the record: notifies the hook, then the caller. */
 export class WatchedRecord implements CallSettler {
@@ -44,11 +45,12 @@ export function takeWatched(
   rejectOrIndex: RejectOrIndex,
   mode: TakeMode,
   signal: AbortSignal | undefined,
+  run?: RecordRun,
 ): void {
   // A hook that modifies a forwarded record gets to modify only a copy.
   const watch = observer.record(isForwarded(record) ? ownRecord(record, record.timestamp) : record);
   if (watch === null) {
-    accumulator.take(record, settler, rejectOrIndex, mode, signal);
+    accumulator.take(record, settler, rejectOrIndex, mode, signal, run);
     return;
   }
   const headers = observer.headersOf(watch);
@@ -56,14 +58,14 @@ export function takeWatched(
   const watcher = hears ? new WatchedRecord(watch, settler, rejectOrIndex, observer) : settler;
   const watcherIndex = hears ? 0 : rejectOrIndex;
   try {
-    if (headers === undefined) accumulator.take(record, watcher, watcherIndex, mode, signal);
+    if (headers === undefined) accumulator.take(record, watcher, watcherIndex, mode, signal, run);
     else {
       try {
-        accumulator.take(withHeaders(record, headers), watcher, watcherIndex, mode, signal);
+        accumulator.take(withHeaders(record, headers), watcher, watcherIndex, mode, signal, run);
       } catch (error) {
         if (!(error instanceof RecordTooLargeError)) throw error;
         // A hook may not fail a record that fits without it. Nothing was kept.
-        accumulator.take(record, watcher, watcherIndex, mode, signal);
+        accumulator.take(record, watcher, watcherIndex, mode, signal, run);
       }
     }
   } catch (error) {

@@ -64,6 +64,8 @@ export class ProducerBatch extends Deadline {
   /** False while a codec works on another thread. */
   prepared = false;
   recordCount = 0;
+  /** The indexes of the records that must not be separated from their predecessor (C20). */
+  followers: Set<number> | null = null;
   /** Of what is sent; 0 until it is closed. Known for longer than the bytes are held. */
   sizeBytes = 0;
   /** The newest record's timestamp. */
@@ -149,6 +151,11 @@ export class ProducerBatch extends Deadline {
   get fate(): DeliveryStatus {
     if (this.knownStored) return 'stored';
     return this.inDoubtAttempts > 0 || this.attempt !== null || this.mayBeInFormerTopic ? 'unknown' : 'not-stored';
+  }
+
+  /** Whether it has more than one record or run. */
+  get isDivisible(): boolean {
+    return this.recordCount - (this.followers?.size ?? 0) > 1;
   }
 
   /** What every attempt sends from now on. */

@@ -16,10 +16,17 @@ export function splitInTwo(
   flushes: FlushTracker,
   codecs: readonly CompressionCodec[],
 ): [ProducerBatch, ProducerBatch] {
-  const [firstBytes, secondBytes] = splitBatch(whole.bytes, codecs);
-  const first = indexesOf(whole);
-  const second = first.splice(Math.ceil(whole.recordCount / 2));
+  const runs = runsOf(whole);
+  const second = runs.splice(Math.ceil(runs.length / 2)).flat();
+  const first = runs.flat();
+  const [firstBytes, secondBytes] = splitBatch(whole.bytes, codecs, first.length);
   return [partOf(whole, first, 0, firstBytes, flushes), partOf(whole, second, first.length, secondBytes, flushes)];
+}
+
+/** The indexes of these records, and of all that share a run with one of them. */
+export function withTheirRuns(batch: ProducerBatch, indexes: readonly number[]): Set<number> {
+  const named = new Set(indexes);
+  return new Set(runsOf(batch).flatMap((run) => (run.some((index) => named.has(index)) ? run : [])));
 }
 
 /**
@@ -43,6 +50,16 @@ export function splitOffInvalid(
 const indexesOf = ({ recordCount }: ProducerBatch): number[] =>
   Array.from({ length: recordCount }, (_, index) => index);
 
+/** A record outside any run is a run of one. */
+function runsOf(batch: ProducerBatch): number[][] {
+  const runs: number[][] = [];
+  for (const index of indexesOf(batch)) {
+    if (batch.followers?.has(index)) runs.at(-1)!.push(index);
+    else runs.push([index]);
+  }
+  return runs;
+}
+
 /** The whole's records at `indexes`, numbered from `from` within its sequence range. */
 function partOf(
   whole: ProducerBatch,
@@ -60,6 +77,7 @@ function partOf(
     batch.left = true;
   }
   batch.recordCount = indexes.length;
+  batch.followers = new Set(indexes.flatMap((index, position) => (whole.followers?.has(index) ? position : [])));
   batch.producerId = whole.producerId;
   batch.epoch = whole.epoch;
   batch.baseSequence = whole.baseSequence < 0 ? -1 : sequenceAfter(whole.baseSequence, from);

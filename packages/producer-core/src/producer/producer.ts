@@ -2,6 +2,7 @@ import { ConfigError, outsideCallers, SendonceError } from '@sendonce/kafka-prot
 import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import { type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import { Accumulator } from '../accumulator/accumulator.ts';
+import { type RecordRun, runOf } from '../accumulator/record-run.ts';
 import { TopicDirectory } from '../accumulator/topic-directory.ts';
 import { takeWatched } from '../accumulator/watched-record.ts';
 import { Producer } from '../api/abstract-producer.ts';
@@ -188,7 +189,7 @@ export class SessionProducer extends Producer {
     let signal: AbortSignal | undefined;
     try {
       signal = readSignal('send', options);
-      this.#take(this.#check(record), resolve, reject, signal);
+      this.#take(this.#check(record), resolve, reject, signal, runOf(options));
     } catch (error) {
       reject(this.#refused(record, error, signal));
     }
@@ -374,11 +375,12 @@ export class SessionProducer extends Producer {
     settler: Settler,
     rejectOrIndex: RejectOrIndex,
     signal: AbortSignal | undefined,
+    run?: RecordRun,
   ): void {
     signal?.throwIfAborted();
     if (this.#observer.watchesRecords) {
-      takeWatched(this.#accumulator, this.#observer, checked, settler, rejectOrIndex, 'wait', signal);
-    } else this.#accumulator.take(checked, settler, rejectOrIndex, 'wait', signal);
+      takeWatched(this.#accumulator, this.#observer, checked, settler, rejectOrIndex, 'wait', signal, run);
+    } else this.#accumulator.take(checked, settler, rejectOrIndex, 'wait', signal, run);
   }
 
   #refused(record: ProducerRecord, error: unknown, signal: AbortSignal | undefined): Error {

@@ -6,7 +6,7 @@ import type { AttemptOutcome } from '../hooks/hooks.ts';
 import type { Attempt, ProducerBatch } from '../partition/batch.ts';
 import type { Decision } from '../partition/decision.ts';
 import type { Partition } from '../partition/partition.ts';
-import { splitInTwo, splitOffInvalid } from '../partition/split.ts';
+import { splitInTwo, splitOffInvalid, withTheirRuns } from '../partition/split.ts';
 import { isAboutRecords, replyRow } from '../protocol/reply-table.ts';
 import type { BatchDeadlines } from './batch-deadlines.ts';
 import { authorizationError, fencedError, lostError, refusedError, responseError, tooLargeError } from './failures.ts';
@@ -218,7 +218,7 @@ export class AttemptOutcomes {
     nowMs: number,
   ): readonly NextStep[] {
     if (batch.state === 'settled' || batch.knownStored) return this.#refuse(partition, batch, result, nowMs);
-    if (batch.recordCount === 1 || batch.inDoubtAttempts > 0) {
+    if (!batch.isDivisible || batch.inDoubtAttempts > 0) {
       // After an attempt without a response the whole batch may be written, and its halves would count as new records.
       this.#settlement.end(batch, () => tooLargeError(batch, result));
       return partition.ended(batch, 'refused', nowMs);
@@ -238,9 +238,12 @@ export class AttemptOutcomes {
     const named = (result.recordErrors ?? []).filter(
       ({ batchIndex }) => batchIndex >= 0 && batchIndex < batch.recordCount,
     );
-    const invalid = new Set(named.map(({ batchIndex }) => batchIndex));
+    const invalid = withTheirRuns(
+      batch,
+      named.map(({ batchIndex }) => batchIndex),
+    );
     const isUnwritten = batch.state !== 'settled' && !batch.knownStored && batch.inDoubtAttempts === 0;
-    const hasValid = batch.recordCount > Math.max(1, invalid.size);
+    const hasValid = batch.isDivisible && batch.recordCount > invalid.size;
     // A transaction fails whichever record it is.
     if (!isUnwritten || !hasValid || (invalid.size === 0 && transaction !== null))
       return this.#refuse(partition, batch, result, nowMs);

@@ -49,6 +49,7 @@ export {
   StartAttempts,
   type StartAttemptsOptions,
 } from '@sendonce/kafka-protocol/transport';
+export { RecordRun } from '../accumulator/record-run.ts';
 export { forwarded, isForwarded, withFixedKey } from '../record/forwarded.ts';
 export { withIdempotencyKey } from '../record/idempotency-key.ts';
 export { checkRecord } from '../record/record.ts';
