@@ -11,7 +11,7 @@ import {
   wholeNumber,
   withMethods,
 } from '@sendonce/kafka-protocol/option-reader';
-import { type IdempotencyKeyReader, type Producer, type ProducerOptions } from '@sendonce/producer-core';
+import type { IdempotencyKeyReader, Producer, ProducerOptions } from '@sendonce/producer-core';
 import type { OutboxHooks } from './model/hooks.ts';
 import { isTopicName, type RecordRules } from './model/record.ts';
 import type { RowSelector } from './model/rows.ts';
@@ -63,7 +63,7 @@ export interface RelayOptions {
   readonly producer: Producer;
   /**
    * The pause between reads while the active relay has nothing to read.
-   * @defaultValue `10`
+   * @defaultValue 10 ms, growing to 265 ms over two seconds without rows
    */
   readonly pollIntervalMs?: number | undefined;
   /**
@@ -124,7 +124,7 @@ function readHooks(given: unknown = {}): OutboxHooks {
 export function resolveRelayOptions(options: RelayOptions): Omit<RelaySettings, 'hooks'> {
   const settings = readOptions<Omit<RelaySettings, 'hooks'>>('startRelay', options, {
     producer: withMethods<Producer>('send', 'enqueue', 'health'),
-    pollIntervalMs: duration(10, { minMs: 1, maxMs: 60_000 }),
+    pollIntervalMs: optional(duration(undefined, { minMs: 1, maxMs: 60_000 })),
     leaseMs: duration(10_000, { minMs: 100, maxMs: 3_600_000 }),
     maxBufferedRows: wholeNumber(4_000, { min: 1, max: 100_000 }),
     maxBufferedBytes: wholeNumber(16_777_216, { min: 1 }),

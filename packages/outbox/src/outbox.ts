@@ -80,6 +80,7 @@ export function createOutbox(options: OutboxOptions): Outbox {
       await insertRows(client, query, table.names, rows).catch((error: unknown) => {
         throw notMigratedError(error) ?? error;
       });
+      lastRelay?.expectRows();
     },
     startRelay(relayOptions) {
       lastRelay = new Relay(table, { ...resolveRelayOptions(relayOptions), hooks: settings.hooks });

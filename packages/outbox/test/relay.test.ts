@@ -258,7 +258,7 @@ describe('a refused row', () => {
     await commit(record('k', 'first'));
     await relay();
     await backlog(0);
-    cluster.faults.answerWith(protocolErrorCodes.INVALID_RECORD, { topic: 'a' }, { when: 'before' });
+    cluster.faults.injectError(protocolErrorCodes.INVALID_RECORD, { topic: 'a' }, { when: 'before' });
     await fill('a', 40, 'n % 20');
     await backlog(0);
     for (let n = 1; n <= 20; n++) expect(sent.indexOf(String(n))).toBeLessThan(sent.indexOf(String(n + 20)));
@@ -275,7 +275,7 @@ describe('an error that may pass', () => {
     'TOPIC_AUTHORIZATION_FAILED',
   ] as const)('fails no row and is shown in health(): %s', async (name) => {
     const { fill, relay, sent, cluster } = await setUp(pool);
-    const fault = cluster.faults.answerWith(protocolErrorCodes[name], { topic: 'a', times: Number.POSITIVE_INFINITY });
+    const fault = cluster.faults.injectError(protocolErrorCodes[name], { topic: 'a', times: Number.POSITIVE_INFINITY });
     await fill('a', 40, 'n % 20');
     const running = await relay();
     await eventually(() => expect(running.health().blockedTopics[0]?.reason).toContain(name));
@@ -292,7 +292,7 @@ describe('an error that may pass', () => {
     transport.produce = (broker, request) => {
       if (request.partitions.some(({ batch }) => Buffer.from(batch).includes('poison'))) {
         refusals++;
-        cluster.faults.answerWith(protocolErrorCodes.UNKNOWN_SERVER_ERROR, { topic: 'a' });
+        cluster.faults.injectError(protocolErrorCodes.UNKNOWN_SERVER_ERROR, { topic: 'a' });
       }
       return produce(broker, request);
     };
@@ -311,7 +311,7 @@ describe('an error that may pass', () => {
     ['INVALID_TOPIC_EXCEPTION', undefined],
   ] as const)('is not %s', async (name, timestamp) => {
     const { commit, relay, cluster } = await setUp(pool);
-    cluster.faults.answerWith(protocolErrorCodes[name], { topic: 'a', times: Number.POSITIVE_INFINITY });
+    cluster.faults.injectError(protocolErrorCodes[name], { topic: 'a', times: Number.POSITIVE_INFINITY });
     await commit({ ...record('k', '1'), timestamp });
     await expect((await relay()).flush()).rejects.toMatchObject({ code: 'OUTBOX_ROW_FAILED' });
   });
@@ -355,7 +355,7 @@ describe('after a failover that no statement notices', () => {
     ['that wait in its producer', 'missing'],
   ])('a relay keeps the order of rows with the ids of lost ones %s', async (_, topic) => {
     const { fill, relay, sent, replicate, failOver, settled } = await setUpStandby();
-    const running = await relay({ leaseMs: 60_000 });
+    const running = await relay({ leaseMs: 60_000, pollIntervalMs: 10 });
     await eventually(() => expect(running.health().state).toBe('active'));
     await replicate();
     await fill(topic, 5, 'n');
@@ -372,7 +372,7 @@ describe('after a failover that no statement notices', () => {
   it('a key does not pass a row that is no longer marked as failed', async () => {
     const { commit, relay, sent, replicate, failOver, settled, cluster } = await setUpStandby();
     await commit({ ...record('k', '1', 'late'), partition: 1 });
-    const running = await relay({ leaseMs: 60_000 });
+    const running = await relay({ leaseMs: 60_000, pollIntervalMs: 10 });
     await settled();
     await replicate();
     cluster.createTopic('late');

@@ -7,7 +7,7 @@ export const beforeAllIds: number = Number.MIN_SAFE_INTEGER;
 export interface StoredRow {
   /** Ascends in commit order. */
   readonly id: number;
-  /** Tells it from a later row with the same id, which a failover that loses commits can produce. */
+  /** Distinguishes it from a later row with the same id, which a failover that loses commits can produce. */
   readonly stamp: string;
   readonly topic: string;
   /** In base64; `null` for a record without a key. */
@@ -80,6 +80,8 @@ export interface ReadRequest {
   readonly exceptTopics: readonly string[];
   readonly exceptKeys: readonly TopicKey[];
   readonly onlyKey: TopicKey | null;
+  /** Leaves out the keys that have many rows above `afterId`. */
+  readonly onlyQuietKeys: boolean;
 }
 
 export interface TopicKey {

@@ -36,6 +36,8 @@ const lockNotAvailable = '55P03';
 const maxLockAttempts = 5;
 const failedShown = 100;
 const keyBytesShown = 256;
+const maxRowsOfQuietKey = 16;
+const maxScannedRows = 500_000;
 
 /** The statements of relays and operators. */
 export class OutboxTable {
@@ -112,17 +114,19 @@ export class OutboxTable {
 
   /** Reads the rows and the revision in one snapshot. `null` if `holder` has lost the lease. */
   async read(holder: string, request: ReadRequest): Promise<ReadResult | null> {
-    const { afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey } = request;
+    const { afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey, onlyQuietKeys } = request;
     const conditions = [
       `r.id > ${afterId}`,
       ...(exceptRows.length > 0 ? [isNoneOf(exceptRows)] : []),
       ...exceptTopics.map((topic) => `r.topic <> (SELECT ${textLiteral(topic)})`),
       ...exceptKeys.map((key) => `${hasKey(key)} IS NOT TRUE`),
       ...(onlyKey === null ? [] : [hasKey(onlyKey)]),
+      ...(onlyQuietKeys ? [this.#hasQuietKey(afterId)] : []),
       this.#isDue,
     ];
-    const [rows] = await this.#runOnBothTables(
-      'read',
+    const results = await this.#runOnBothTables(
+      onlyQuietKeys ? 'scan' : 'read',
+      ...(onlyQuietKeys ? ['SET LOCAL enable_sort = off'] : []),
       `SELECT topic, ${packedRow} AS packed FROM (
         SELECT *, sum(bytes) OVER (ORDER BY id ROWS UNBOUNDED PRECEDING) - bytes AS before FROM (
           SELECT r.*, coalesce(octet_length(key), 0) + coalesce(octet_length(value), 0) + octet_length(headers) AS bytes
@@ -131,10 +135,11 @@ export class OutboxTable {
       ) next WHERE before < ${maxBytes}
       UNION ALL SELECT NULL, revision::text FROM ${this.names.lease} WHERE holder = '${holder}'`,
     );
+    const rows = results.at(-1)!;
     // Only the lease's row has no topic.
-    const lease = rows!.find(({ topic }) => topic === null);
+    const lease = rows.find(({ topic }) => topic === null);
     if (lease === undefined) return null;
-    const stored = rows!.filter((row) => row !== lease).map(storedRow);
+    const stored = rows.filter((row) => row !== lease).map(storedRow);
     return { revision: lease.packed!, rows: stored.sort((a, b) => a.id - b.id) };
   }
 
@@ -217,6 +222,16 @@ export class OutboxTable {
 
   discard(selector: RowSelector): Promise<number> {
     return this.#change(`DELETE FROM ${this.names.rows} WHERE ${selects(selector)}`);
+  }
+
+  /**
+   * A condition on `r`. It selects all of a key's rows in the scanned range or none, so no row passes an earlier one of its key. An index
+   * on the key would spare the scan, but every commit would pay for it.
+   */
+  #hasQuietKey(afterId: number): string {
+    return `r.id = ANY (ARRAY(SELECT unnest(array_agg(id))
+      FROM (SELECT id, topic, key FROM ${this.names.rows} WHERE id > ${afterId} ORDER BY id LIMIT ${maxScannedRows}) scanned
+      GROUP BY topic, key HAVING count(*) <= ${maxRowsOfQuietKey}))`;
   }
 
   /** The new revision also makes the active relay drop its copies of the rows. */

@@ -1,18 +1,19 @@
 import { setMaxListeners } from 'node:events';
 import type { Runtime } from '@sendonce/kafka-protocol/common';
-import type { Producer, RecordMetadata } from '@sendonce/producer-core';
-import { withFixedKey } from '@sendonce/producer-core/transport';
+import type { Producer, ProducerRecord, RecordMetadata, SendOptions } from '@sendonce/producer-core';
+import { RecordRun, withFixedKey } from '@sendonce/producer-core/transport';
 import { around, type OutboxHooks } from '../model/hooks.ts';
-import type { StoredRow } from '../model/rows.ts';
+import type { ReadRequest, StoredRow } from '../model/rows.ts';
 import type { OutboxTable, Position } from '../postgres/table.ts';
 import type { Lease } from './lease.ts';
-import { type BufferLimits, RowBuffer } from './row-buffer.ts';
+import { Pace } from './pace.ts';
+import { type BufferLimits, type ReadTarget, RowBuffer } from './row-buffer.ts';
 import { SettledIds } from './settled-ids.ts';
 import type { Lane, TopicQueue } from './topic-queue.ts';
 
 export interface PublisherOptions extends BufferLimits {
   readonly producer: Producer;
-  readonly pollIntervalMs: number;
+  readonly pollIntervalMs: number | undefined;
   readonly runtime: Runtime;
   readonly hooks: OutboxHooks;
 }
@@ -25,8 +26,15 @@ export interface PublisherListener {
   refused(row: StoredRow, error: Error): void;
 }
 
+type ReadOutcome = 'more' | 'all' | 'outdated';
+
 /** Reading the locks briefly contends with other sessions, so it is done less often than polling. */
 const settleEveryMs = 250;
+/** While no rows arrive, it only notices a sequence that was dropped or reset. */
+const idleSettleEveryMs = 5_000;
+/** Finding the keys behind a backlog scans it, which may take a fifth of the time at most. */
+const minScanPauseMs = 100;
+const pausePerScannedMs = 4;
 
 /** Moves rows from the table through the buffer to the producer. Its statements run one at a time, while sends continue. */
 export class Publisher {
@@ -36,8 +44,10 @@ export class Publisher {
   readonly #lease: Lease;
   readonly #options: PublisherOptions;
   readonly #listener: PublisherListener;
+  readonly #pace: Pace;
   #settled = new SettledIds();
   #settledAtMs = Number.NEGATIVE_INFINITY;
+  #scanAtMs = Number.NEGATIVE_INFINITY;
   #revision: string | null = null;
   /** Withdraws the records that wait in the producer for metadata or memory. */
   #waiting = newController();
@@ -53,6 +63,7 @@ export class Publisher {
     this.#lease = lease;
     this.#options = options;
     this.#listener = listener;
+    this.#pace = new Pace(options.pollIntervalMs);
   }
 
   /** Writes outcomes, reads rows and sends them. Resolves to the pause before the next step. */
@@ -67,14 +78,20 @@ export class Publisher {
       await this.#settle();
       this.buffer.reviewTopics(this.#options.runtime.monotonicMs());
       for (const lane of this.buffer.keysToRefill()) if ((await this.#read(lane)) === 'outdated') return 0;
-      const result = await this.#read(null);
+      if ((await this.#readQuietKeys()) === 'outdated') return 0;
+      const result = await this.#read('oldest');
       this.#hasMore = result === 'more';
-      return result === 'outdated' || (this.#hasMore && this.buffer.hasRoom) ? 0 : this.#options.pollIntervalMs;
+      if (result === 'outdated' || (this.#hasMore && this.buffer.hasRoom)) return 0;
+      return this.#pace.pauseMs(this.#options.runtime.monotonicMs());
     } catch (error) {
       // After a crash or a failover, removed rows may be back and ids may be assigned again.
       this.requestRewind();
       throw error;
     }
+  }
+
+  expectRows(): void {
+    if (this.#pace.noteActivity(this.#options.runtime.monotonicMs())) this.#listener.wake();
   }
 
   requestRewind(): void {
@@ -118,7 +135,8 @@ export class Publisher {
 
   async #settle(): Promise<void> {
     const nowMs = this.#options.runtime.monotonicMs();
-    if (this.#revision === null || nowMs - this.#settledAtMs < settleEveryMs) return;
+    const everyMs = this.#pace.isIdle(nowMs) ? idleSettleEveryMs : settleEveryMs;
+    if (this.#revision === null || nowMs - this.#settledAtMs < everyMs) return;
     const committers = await this.#table.committers(this.#position(), this.#settled.upTo);
     this.#revision = committers.revision;
     if (committers.lastId < this.#settled.upTo) return this.#rewind();
@@ -126,8 +144,20 @@ export class Publisher {
     this.#settledAtMs = nowMs;
   }
 
-  async #read(lane: Lane | null): Promise<'more' | 'all' | 'outdated'> {
-    const request = this.#revision === null ? null : this.buffer.request(lane);
+  async #readQuietKeys(): Promise<ReadOutcome | null> {
+    const { runtime, maxBufferedRows } = this.#options;
+    const startedAtMs = runtime.monotonicMs();
+    if (!this.buffer.hasBusyKeys || startedAtMs < this.#scanAtMs || this.buffer.rows >= maxBufferedRows) return null;
+    try {
+      return await this.#read('quiet');
+    } finally {
+      const nowMs = runtime.monotonicMs();
+      this.#scanAtMs = nowMs + Math.max(minScanPauseMs, (nowMs - startedAtMs) * pausePerScannedMs);
+    }
+  }
+
+  async #read(target: ReadTarget): Promise<ReadOutcome> {
+    const request = this.#revision === null ? null : this.buffer.request(target);
     // Without a request it reads only the revision: a full buffer must learn of a discard, which may be what makes room.
     const result = await this.#table.read(this.#lease.holder, request ?? noRows);
     if (result === null) {
@@ -141,7 +171,8 @@ export class Publisher {
       return 'outdated';
     }
     const nowMs = this.#options.runtime.monotonicMs();
-    const hasMore = request === null || this.buffer.received(lane, request, result.rows, this.#settled.upTo, nowMs);
+    if (result.rows.length > 0) this.#pace.noteActivity(nowMs);
+    const hasMore = request === null || this.buffer.received(target, request, result.rows, this.#settled.upTo, nowMs);
     for (const topic of this.buffer.topics.values()) this.#dispatch(topic, nowMs);
     return hasMore ? 'more' : 'all';
   }
@@ -151,7 +182,7 @@ export class Publisher {
     const { buffer } = this;
     for (let lane = buffer.next(topic, nowMs); lane !== undefined; lane = buffer.next(topic, nowMs)) {
       const sent = lane;
-      this.#send(sent.rows[0]!).then(
+      this.#sendRun(sent).then(
         () => this.#sent(sent, null),
         (error: unknown) =>
           this.#sent(sent, error instanceof Error ? error : new Error('The send failed.', { cause: error })),
@@ -159,16 +190,38 @@ export class Publisher {
     }
   }
 
-  #send(row: StoredRow): Promise<RecordMetadata> {
-    const { producer, hooks } = this.#options;
+  /** Sends the lane's first row, and as many of the next as the producer keeps in one batch with it (rule O3). */
+  #sendRun(lane: Lane): Promise<unknown> {
+    const { buffer } = this;
     const { signal } = this.#waiting;
+    const sends: Promise<unknown>[] = [];
     try {
-      const record = row.record();
-      const send = (): Promise<RecordMetadata> => producer.send(withFixedKey(record), { signal });
-      return hooks.aroundSend === undefined ? send() : around((once) => hooks.aroundSend!(record, once), send);
+      const first = lane.rows[0]!.record();
+      if (buffer.follower(lane) === undefined) return this.#send(first, { signal });
+      const run = new RecordRun(signal);
+      sends.push(this.#send(first, run.options));
+      for (let row = buffer.follower(lane); row !== undefined; row = buffer.follower(lane)) {
+        const record = row.record();
+        if (!run.accepts(record)) break;
+        const sending = this.#send(record, run.options);
+        if (run.length === sends.length) {
+          sending.catch(() => {});
+          break;
+        }
+        sends.push(sending);
+        buffer.addToRun(lane);
+      }
     } catch (error) {
-      return Promise.reject(error);
+      // A later row fails when it is the first.
+      if (sends.length === 0) return Promise.reject(error);
     }
+    return Promise.all(sends);
+  }
+
+  #send(record: ProducerRecord, options: SendOptions): Promise<RecordMetadata> {
+    const { producer, hooks } = this.#options;
+    const send = (): Promise<RecordMetadata> => producer.send(withFixedKey(record), options);
+    return hooks.aroundSend === undefined ? send() : around((once) => hooks.aroundSend!(record, once), send);
   }
 
   #sent(lane: Lane, error: Error | null): void {
@@ -177,11 +230,11 @@ export class Publisher {
     try {
       const nowMs = runtime.monotonicMs();
       if (error === null) {
-        this.published++;
+        this.published += lane.sendingRows;
         buffer.acknowledged(lane, nowMs);
       } else buffer.failed(lane, error, nowMs, runtime.random());
       this.#dispatch(lane.topic, nowMs);
-      if (this.#hasMore && buffer.hasRoom) this.#listener.wake();
+      if (this.#pace.noteActivity(nowMs) || (this.#hasMore && buffer.hasRoom)) this.#listener.wake();
     } catch (thrown) {
       this.#internalError = thrown;
     }
@@ -189,7 +242,16 @@ export class Publisher {
   }
 }
 
-const noRows = { afterId: 0, maxRows: 0, maxBytes: 0, exceptRows: [], exceptTopics: [], exceptKeys: [], onlyKey: null };
+const noRows: ReadRequest = {
+  afterId: 0,
+  maxRows: 0,
+  maxBytes: 0,
+  exceptRows: [],
+  exceptTopics: [],
+  exceptKeys: [],
+  onlyKey: null,
+  onlyQuietKeys: false,
+};
 
 function newController(): AbortController {
   const controller = new AbortController();

@@ -137,6 +137,7 @@ export class Relay implements OutboxRelay {
   async flush(options: RelayFlushOptions = {}): Promise<void> {
     const timeoutMs = readTimeout('flush', options, 30_000);
     if (this.#isHandingOver) throw relayClosedError();
+    this.expectRows();
     const { error } = await this.#flushes.wait(timeoutMs, () => flushTimeoutError(timeoutMs, this.#whyNotFlushed()));
     if (error !== null) throw error;
   }
@@ -157,7 +158,13 @@ export class Relay implements OutboxRelay {
 
   /** Measures without the usual pause, after rows were retried or discarded. */
   refresh(): void {
+    this.expectRows();
     this.#measuring.wake();
+  }
+
+  /** Ends an idle relay's long pause, since rows are about to be committed. */
+  expectRows(): void {
+    this.#publisher.expectRows();
   }
 
   async #close(timeoutMs: number): Promise<void> {
@@ -228,11 +235,12 @@ export class Relay implements OutboxRelay {
   async #measure(): Promise<number> {
     const { runtime } = this.#settings;
     const startedAtMs = runtime.monotonicMs();
-    this.#measured = { stats: await this.#table.stats('health'), at: new Date(runtime.wallClockMs()).toISOString() };
+    const stats = await this.#table.stats('health');
+    this.#measured = { stats, at: new Date(runtime.wallClockMs()).toISOString() };
     // Finds rows that came back behind the cursor, as when a failover undoes their removal.
     const { doneUpTo } = this.#publisher.buffer;
-    if (doneUpTo > beforeAllIds && this.#closing === null && (await this.#table.hasDueRowUpTo(doneUpTo)))
-      this.#publisher.requestRewind();
+    const mayHaveSkipped = stats.backlog > stats.failedRows && doneUpTo > beforeAllIds && this.#closing === null;
+    if (mayHaveSkipped && (await this.#table.hasDueRowUpTo(doneUpTo))) this.#publisher.requestRewind();
     return Math.max(measureEveryMs, (runtime.monotonicMs() - startedAtMs) * pausePerMeasuredMs);
   }
 

@@ -10,6 +10,7 @@ const limits = { maxBufferedRows: 24, maxBufferedBytes: 400 };
 const maxRowBytes = 40;
 const sameKey = (row: StoredRow, { topic, key }: StoredRow | TopicKey): boolean =>
   key !== null && row.key === key && row.topic === topic;
+const runOf = ({ rows, sendingRows }: Lane): StoredRow[] => rows.slice(0, sendingRows);
 const timedOut = new SendonceError('timed out', { code: 'DELIVERY_TIMEOUT' });
 const refusal = (name: keyof typeof protocolErrorCodes): Error =>
   new SendonceError(name, { code: 'REFUSED', cause: new ProtocolError(name, protocolErrorCodes[name]) });
@@ -74,12 +75,12 @@ class Model {
     this.#respond(isFaulty);
     outcomes?.written();
     buffer.reviewTopics(this.#nowMs);
-    for (const lane of [...buffer.keysToRefill(), null]) {
-      const request = buffer.request(lane);
+    for (const target of [...buffer.keysToRefill(), 'quiet', 'oldest'] as const) {
+      const request = buffer.request(target);
       if (request === null) continue;
       const rows = this.#read(request);
       this.#respond(isFaulty);
-      buffer.received(lane, request, rows, this.#lastId, this.#nowMs);
+      buffer.received(target, request, rows, this.#lastId, this.#nowMs);
     }
     this.#send();
     if (buffer.rows > limits.maxBufferedRows || buffer.bytes > limits.maxBufferedBytes + maxRowBytes)
@@ -92,11 +93,14 @@ class Model {
     return [...this.table].filter((row) => !failed.some((each) => each === row || sameKey(row, each)));
   }
 
-  #read({ afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey }: ReadRequest): StoredRow[] {
+  #read(request: ReadRequest): StoredRow[] {
+    const { afterId, maxRows, maxBytes, exceptRows, exceptTopics, exceptKeys, onlyKey, onlyQuietKeys } = request;
+    const unread = [...this.table].filter(({ id }) => id > afterId);
     let bytes = 0;
     return this.#due()
       .filter((row) => row.id > afterId && !exceptRows.includes(row) && !exceptTopics.includes(row.topic))
       .filter((row) => !exceptKeys.some((key) => sameKey(row, key)) && (onlyKey === null || sameKey(row, onlyKey)))
+      .filter((row) => !onlyQuietKeys || unread.filter((each) => sameKey(each, row)).length <= 2)
       .slice(0, maxRows)
       .filter((row) => {
         bytes += row.bytes;
@@ -107,13 +111,15 @@ class Model {
   #send(): void {
     for (const topic of this.buffer.topics.values()) {
       for (let lane = this.buffer.next(topic, this.#nowMs); lane; lane = this.buffer.next(topic, this.#nowMs)) {
-        const row = lane.rows[0]!;
-        if (this.undelivered.find((each) => each === row || sameKey(each, row)) !== row)
-          throw new Error(`Row ${row.id} is out of turn.`);
+        while (this.buffer.follower(lane) !== undefined && this.below(8) > 0) this.buffer.addToRun(lane);
+        const due = this.undelivered.filter((each) => each === lane.rows[0] || sameKey(each, lane.rows[0]!));
+        const wrong = runOf(lane).find((row, index) => row !== due[index]);
+        if (wrong !== undefined) throw new Error(`Row ${wrong.id} is out of turn.`);
         this.#inFlight.set(lane, { isRefused: false });
       }
       const batch = [...this.#inFlight].filter(([lane]) => lane.topic === topic);
-      if (batch.some(([lane]) => this.#invalid.has(lane.rows[0]!))) for (const [, send] of batch) send.isRefused = true;
+      if (batch.some(([lane]) => runOf(lane).some((row) => this.#invalid.has(row))))
+        for (const [, send] of batch) send.isRefused = true;
     }
   }
 
@@ -125,7 +131,7 @@ class Model {
       else if (isFaulty && this.below(8) === 0)
         this.buffer.failed(lane, this.below(2) === 0 ? timedOut : refusal('POLICY_VIOLATION'), this.#nowMs, 0.5);
       else {
-        this.#delivered.add(lane.rows[0]!);
+        for (const row of runOf(lane)) this.#delivered.add(row);
         this.buffer.acknowledged(lane, this.#nowMs);
       }
       this.#send();
@@ -156,9 +162,9 @@ it.each([
   const buffer = new RowBuffer(limits);
   const send = (id: number, nowMs: number): Lane | undefined => {
     buffer.reviewTopics(nowMs);
-    const request = buffer.request(null)!;
+    const request = buffer.request('oldest')!;
     const row = { id, stamp: '', topic: 't', key: `k${id}`, bytes: 1, record: () => ({ topic: 't', value: null }) };
-    buffer.received(null, request, request.exceptTopics.includes('t') ? [] : [row], id, nowMs);
+    buffer.received('oldest', request, request.exceptTopics.includes('t') ? [] : [row], id, nowMs);
     return buffer.next(buffer.topics.get('t')!, nowMs);
   };
   for (let id = 1; id <= acknowledged; id++) buffer.acknowledged(send(id, 0)!, 0);

@@ -1,7 +1,8 @@
 import { ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
+import { DeliveryError } from '@sendonce/producer-core';
 import type { StoredRow } from '../model/rows.ts';
 
-/** The buffered rows of one key, or one row without a key. Only its first row is ever sent, so none can overtake another. */
+/** The buffered rows of one key, or one row without a key. One run of its first rows is in flight at a time, so none can overtake another. */
 export class Lane {
   readonly topic: TopicQueue;
   readonly name: string | number;
@@ -9,7 +10,12 @@ export class Lane {
   bytes = 0;
   /** `stopped`: waits to be dropped and read again. */
   state: 'ready' | 'sending' | 'stopped' = 'ready';
-  /** The row that is being sent may have been discarded, so it is not retried from memory. */
+  /** The run in flight. */
+  sendingRows = 0;
+  sendingBytes = 0;
+  /** A failure resets it to one row, which shows whether that row is the cause. Each success doubles it. */
+  maxRunRows: number = Number.POSITIVE_INFINITY;
+  /** The rows in flight may have been discarded, so they are not retried from memory. */
   isStale = false;
   /** The broker refused its first row alone, so that row is a poor probe for the topic. */
   wasRefused = false;
@@ -30,8 +36,10 @@ export function blameOf(error: Error, row: StoredRow): Blame {
   if (!(error instanceof SendonceError) || error.retriable) return 'none';
   const { code, cause } = error;
   switch (code === 'REFUSED' && cause instanceof ProtocolError ? cause.errorName : code) {
-    case 'CONFIG':
+    // The producer does not split a batch that may be written.
     case 'RECORD_TOO_LARGE':
+      return error instanceof DeliveryError && error.deliveryStatus === 'unknown' ? 'batch' : 'row';
+    case 'CONFIG':
     case 'INVALID_TOPIC':
     case 'INVALID_TOPIC_EXCEPTION':
       return 'row';
@@ -64,6 +72,8 @@ export class TopicQueue {
   error: Error | null = null;
   failures = 0;
   retryAtMs = 0;
+  /** Lowered when a run exceeds the topic's `max.message.bytes`. */
+  maxRunBytes: number = Number.POSITIVE_INFINITY;
   #ready: Lane[] = [];
   /** Lanes of refused batches. They are sent again in halves, with nothing else in flight, until the cause is alone. */
   #suspects: Lane[] = [];
@@ -79,6 +89,15 @@ export class TopicQueue {
     return this.#trial?.size === 1;
   }
 
+  /** Whether the topic accepts records, and no refusal is being traced to its cause. */
+  get allowsRuns(): boolean {
+    return this.hasResponded && !this.#isIsolating;
+  }
+
+  get #isIsolating(): boolean {
+    return this.#trial !== null || this.#suspects.length > 0;
+  }
+
   enqueue(lane: Lane): void {
     this.#ready.push(lane);
   }
@@ -91,9 +110,8 @@ export class TopicQueue {
   next(hasRoom: boolean): Lane | undefined {
     if (this.#trial?.unsent.length) return this.#trial.unsent.shift();
     if (this.sendingRows === 0) return this.#nextTrial() ?? this.#ready.shift();
-    const isIsolating = this.#trial !== null || this.#suspects.length > 0;
     const isProbed = !this.hasResponded && this.sendingRows >= maxProbes;
-    return hasRoom && !isProbed && !isIsolating ? this.#ready.shift() : undefined;
+    return hasRoom && !isProbed && !this.#isIsolating ? this.#ready.shift() : undefined;
   }
 
   /** Starts the order of sending again from the lanes that are left. */

@@ -1,0 +1,35 @@
+const minPauseMs = 10;
+/** With the lease's and the health's statements, an idle relay stays under five transactions a second. */
+const maxPauseMs = 265;
+/** A row waits for at most this share of the silence before it. */
+const pausePerQuietMs = 1 / 8;
+
+/**
+ * How often the active relay polls. LISTEN would spare the polls, but NOTIFY serialises the commits of a whole server, and PgBouncer in
+ * transaction mode cannot deliver it.
+ */
+export class Pace {
+  readonly #fixedPauseMs: number | undefined;
+  #activeAtMs = Number.NEGATIVE_INFINITY;
+
+  constructor(pollIntervalMs: number | undefined) {
+    this.#fixedPauseMs = pollIntervalMs;
+  }
+
+  /** Rows were added, read or sent. Returns whether the current pause is now too long to wait for. */
+  noteActivity(nowMs: number): boolean {
+    const pauseBeforeMs = this.pauseMs(nowMs);
+    this.#activeAtMs = nowMs;
+    return pauseBeforeMs > 2 * this.pauseMs(nowMs);
+  }
+
+  pauseMs(nowMs: number): number {
+    return (
+      this.#fixedPauseMs ?? Math.min(maxPauseMs, Math.max(minPauseMs, (nowMs - this.#activeAtMs) * pausePerQuietMs))
+    );
+  }
+
+  isIdle(nowMs: number): boolean {
+    return (nowMs - this.#activeAtMs) * pausePerQuietMs >= maxPauseMs;
+  }
+}
