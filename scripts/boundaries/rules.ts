@@ -27,11 +27,11 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   '@sendonce/producer-core': { imports: [...foundation, '@node-rs/crc32', 'snappy', 'lz4-napi'] },
   // Optional peers, which only `record-batch` loads.
   '@sendonce/kafka-protocol': { imports: ['@node-rs/crc32', 'snappy', 'lz4-napi'] },
-  // Its clients compress as they like, and must find it ready. The checksum is for the program, which has `producer-core` in it.
+  // Its clients compress as they like, and must find it ready. The checksum is for the program, which has `kafka-protocol` in it.
   '@sendonce/transport-memory': {
-    imports: [...contract, '@sendonce/kafka-protocol', 'snappy', 'lz4-napi', '@node-rs/crc32'],
+    imports: [...foundation, 'snappy', 'lz4-napi', '@node-rs/crc32'],
   },
-  '@sendonce/transport-kafka': { imports: [...contract, '@sendonce/kafka-protocol', 'dot-properties'] },
+  '@sendonce/transport-kafka': { imports: [...foundation, 'dot-properties'] },
   // The producer and the Kafka transport are for its program alone.
   '@sendonce/consumer': {
     imports: [

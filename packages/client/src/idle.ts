@@ -1,8 +1,7 @@
 import type { Consumer } from '@sendonce/consumer';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Outbox } from '@sendonce/outbox';
-import { type Producer } from '@sendonce/producer-core';
-import { reasonOf } from './model/log.ts';
+import type { Producer } from '@sendonce/producer-core';
 import { Deadline, pause } from './model/time.ts';
 
 export interface IdleParts {

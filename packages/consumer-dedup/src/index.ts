@@ -1,3 +1,4 @@
+export type { LoggedError } from '@sendonce/kafka-protocol/common';
 export { MAX_BATCH_MESSAGES, maxBatchMessages } from './call-checks.ts';
 export {
   type BatchContextOf,
@@ -64,7 +65,6 @@ export type {
   StoreOperationEvent,
   TransactionRetryEvent,
 } from './model/hooks.ts';
-export type { LoggedError } from './model/logged-error.ts';
 export type { DedupLogEntry, DedupLogger } from './model/logger.ts';
 export {
   type ConsumedMessage,

@@ -1,5 +1,6 @@
 /** What the sendonce packages share. Applications import the errors and types from those packages. */
 
+export { ignoreErrorEvents } from './errors/error-events.ts';
 export {
   ConfigError,
   ProtocolError,
@@ -8,6 +9,8 @@ export {
   TransportError,
   type TransportErrorKind,
 } from './errors/errors.ts';
+export { isEarlierPosition, parsePositions, positionsHeader } from './formats/positions-header.ts';
+export { isTopicName } from './formats/topic-name.ts';
 export { guarded, runWrapped } from './hooks/guarded.ts';
 export { inOneLine } from './log/in-one-line.ts';
 export { type LoggedError, loggedError } from './log/logged-error.ts';
@@ -31,6 +34,7 @@ export {
   outsideCallers,
 } from './runtime/platform-calls.ts';
 export { platformRuntime, type Runtime, type TimerHandle } from './runtime/runtime.ts';
+export { AdaptiveTimeout } from './time/adaptive-timeout.ts';
 export { allEnded } from './time/all-ended.ts';
 export { scheduleLastCall } from './time/last-call.ts';
 export { backoffMs, type RetryPolicyOptions } from './time/retry-policy.ts';

@@ -1,10 +1,10 @@
 import { TransportError } from '@sendonce/kafka-protocol/common';
 import { compressBatch } from '@sendonce/kafka-protocol/record-batch';
-import {
-  type PartitionResult,
-  type ProducePartition,
-  type ProduceRequest,
-  type ProtocolTransport,
+import type {
+  PartitionResult,
+  ProducePartition,
+  ProduceRequest,
+  ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
 import type { TopicLane } from './topic-lane.ts';
 

@@ -1,5 +1,5 @@
 import { TransportError } from '@sendonce/kafka-protocol/common';
-import { type BrokerMetadata } from '@sendonce/kafka-protocol/transport';
+import type { BrokerMetadata } from '@sendonce/kafka-protocol/transport';
 import type { BrokerLink } from './connection/broker-link.ts';
 import { addressText, type BrokerAddress } from './connection/connection-opener.ts';
 import { maxBrokers } from './protocol/broker-addresses.ts';

@@ -7,15 +7,15 @@ import {
   type ValueOf,
 } from '@sendonce/kafka-protocol';
 import { ProtocolError, TransportError } from '@sendonce/kafka-protocol/common';
-import {
-  type ClusterMetadata,
-  type MetadataOptions,
-  type PartitionResult,
-  type ProduceRequest,
-  type ProducerIdentity,
-  type ProtocolRequestOptions,
-  type ProtocolResponse,
-  type ProtocolTransport,
+import type {
+  ClusterMetadata,
+  MetadataOptions,
+  PartitionResult,
+  ProduceRequest,
+  ProducerIdentity,
+  ProtocolRequestOptions,
+  ProtocolResponse,
+  ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
 import { BrokerLinks } from './broker-links.ts';
 import { ApiCall } from './connection/api-call.ts';

@@ -1,6 +1,6 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { text, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
-import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { listen } from '#listen';
 import { Broker, type BrokerState } from './broker/broker.ts';
 import type { ClusterRequest } from './broker/requests.ts';

@@ -1,5 +1,6 @@
 import { locateTables } from '@sendonce/client/tables';
 import { postgresStore, type SchemaStatus } from '@sendonce/consumer-dedup/postgres';
+import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { createOutbox } from '@sendonce/outbox';
 import type { Pool } from 'pg';
 import { factOf, type PostgresFacts, Unknown } from '../model/facts.ts';
@@ -31,8 +32,7 @@ export async function openPostgres(flags: PostgresFlags, session: Session): Prom
     connectionTimeoutMillis: timeoutMs,
     query_timeout: timeoutMs,
   });
-  // The query that a lost connection interrupts rejects, which reports it.
-  pool.on('error', () => {}).on('connect', (client) => client.on('error', () => {}));
+  ignoreErrorEvents(pool);
   return Object.assign(pool, { [Symbol.asyncDispose]: () => pool.end() });
 }
 

@@ -1,5 +1,4 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
-import { reasonOf } from '../model/log.ts';
+import { platformRuntime, reasonOf } from '@sendonce/kafka-protocol/common';
 import { Deadline } from '../model/time.ts';
 
 export interface DatabaseHealth {

@@ -1,5 +1,4 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { reasonOf } from '../model/log.ts';
+import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { type Postgres, selectRow } from './postgres.ts';
 
 /** The `table` options of the outbox and of the Postgres store. */

@@ -1,6 +1,6 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import { combineHooks, createProducer, createProducerPool, type Producer } from '@sendonce/producer-core';
-import { type Log, reasonOf } from '../model/log.ts';
+import type { Log } from '../model/log.ts';
 import { Deadline } from '../model/time.ts';
 import type { Settings } from '../settings/options.ts';
 import { isOutage } from './outage.ts';

@@ -1,5 +1,5 @@
 import { createTopics, metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { ConfigError, platformRuntime, SendonceError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, isTopicName, platformRuntime, SendonceError } from '@sendonce/kafka-protocol/common';
 import { fail, isPlainObject, optional, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
 import { maxPartitions, type ProtocolTransport, StartAttempts } from '@sendonce/kafka-protocol/transport';
 import type { Log } from '../model/log.ts';
@@ -38,7 +38,7 @@ const undecided: readonly number[] = [
 export function readTopics(given: Topics): Topics {
   if (!isPlainObject(given)) fail('topics', 'an object such as { orders: { partitions: 6 } }', given);
   const entries = Object.entries(given).map(([name, options]) => {
-    if (!/^(?!\.\.?$)[\w.-]{1,249}$/.test(name)) {
+    if (!isTopicName(name)) {
       const problem = `${JSON.stringify(name)} is not a topic name: use at most 249 letters, digits, ".", "_" and "-".`;
       throw new ConfigError(problem, ['topics']);
     }

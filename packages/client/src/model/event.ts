@@ -1,7 +1,7 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { checkFields, fail } from '@sendonce/kafka-protocol/option-reader';
 import { headerPairs } from '@sendonce/kafka-protocol/record-batch';
-import { type ProducerRecord, type RecordBytes } from '@sendonce/producer-core';
+import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
 import { checkRecord, withIdempotencyKey } from '@sendonce/producer-core/transport';
 
 /** An event to publish: a Kafka record whose value may also be an object. */

@@ -1,4 +1,4 @@
-import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import { longestTimerMs } from '@sendonce/kafka-protocol/option-reader';
 
 /** On the platform's runtime, which a test's fake timers do not stop. */
@@ -15,13 +15,7 @@ export class Deadline {
 
   /** Settles like `work`, or resolves to `undefined` at the deadline. */
   async wait<T>(work: Promise<T>): Promise<T | undefined> {
-    const { promise, resolve } = Promise.withResolvers<undefined>();
-    const timer = platformRuntime.schedule(this.leftMs, () => resolve(undefined));
-    try {
-      return await Promise.race([work, promise]);
-    } finally {
-      platformRuntime.cancel(timer);
-    }
+    return (await within(this.leftMs, work, platformRuntime)) ? work : undefined;
   }
 }
 

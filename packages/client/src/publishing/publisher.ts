@@ -3,7 +3,7 @@ import { randomUUID } from 'node:crypto';
 import { ConfigError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { deriveIdempotencyKey, type OutboxClient } from '@sendonce/outbox';
-import { type IdempotencyKeyReader, type Producer } from '@sendonce/producer-core';
+import type { IdempotencyKeyReader, Producer } from '@sendonce/producer-core';
 import { withIdempotencyKey } from '@sendonce/producer-core/transport';
 import type { OpenPostgres } from '../database/open.ts';
 import type { Publish, PublishOptions, TransactionContext } from '../model/context.ts';

@@ -17,7 +17,7 @@ import {
 } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxHooks, OutboxOptions, RelayOptions } from '@sendonce/outbox';
-import { type ProducerHooks, type ProducerOptions } from '@sendonce/producer-core';
+import type { ProducerHooks, ProducerOptions } from '@sendonce/producer-core';
 import { createKafkaTransport, type KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { readKafkaSettings } from '@sendonce/transport-kafka/settings';
 import { type Postgres, readPostgres } from '../database/postgres.ts';

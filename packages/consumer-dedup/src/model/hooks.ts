@@ -1,3 +1,4 @@
+import { guarded } from '@sendonce/kafka-protocol/common';
 import type { ConsumedMessage, MessageSource } from './message.ts';
 import type { FailureReason, FirstRun, Outcome, Uncommittable } from './outcome.ts';
 
@@ -151,14 +152,7 @@ export function callHook<E>(
   hook: ((event: E) => void) | undefined,
   event: () => E,
 ): void {
-  if (hook === undefined) return;
-  try {
-    const returned: unknown = hook.call(hooks, event());
-    // An async hook is not waited for; its rejection must not become an unhandled one.
-    if (returned instanceof Promise) returned.catch(() => undefined);
-  } catch {
-    // A failing hook never fails processing.
-  }
+  if (hook !== undefined) guarded(() => hook.call(hooks, event()));
 }
 
 /** Awaits one request to a store and reports it. */

@@ -1,4 +1,4 @@
-import { type LoggedError, loggedError } from './logged-error.ts';
+import { type AnyLogger, type LoggedError, log, loggedError } from '@sendonce/kafka-protocol/common';
 import type { MessageSource } from './message.ts';
 
 /**
@@ -27,8 +27,6 @@ export interface LogSettings {
   readonly namespace?: string;
 }
 
-type Fields = Omit<DedupLogEntry, 'level' | 'message'>;
-
 /**
  * Without a logger, warnings go to `process.emitWarning`. A failing logger never fails processing.
  */
@@ -38,33 +36,9 @@ export function warn(
   message: string,
   { topic, partition, offset, err }: Partial<MessageSource> & { readonly err?: unknown } = {},
 ): void {
-  if (logger === undefined) {
-    process.emitWarning(message, { type: 'SendonceWarning', code });
-    return;
-  }
-  const logged = err === undefined ? null : loggedError(err, message);
-  const optional = Object.entries({ namespace, topic, partition, offset: offset?.toString(), err: logged });
-  const fields: Fields = { code, ...Object.fromEntries(optional.filter(([, value]) => (value ?? null) !== null)) };
-  try {
-    const returned: unknown =
-      'warn' in logger
-        ? Reflect.apply(logger.warn, logger, argumentsFor(logger, message, fields))
-        : logger({ level: 'warn', message, ...fields });
-    if (returned instanceof Promise) returned.catch(() => {});
-  } catch {
-    // Ignored, like the errors of hooks.
-  }
-}
-
-/** As in producer-core, which says why each library is called so. */
-function argumentsFor(logger: object, message: string, fields: Fields): unknown[] {
-  const has = (...members: (string | symbol)[]): boolean => members.every((member) => member in logger);
-  if (has(Symbol.for('pino.serializers')))
-    return [{ ...fields, err: fields.err && Object.assign(Object.create(null), fields.err) }, message];
-  if (has('transports', 'add', 'child')) return [{ ...fields, message }];
-  if (has('table', 'groupEnd')) return [message.replaceAll('%', '%%'), fields];
-  const { localInstance, staticInstanceRef } = logger as Record<string, object | undefined>;
-  return 'stringifyParams' in (localInstance ?? staticInstanceRef ?? logger) ? [message, fields] : [message];
+  const source = { topic: topic ?? undefined, partition: partition ?? undefined, offset: offset ?? undefined };
+  // Only warnings are logged, so the logger needs no `info`.
+  log(logger as AnyLogger | undefined, 'warn', message, { code, namespace, ...source, err });
 }
 
 const maxReasonCharacters = 300;

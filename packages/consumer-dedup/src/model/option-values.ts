@@ -1,17 +1,11 @@
+import { flagFromText, numberFromText, unquoted } from '@sendonce/kafka-protocol/option-reader';
 import { DedupConfigError } from './errors.ts';
 
-/**
- * An option as an environment file gives it: white space and quotes around text are removed, and blank text is an option that is not set.
- * This package installs alone, so it repeats the rules of producer-core's option reader; a test compares the two.
- */
+/** An option as an environment file gives it: white space and quotes around text are removed, and blank text is an option that is not set. */
 export function given(value: unknown): unknown {
-  if (typeof value !== 'string') return value;
-  const text = value.trim();
-  return (/^("[^"]*"|'[^']*')$/.test(text) ? text.slice(1, -1).trim() : text) || undefined;
+  return typeof value === 'string' ? unquoted(value) || undefined : value;
 }
 
-/** Without `30.000`, which is thirty in English and thirty thousand in German. */
-const numeral = /^(?![1-9]\d{0,2}\.\d{3}$)[+-]?\d+(_\d{3})*(\.\d+)?(e\d+)?$/i;
 const numberAdvice: readonly (readonly [RegExp, string])[] = [
   [/^\d+([., ']\d+)+$/, ', without digit grouping or a fraction'],
   [/^[\d.]+\s*[a-z]+$/i, ', without a unit'],
@@ -20,7 +14,7 @@ const numberAdvice: readonly (readonly [RegExp, string])[] = [
 
 export function wholeNumber(field: string, value: unknown, fallback: number, min: number, max: number): number {
   const text = given(value) ?? fallback;
-  const number = typeof text === 'string' && numeral.test(text) ? Number(text.replaceAll('_', '')) : text;
+  const number = numberFromText(text);
   if (typeof number === 'number' && Number.isSafeInteger(number) && number >= min && number <= max) return number;
   const unit = field.endsWith('Ms') ? ' of milliseconds' : '';
   const range = max === Number.MAX_SAFE_INTEGER ? `, at least ${min}` : ` from ${min} to ${max}`;
@@ -28,21 +22,21 @@ export function wholeNumber(field: string, value: unknown, fallback: number, min
   return fail(field, `is ${shown(value)}; it must be a whole number${unit}${range}${advice}`);
 }
 
-const flags = new Map<unknown, boolean>([
-  ...[true, 'true', 1, '1'].map((each) => [each, true] as const),
-  ...[false, 'false', 0, '0'].map((each) => [each, false] as const),
-]);
+function flagOf(value: unknown): boolean | undefined {
+  const read = flagFromText(typeof value === 'number' ? String(value) : value);
+  return typeof read === 'boolean' ? read : undefined;
+}
 
 /** False if it is not set. */
 export function flag(field: string, value: unknown): boolean {
-  return flags.get(lowerCase(value) ?? false) ?? fail(field, `is ${shown(value)}; it must be true or false`);
+  return flagOf(given(value) ?? false) ?? fail(field, `is ${shown(value)}; it must be true or false`);
 }
 
 /** `'auto'` if it is not set. */
 export function flagOrAuto(field: string, value: unknown): boolean | 'auto' {
   const text = lowerCase(value) ?? 'auto';
   if (text === 'auto') return text;
-  return flags.get(text) ?? fail(field, `is ${shown(value)}; it must be true, false or 'auto'`);
+  return flagOf(text) ?? fail(field, `is ${shown(value)}; it must be true, false or 'auto'`);
 }
 
 /** The first of `choices` if it is not set. Letter case does not matter, nor which of space, `-` and `_` divides words. */

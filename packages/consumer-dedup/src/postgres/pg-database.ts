@@ -1,4 +1,5 @@
 import { EventEmitter } from 'node:events';
+import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { type DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
 import { renewalsPerLease } from '../run/lease-keeper.ts';
 import { withTimeout } from '../run/timeout.ts';
@@ -7,7 +8,6 @@ import { closeGuard, declareGuard, endedByHandler, isGuardRefusal } from './comm
 import type { BeginOptions, Begun, Database, IsolationLevel, Loan, OpenTransaction, Row } from './database.ts';
 import { HandlerSession } from './handler-session.ts';
 import { pgHandlerClient } from './pg-handler-client.ts';
-import { listenForErrors } from './pool-errors.ts';
 import { PoolLimiter } from './pool-limiter.ts';
 import { resultParsers } from './result-parsers.ts';
 import { isLeaseLost, sqlState } from './sql-state.ts';
@@ -57,7 +57,7 @@ export class PgDatabase<Client extends PostgresClient> implements Database<Clien
   constructor(pool: PostgresPool<Client>, reservedConnections?: number) {
     const max = Number((pool as { readonly options?: { readonly max?: unknown } }).options?.max);
     this.#pool = pool;
-    listenForErrors(pool);
+    ignoreErrorEvents(pool);
     this.#limiter = PoolLimiter.of(pool, Number.isFinite(max) && max >= 1 ? max : null, reservedConnections);
     this.warnings = max === 1 && reservedConnections === undefined ? [singleConnection] : [];
   }

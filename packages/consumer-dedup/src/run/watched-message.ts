@@ -1,3 +1,4 @@
+import { guarded, runWrapped } from '@sendonce/kafka-protocol/common';
 import type { DedupHooks, MessageWatch } from '../model/hooks.ts';
 import type { ConsumedMessage, MessageSource } from '../model/message.ts';
 
@@ -21,23 +22,5 @@ export function noteOf(watch: MessageWatch | undefined): string | null {
 
 /** Runs the work inside the watch's `run`. The work runs exactly once, whatever the hook does. */
 export function runWatched<T>(watch: MessageWatch | undefined, work: () => Promise<T>): Promise<T> {
-  let running: Promise<T> | undefined;
-  const start = (): void => {
-    running ??= work();
-  };
-  guarded(() => watch?.run?.(start));
-  start();
-  return running!;
-}
-
-/** A failing hook never fails processing; an async one's rejection must not become an unhandled one. */
-function guarded<T>(call: () => T): T | undefined {
-  try {
-    const returned = call();
-    if (!(returned instanceof Promise)) return returned;
-    returned.catch(() => undefined);
-  } catch {
-    // Dropped: see DedupHooks.
-  }
-  return undefined;
+  return watch === undefined ? work() : runWrapped((start) => watch.run?.(start), work);
 }

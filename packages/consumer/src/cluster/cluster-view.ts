@@ -1,6 +1,6 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { type ClusterMetadata, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ClusterMetadata, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { type Incarnation, Incarnations } from './incarnations.ts';
 

@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type TopicMetadata } from '@sendonce/kafka-protocol/transport';
+import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { topicTagOf } from './topic-tag.ts';
 
 /** One topic, from its creation to its deletion. Offsets belong to it, not to its name. Compared by reference. */

@@ -1,6 +1,6 @@
 import { metadata, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 
 const timeoutMs = 10_000;
 

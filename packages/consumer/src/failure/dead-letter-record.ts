@@ -1,10 +1,11 @@
+import { positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
 import { fieldOf } from '../model/thrown.ts';
-import { positionsAfter, positionsAgain, positionsBack, positionsHeader, positionsKept } from './earlier-positions.ts';
+import { positionsAfter, positionsAgain, positionsBack, positionsKept } from './earlier-positions.ts';
 import {
   type Headers,
   hasProvenance,

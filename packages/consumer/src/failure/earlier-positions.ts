@@ -1,16 +1,12 @@
 import { hash } from 'node:crypto';
+import { isEarlierPosition, parsePositions, positionsHeader } from '@sendonce/kafka-protocol/common';
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 
-/**
- * Where a moved message has been, oldest first and without retry topics: `topic:partition:offset:topicId`, separated by commas. A deduplicator
- * takes a position key from it. A move appends the position that was really read, so a forged entry never stands for the topic it came from.
- * A message that is written back to the last entry's topic also gets `;` and a digest of its value, so that another message which copies its
- * headers is not taken for it. `@sendonce/consumer-dedup` reads the same format.
- */
-export const positionsHeader = 'sendonce-positions';
+// A move appends the position that was really read, so a forged entry never stands for the topic it came from. The digest keeps another
+// message that copies the headers from being taken for this one.
+
 const maxEntries = 8;
-const entryPattern = /^([\w.-]{1,249}):(\d{1,10}):(\d{1,19}):([^,;:]{0,64})$/;
 
 type Headers = (readonly [name: string, value: string])[];
 
@@ -45,19 +41,11 @@ function withOwnPosition(message: ConsumerMessage, topicId: string | undefined):
   const { entries, digest } = read(message);
   const last = entries.at(-1);
   if (last?.topic !== topic) return [...entries, own];
-  const isRecreated = last.topicId !== undefined && topicId !== undefined && last.topicId !== topicId;
-  const isEarlier = isRecreated || (last.partition === partition && last.offset < offset);
-  return isEarlier && digest === digestOf(message) ? entries : entries.with(-1, own);
+  return isEarlierPosition(last, own) && digest === digestOf(message) ? entries : entries.with(-1, own);
 }
 
-function read({ headers }: ConsumerMessage): { entries: readonly LogPosition[]; digest: string | undefined } {
-  const [list = '', digest] = (headers.get(positionsHeader)?.toString() ?? '').split(';');
-  const entries = list.split(',').flatMap((text) => {
-    const [, topic, partition, offset, topicId] = entryPattern.exec(text) ?? [];
-    if (topic === undefined) return [];
-    return [{ topic, partition: Number(partition), offset: BigInt(offset!), topicId: topicId || undefined }];
-  });
-  return { entries, digest };
+function read({ headers }: ConsumerMessage): ReturnType<typeof parsePositions> {
+  return parsePositions(headers.get(positionsHeader)?.toString() ?? '');
 }
 
 function headerOf(entries: readonly LogPosition[], suffix: string): Headers {

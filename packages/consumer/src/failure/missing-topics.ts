@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { FailureAction, FailurePolicy } from '../model/failure-policy.ts';
 
 /** The topic does not exist, or its name is invalid. */

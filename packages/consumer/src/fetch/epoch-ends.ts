@@ -1,6 +1,6 @@
 import { offsetForLeaderEpoch, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '@sendonce/kafka-protocol/common';
-import { type ProtocolRequestOptions, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 

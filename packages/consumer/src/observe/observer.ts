@@ -1,5 +1,4 @@
-import { type AnyLogger, inOneLine, type LogDetails, writeLog } from '@sendonce/kafka-protocol/common';
-import { guarded } from '../model/guarded.ts';
+import { type AnyLogger, guarded, inOneLine, type LogDetails, log } from '@sendonce/kafka-protocol/common';
 import type { ConsumerEvent, EventHooks } from './events.ts';
 
 const lineMax = 2_000;
@@ -30,17 +29,15 @@ export class Observer {
   }
 
   info(message: string, details: LogDetails = {}): void {
-    this.#log('info', inOneLine(message, lineMax), details);
+    this.#log('info', message, details);
   }
 
   /** Without a logger, warnings go to `process.emitWarning`. */
   warn(message: string, code: string, details: LogDetails = {}): void {
-    const line = inOneLine(message, lineMax);
-    if (this.#logger === undefined) process.emitWarning(line, { type: 'SendonceWarning', code });
-    else this.#log('warn', line, { code, ...details });
+    this.#log('warn', message, { code, ...details });
   }
 
-  #log(level: 'info' | 'warn', line: string, details: LogDetails): void {
-    guarded(() => this.#logger && writeLog(this.#logger, level, line, { groupId: this.#groupId, ...details }));
+  #log(level: 'info' | 'warn', message: string, details: LogDetails): void {
+    log(this.#logger, level, inOneLine(message, lineMax), { groupId: this.#groupId, ...details });
   }
 }

@@ -1,6 +1,6 @@
 import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { areNamesakes } from '../cluster/topic-tag.ts';
 import type { Coordinator } from '../group/coordinator.ts';

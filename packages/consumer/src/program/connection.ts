@@ -1,5 +1,5 @@
 import { ConfigError } from '@sendonce/kafka-protocol/common';
-import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { fieldOf } from '../model/thrown.ts';
 

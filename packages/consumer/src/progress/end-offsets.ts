@@ -1,6 +1,6 @@
 import { listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type Runtime } from '@sendonce/kafka-protocol/common';
-import { type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { inBackground } from '../time/in-background.ts';

@@ -8,6 +8,8 @@ export interface LogFields {
   readonly code?: string | undefined;
   readonly clientId?: string | undefined;
   readonly groupId?: string | undefined;
+  /** A deduplicator's namespace. */
+  readonly namespace?: string | undefined;
   readonly topic?: string | undefined;
   readonly partition?: number | undefined;
   /** A string, since JSON has no 64-bit integers. */

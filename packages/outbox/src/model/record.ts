@@ -1,5 +1,5 @@
 import { randomUUID } from 'node:crypto';
-import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { ConfigError, guarded, isTopicName } from '@sendonce/kafka-protocol/common';
 import { checkFields, describe } from '@sendonce/kafka-protocol/option-reader';
 import {
   batchHeaderBytes,
@@ -15,7 +15,7 @@ import {
   RecordTooLargeError,
 } from '@sendonce/producer-core';
 import { checkRecord, withIdempotencyKey } from '@sendonce/producer-core/transport';
-import { type OutboxHooks, observed } from './hooks.ts';
+import type { OutboxHooks } from './hooks.ts';
 
 export interface RecordRules {
   readonly maxRecordBytes: number;
@@ -34,12 +34,9 @@ export interface NewRow {
 }
 
 const recordFields: readonly (keyof ProducerRecord)[] = ['topic', 'key', 'value', 'headers', 'partition', 'timestamp'];
-const topicName = /^(?!\.\.?$)[\w.-]{1,249}$/;
 const maxPartition = 2 ** 31 - 1;
 
-export function isTopicName(given: unknown): given is string {
-  return typeof given === 'string' && topicName.test(given);
-}
+export { isTopicName };
 
 /** The key of a record that has none of its own; `null` for a random one. */
 type DefaultKey = (record: ProducerRecord) => string | null;
@@ -68,7 +65,7 @@ export function newRow(
     idempotencyKey,
     defaultKey,
   );
-  const headers = observed(() => hooks.onAdd?.(keyed)) ?? keyed.headers;
+  const headers = guarded(() => hooks.onAdd?.(keyed)) ?? keyed.headers;
   const bytes = batchHeaderBytes + encodedRecordSize(key, value, headers);
   if (bytes > maxRecordBytes) {
     throw new RecordTooLargeError(

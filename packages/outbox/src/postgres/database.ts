@@ -1,4 +1,4 @@
-import type { EventEmitter } from 'node:events';
+import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { databaseError } from '../model/errors.ts';
 import { maxTimeoutMs, responseMarginMs, type StatementKind, Timeouts } from './timeouts.ts';
 
@@ -46,19 +46,8 @@ function database(run: (sql: string, timeoutMs: number) => Promise<unknown>, tim
   };
 }
 
-const ignore = (): void => {};
-
-/**
- * pg emits `error` when a connection drops, which ends the process unless somebody listens: on the pool for an idle client, and on the
- * client while it is checked out. Its queries reject all the same, and the pool replaces it.
- */
-function ignoreErrorEvents(emitter: Partial<EventEmitter>): void {
-  if (emitter.listeners?.('error').includes(ignore) !== false) return;
-  emitter.on?.('error', ignore).on('acquire', ignoreErrorEvents);
-}
-
 export function poolDatabase(pool: OutboxPool): Database {
-  ignoreErrorEvents(pool as Partial<EventEmitter>);
+  ignoreErrorEvents(pool);
   return database((text, timeoutMs) => {
     const config = { text, query_timeout: timeoutMs + responseMarginMs };
     return pool.query(config);

@@ -1,5 +1,4 @@
-import { type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
-import { AdaptiveTimeout } from './adaptive-timeout.ts';
+import { AdaptiveTimeout, type Runtime, scheduleLastCall } from '@sendonce/kafka-protocol/common';
 import type { Connection } from './connection.ts';
 
 const pollIntervalMs = 500;
@@ -14,7 +13,7 @@ export class SilenceWatch {
   readonly #runtime: Runtime;
   readonly #connection: () => Connection | null;
   readonly #onSilent: (connection: Connection, silenceMs: number) => void;
-  readonly #timeout = new AdaptiveTimeout();
+  readonly #timeout = new AdaptiveTimeout(Number.POSITIVE_INFINITY);
   #cancelTimer: (() => void) | null = null;
   #watched: Connection | null = null;
   #seenReplies = 0;
@@ -56,7 +55,7 @@ export class SilenceWatch {
       if (silenceMs >= this.#timeout.ms) this.#onSilent(connection, silenceMs);
     } else {
       if (connection !== null && connection === this.#watched && connection.replies !== this.#seenReplies)
-        this.#timeout.onResponse(nowMs - this.#silentSinceMs);
+        this.#timeout.succeeded(nowMs - this.#silentSinceMs);
       this.#watched = connection;
       this.#silentSinceMs = nowMs;
     }

@@ -1,5 +1,5 @@
 import { initProducerId, protocolErrorCodes, type VersionRange } from '@sendonce/kafka-protocol';
-import { type ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import type { ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { maxShortFrameBytes } from './frame-reader.ts';
 import type { RequestSpec } from './request-spec.ts';
 import { responseError } from './response-error.ts';

@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type ClusterMetadata, type PartitionResult, type ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import type { ClusterMetadata, PartitionResult, ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import type { Codecs } from '../config/codecs.ts';
 import type { EventLog } from '../config/events.ts';
 import type { FaultPlan, InjectedError } from '../config/fault-plan.ts';

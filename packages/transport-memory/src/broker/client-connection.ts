@@ -1,5 +1,5 @@
 import { type Runtime, scheduleLastCall, type TimerHandle, TransportError } from '@sendonce/kafka-protocol/common';
-import { type PartitionResult } from '@sendonce/kafka-protocol/transport';
+import type { PartitionResult } from '@sendonce/kafka-protocol/transport';
 import type { ApiName } from '../config/api-names.ts';
 import { DelayLine, type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { EventLog } from '../config/events.ts';

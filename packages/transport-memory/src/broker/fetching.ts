@@ -1,5 +1,5 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
 import { decodeRecords } from '@sendonce/kafka-protocol/record-batch';
 import type { Codecs } from '../config/codecs.ts';
 import { scheduleQuietly } from '../config/quiet-timer.ts';

@@ -2,15 +2,15 @@ import type { Api, Fields, Given, ValueOf, VersionRange } from '@sendonce/kafka-
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { ProtocolError, type Runtime, TransportError } from '@sendonce/kafka-protocol/common';
 import { type Resolved, readOptions, wholeNumber } from '@sendonce/kafka-protocol/option-reader';
-import {
-  type ClusterMetadata,
-  type MetadataOptions,
-  type PartitionResult,
-  type ProduceRequest,
-  type ProducerIdentity,
-  type ProtocolRequestOptions,
-  type ProtocolResponse,
-  type ProtocolTransport,
+import type {
+  ClusterMetadata,
+  MetadataOptions,
+  PartitionResult,
+  ProduceRequest,
+  ProducerIdentity,
+  ProtocolRequestOptions,
+  ProtocolResponse,
+  ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
 import type { Broker } from '../broker/broker.ts';
 import { ClientConnection, type ClientConnectionOptions } from '../broker/client-connection.ts';

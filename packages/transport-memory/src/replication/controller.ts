@@ -1,7 +1,7 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { wholeNumber } from '@sendonce/kafka-protocol/option-reader';
-import { type ClusterMetadata, type TopicMetadata } from '@sendonce/kafka-protocol/transport';
+import type { ClusterMetadata, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import { ClusterConfigs, type LogConfig } from '../config/cluster-configs.ts';
 import { newClusterId } from '../config/cluster-ids.ts';
 import type { Codecs } from '../config/codecs.ts';

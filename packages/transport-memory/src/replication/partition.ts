@@ -1,12 +1,12 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { type Runtime } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import {
   batchHeaderBytes,
   placeBatch,
   type RecordBatchHeader,
   readBatchHeader,
 } from '@sendonce/kafka-protocol/record-batch';
-import { type PartitionResult, type ProduceRequest, type ProducerIdentity } from '@sendonce/kafka-protocol/transport';
+import type { PartitionResult, ProduceRequest, ProducerIdentity } from '@sendonce/kafka-protocol/transport';
 import { type DelayRange, drawDelayMs } from '../config/delay-line.ts';
 import type { EventLog } from '../config/events.ts';
 import { hasProducerId, LogBatch } from '../log/log-batch.ts';
