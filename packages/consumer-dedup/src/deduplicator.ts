@@ -8,17 +8,9 @@ import {
   type EachBatchOptions,
   type EachMessage,
   type EachMessageOptions,
-  type OnBlocked,
 } from './kafkajs/kafkajs.ts';
-import { createFingerprintReader, type FingerprintReader, withJsonDigest } from './key/fingerprint.ts';
-import { createFirstPositionReader, type FirstPositionReader } from './key/first-position.ts';
-import { createKeyReader, type KeyReader, positionKey } from './key/key.ts';
-import { createKeyScope, type KeyScope } from './key/key-scope.ts';
-import { createAliasReader, type FormerKey, type Keyed } from './legacy/alias-reader.ts';
-import { withAliases } from './legacy/aliased-leases.ts';
-import { LegacyMode } from './legacy/legacy-mode.ts';
-import { DedupConfigError, DedupError, KeyError, networkCode, StoreUnavailableError } from './model/errors.ts';
-import { checkExpectedOffset, expectedOffsetOf } from './model/expected-offset.ts';
+import { adapterReports } from './kafkajs/reports.ts';
+import { DedupConfigError } from './model/errors.ts';
 import type {
   BatchHandler,
   BatchMarks,
@@ -26,23 +18,20 @@ import type {
   Isolation,
   LeaseBatchContext,
   LeaseContext,
+  SharedTransaction,
   TransactionContext,
 } from './model/handler.ts';
-import { callHook, type MessageWatch, type OutcomeEvent, observed } from './model/hooks.ts';
-import { reasonOf, warn } from './model/logger.ts';
-import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from './model/message.ts';
-import { snapshotOf } from './model/message-snapshot.ts';
+import { warn } from './model/logger.ts';
+import type { ConsumedMessage, TopicPartition } from './model/message.ts';
 import { strayCharacterWarning } from './model/option-values.ts';
-import { type Failed, isCommittable, type Outcome } from './model/outcome.ts';
+import type { Outcome } from './model/outcome.ts';
 import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
 import { type DeduplicatorOptions, resolveOptions, type Settings } from './options.ts';
-import { type Found, failed, groupByKey, nextOffsets, type Read, spread } from './run/batch-plan.ts';
 import { batchResults } from './run/batch-results.ts';
-import { LeaseRunner } from './run/lease-runner.ts';
-import type { Job, Runner } from './run/runner.ts';
-import { withTimeout } from './run/timeout.ts';
+import { Processor } from './run/processor.ts';
+import { TransactionSharing } from './run/shared-transaction.ts';
+import type { StoreLifecycle } from './run/store-lifecycle.ts';
 import { TransactionRunner } from './run/transaction-runner.ts';
-import { noteOf, runWatched, watchMessages } from './run/watched-message.ts';
 
 /** The context of a single-message handler, for store `S`. */
 export type ContextOf<S extends DedupStore> =
@@ -94,6 +83,16 @@ export interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = 
     handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>,
     options?: BatchOptions,
   ): Promise<Outcome<R | undefined>[]>;
+  /**
+   * For consumer libraries, with a transaction store: claims the messages of one partition together, and calls `work` at most once to
+   * run them in one transaction. It commits all that ran, or none. Never rejects. Resolves to one outcome for each message that ran, all
+   * committable or all failed; a message's own outcome is that of its `finish`.
+   */
+  shareTransaction?<T extends M>(
+    messages: readonly T[],
+    at: TopicPartition,
+    work: (shared: SharedTransaction<T, ContextOf<S>>) => Promise<void>,
+  ): Promise<readonly Outcome[]>;
   /**
    * Creates a KafkaJS `eachMessage` handler. A message that cannot be committed (its handler threw,
    * its key conflicts with another payload, or it has no key) blocks its partition and is
@@ -149,47 +148,26 @@ export function createDeduplicator<S extends DedupStore, M extends ConsumedMessa
   return new StoreDeduplicator<S, M>(options.store, resolveOptions(options));
 }
 
-/**
- * The longest interval between retention checks: negligible in cost, yet frequent enough that no
- * step is late.
- */
-const maintainMostMs = 60_000;
-const maintainChecksPerRetention = 50;
-
 class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> implements Deduplicator<S, M> {
   readonly checksOffsets = true;
+  readonly shareTransaction?: NonNullable<Deduplicator<S, M>['shareTransaction']>;
   readonly #store: DedupStore;
   readonly #settings: Settings;
-  readonly #readKey: KeyReader;
-  readonly #scope: KeyScope;
-  readonly #firstPosition: FirstPositionReader;
-  readonly #readFingerprint: FingerprintReader;
-  readonly #legacy: LegacyMode;
-  readonly #runner: Runner<never>;
-  readonly #running = new Set<Promise<unknown>>();
-  readonly #maintainEveryMs: number;
-  #maintainedMs = Number.NEGATIVE_INFINITY;
-  #hasWarnedOfMissingTopic = false;
-  #opened: Promise<void> | null = null;
-  #closed = false;
+  readonly #processor: Processor;
+  readonly #lifecycle: StoreLifecycle;
+  readonly #reports: AdapterReports;
 
   constructor(store: DedupStore, settings: Settings) {
     this.#store = store;
     this.#settings = settings;
-    this.#readKey = createKeyReader(settings.key);
-    this.#scope = createKeyScope(settings.scope);
-    this.#firstPosition = createFirstPositionReader(settings.scope.originalTopics);
-    this.#readFingerprint = createFingerprintReader(settings.fingerprint);
-    this.#legacy = new LegacyMode(store, settings);
-    const readAliases = createAliasReader(settings.scope);
-    const aliasesOf = (keyed: Keyed) => readAliases(keyed, this.#legacy.isOn);
-    const runner =
-      store.kind === 'lease'
-        ? new LeaseRunner(withAliases(store, aliasesOf), settings)
-        : new TransactionRunner(store, settings, aliasesOf);
-    // The public types pair each store with its own context; inside, the pairing is this line.
-    this.#runner = runner as Runner<never>;
-    this.#maintainEveryMs = Math.min(maintainMostMs, settings.retentionMs / maintainChecksPerRetention);
+    this.#processor = new Processor(store, settings);
+    const { lifecycle, runner } = this.#processor;
+    this.#lifecycle = lifecycle;
+    this.#reports = adapterReports(settings, (groupId) => this.watchGroup(groupId, [], true));
+    if (runner instanceof TransactionRunner) {
+      this.shareTransaction = (messages, at, work) =>
+        lifecycle.track(new TransactionSharing(this.#processor, messages, at).run(runner, work as never));
+    }
     const stray = strayCharacterWarning('namespace', settings.namespace);
     if (stray !== null) warn(settings, 'SENDONCE_STRAY_CHARACTER', stray);
   }
@@ -199,13 +177,10 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     handler: Handler<T, ContextOf<S>, R>,
     at?: TopicPartition,
   ): Promise<Outcome<R>> {
-    const contextOf = (this.#store.kind === 'lease' ? single : (context: unknown) => context) as (
-      context: BatchContextOf<S>,
-    ) => ContextOf<S>;
-    const running = this.#run<T, R, BatchContextOf<S>>([message], at, 'batch', false, async (fresh, context) => [
-      await handler(fresh[0]!, contextOf(context)),
-    ]);
-    return (await this.#track(running))[0]!;
+    const invoke = async (_: unknown, context: LeaseBatchContext): Promise<R[]> => [
+      await handler(message, (this.#store.kind === 'lease' ? single(context) : context) as ContextOf<S>),
+    ];
+    return (await this.#processor.process({ messages: [message], at, isolate: 'batch', isBatch: false, invoke }))[0]!;
   }
 
   async processBatch<T extends M, R>(
@@ -221,12 +196,11 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
       ]);
     }
     checkIsolation(isolate);
-    return this.#track(
-      this.#run<T, R | undefined, BatchContextOf<S>>(messages, at, isolate, true, async (fresh, context) => {
-        const given = [...fresh];
-        return batchResults<T, R>(fresh, given, await handler(given, { markDone: markInTransaction, ...context }));
-      }),
-    );
+    const invoke = async (fresh: readonly T[], context: BatchContextOf<S>): Promise<readonly (R | undefined)[]> => {
+      const given = [...fresh];
+      return batchResults<T, R>(fresh, given, await handler(given, { markDone: markInTransaction, ...context }));
+    };
+    return this.#processor.process({ messages, at, isolate, isBatch: true, invoke });
   }
 
   eachMessage<T extends M, R>(handler: Handler<T, ContextOf<S>, R>, options?: EachMessageOptions<T>): EachMessage<T> {
@@ -243,11 +217,7 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   }
 
   ready(): Promise<void> {
-    this.#opened ??= this.#open().catch((error: unknown) => {
-      this.#opened = null;
-      throw error;
-    });
-    return this.#opened;
+    return this.#lifecycle.ready();
   }
 
   get namespace(): string {
@@ -259,22 +229,15 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
   }
 
   async offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]> {
-    if (this.#store.kind === 'lease' || !this.#settings.commitOffsets) {
-      throw new DedupConfigError('commitOffsets: is off, so no offsets are stored; turn it on', ['commitOffsets']);
-    }
-    await this.ready();
-    const ids = new Map(topics.map((each) => (typeof each === 'string' ? [each, null] : [each.topic, each.topicId])));
-    const stored = await this.#store.offsets(this.#settings.namespace, [...ids.keys()]);
-    // A store written against the first release has neither topic ids nor readers.
-    return stored
-      .map(({ topicId = null, reader = null, ...offset }) => ({ ...offset, topicId, reader }))
-      .filter(({ topic, topicId }) => topicId === null || topicId === (ids.get(topic) ?? topicId));
+    const ids = topics.map((each) =>
+      typeof each === 'string' ? ([each, undefined] as const) : ([each.topic, each.topicId] as const),
+    );
+    return this.#lifecycle.offsets(new Map(ids));
   }
 
   watchGroup(groupId: string, topics: readonly string[], closesLate = false): GroupWatch | null {
     if (this.#settings.allowSharedNamespace) return null;
-    const whenOpen = async <T>(request: () => Promise<T>): Promise<T | undefined> =>
-      this.#closed ? undefined : this.#track(this.ready().then(request, () => undefined));
+    const { whenOpen } = this.#lifecycle;
     return new StoreGroupWatch({ store: this.#store, settings: this.#settings, whenOpen }, groupId, topics, closesLate);
   }
 
@@ -284,240 +247,13 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     return this.#store.maintain();
   }
 
-  async close(): Promise<void> {
-    this.#closed = true;
-    await Promise.allSettled([...this.#running, this.#legacy.close()]);
+  close(): Promise<void> {
+    return this.#lifecycle.close();
   }
 
   [Symbol.asyncDispose](): Promise<void> {
     return this.close();
   }
-
-  async #run<T extends M, R, Context>(
-    messages: readonly T[],
-    at: TopicPartition | undefined,
-    isolate: Isolation,
-    isBatch: boolean,
-    invoke: (fresh: readonly T[], context: Context) => Promise<readonly R[]>,
-  ): Promise<Outcome<R>[]> {
-    const startMs = performance.now();
-    const sources = messages.map((message) => readSource(message, at));
-    const watches = watchMessages(this.#settings.hooks, messages, (index) => placeOf(sources[index]!));
-    const reads = messages.map((message, index) =>
-      this.#read(message, sources[index]!, at, index, watches === null ? null : noteOf(watches[index])),
-    );
-    const groups = groupByKey(reads, this.#store.kind === 'lease' ? 'by-message' : 'by-key');
-    const checked =
-      this.#settings.commitOffsets && at?.expectedOffset !== undefined
-        ? { ...at, expectedOffset: expectedOffsetOf(sources.map(placeOf), at) }
-        : undefined;
-    const restores: (() => void)[] = [];
-    const job: Job<T, R, Context> = {
-      groups,
-      isolate,
-      isBatch,
-      invoke: (fresh, context) =>
-        invoke(
-          fresh.map(({ message, index }) => {
-            // An earlier call of the handler may have changed it.
-            restores[index]?.();
-            restores[index] ??= snapshotOf(message);
-            return message;
-          }),
-          context,
-        ),
-      offsetsAfter: (found) =>
-        this.#settings.commitOffsets ? nextOffsets(sources, spread(reads, groups, found), checked ?? at) : [],
-    };
-    const watch = watches?.length === 1 ? watches[0] : undefined;
-    const outcomes = spread(reads, groups, await runWatched(watch, () => this.#find(job, checked)));
-    this.#report(sources, outcomes, performance.now() - startMs, watches);
-    return outcomes;
-  }
-
-  async #find<T, R, Context>(job: Job<T, R, Context>, checked: TopicPartition | undefined): Promise<Found<T, R>> {
-    if (job.groups.length === 0) return new Map();
-    try {
-      if (this.#closed) throw new DedupError('the deduplicator is closed; create a new one', { code: 'CLOSED' });
-      await this.ready();
-      if (checked?.expectedOffset !== undefined && !this.#storeChecksOffsets) await this.#checkOffset(checked);
-    } catch (error) {
-      return new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
-    }
-    const found = await (this.#runner as Runner<Context>).run(job);
-    this.#legacy.count(job.groups.length);
-    this.#maintainWhenDue();
-    return found;
-  }
-
-  get #storeChecksOffsets(): boolean {
-    return this.#store.kind === 'transaction' && this.#store.checksOffsets === true;
-  }
-
-  /** For a store that does not check the expected offset in its transaction. */
-  async #checkOffset(at: TopicPartition): Promise<void> {
-    const { topic, topicId } = at;
-    const reading = this.offsets([topicId === undefined ? topic : { topic, topicId }]);
-    const stored = await withTimeout(reading, this.#settings.storeTimeoutMs, 'reading the stored offsets');
-    checkExpectedOffset(at, stored.find(({ partition }) => partition === at.partition)?.nextOffset ?? 0n);
-  }
-
-  async #open(): Promise<void> {
-    const { retentionMs, storeTimeoutMs } = this.#settings;
-    const store = this.#store;
-    const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
-    const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
-      (cause: unknown) => {
-        if (cause instanceof DedupError) throw cause;
-        throw new StoreUnavailableError(
-          `the ${store.name} store is unreachable${networkCode(cause)}; do not commit the offset`,
-          { cause },
-        );
-      },
-    );
-    for (const warning of Array.isArray(warnings) ? warnings : [])
-      warn(this.#settings, 'SENDONCE_WEAK_GUARANTEES', warning);
-    await this.#legacy.open(warnings === undefined);
-  }
-
-  #read<T extends M>(
-    message: T,
-    source: MessageSource | Failed,
-    at: TopicPartition | undefined,
-    index: number,
-    note: string | null,
-  ): Read<T> {
-    if ('status' in source) return source;
-    try {
-      const { onMissingKey, commitOffsets } = this.#settings;
-      if (commitOffsets && (source.topic === null || source.partition === null || source.offset === null)) {
-        throw new DedupConfigError('commitOffsets: is on, and the message has no topic, partition and offset', [
-          'commitOffsets',
-        ]);
-      }
-      const position = onMissingKey === 'use-position' ? () => positionKey(source, at?.topicId) : () => null;
-      let formerKey: FormerKey | null = null;
-      const onFormer = (blank: Buffer | null): void => {
-        const key =
-          blank ?? (source.topic === null || source.partition === null || source.offset === null ? null : position());
-        if (key !== null) formerKey = { key, isBlank: blank !== null };
-      };
-      let businessKey = this.#readKey(message, onFormer);
-      if (businessKey === null && onMissingKey === 'use-position') {
-        const first = this.#firstPosition(message, source, at);
-        businessKey = first === undefined ? position() : positionKey(first, first.topicId);
-        // Earlier releases gave a moved message the key of its new position.
-        if (first !== undefined && formerKey === null) onFormer(null);
-      }
-      if (businessKey === null) {
-        throw new KeyError(
-          "the message has no key for deduplication, or a blank one, in the header idempotency-key or wherever the `key` option points; set it in the producer, or use onMissingKey: 'use-position'",
-          'MISSING_KEY',
-        );
-      }
-      if (source.topic === null) this.#warnOfMissingTopic();
-      const key = this.#scope(businessKey, message, source.topic, at?.originalTopic);
-      const fingerprint = this.#readFingerprint(message);
-      const kept = this.#settings.fingerprint === 'value' ? withJsonDigest(note, message, fingerprint!) : note;
-      return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept };
-    } catch (error) {
-      return unreadable(error);
-    }
-  }
-
-  #warnOfMissingTopic(): void {
-    const { namespace, scope } = this.#settings;
-    if (this.#hasWarnedOfMissingTopic || scope.scope === 'namespace') return;
-    this.#hasWarnedOfMissingTopic = true;
-    warn(
-      this.#settings,
-      'SENDONCE_TOPIC_NOT_TOLD',
-      `${namespace}: a message was passed without its topic, so its key cannot be distinguished from the same key in another topic. Pass { topic, partition } with the message, or set scope: 'namespace' if keys are unique across topics`,
-    );
-  }
-
-  #report(
-    sources: readonly (MessageSource | Failed)[],
-    outcomes: readonly Outcome[],
-    durationMs: number,
-    watches: readonly (MessageWatch | undefined)[] | null,
-  ): void {
-    const { hooks } = this.#settings;
-    if (hooks.onOutcome === undefined && watches === null) return;
-    for (const [index, outcome] of outcomes.entries()) {
-      const event = this.#event(placeOf(sources[index]!), outcome, durationMs);
-      const watch = watches?.[index];
-      if (watch !== undefined) callHook(watch, watch.onOutcome, () => event);
-      callHook(hooks, hooks.onOutcome, () => event);
-    }
-  }
-
-  #event(source: MessageSource, outcome: Outcome, durationMs: number): OutcomeEvent {
-    const { status, key } = outcome;
-    return {
-      namespace: this.#settings.namespace,
-      store: this.#store.name,
-      source,
-      status,
-      key,
-      reason: status === 'failed' ? outcome.reason : null,
-      error: isCommittable(outcome) ? null : outcome.error,
-      first: status === 'duplicate' || status === 'conflict' ? outcome.first : null,
-      durationMs,
-    };
-  }
-
-  readonly #onBlocked: OnBlocked = ({ at, message, outcome: { status }, error, deliveries, retryInMs }) => {
-    const { namespace, hooks } = this.#settings;
-    const source = placeOf(readSource(message, at));
-    callHook(hooks, hooks.onPartitionBlocked, () => ({ namespace, source, status, error, deliveries, retryInMs }));
-    warn(
-      this.#settings,
-      'SENDONCE_PARTITION_BLOCKED',
-      `${namespace}: ${at.topic}-${at.partition} is blocked at offset ${source.offset} (${status}, delivery ${deliveries}): ${reasonOf(error)}. Retrying in ${retryInMs / 1_000} s; use onUncommittable to dead-letter or skip the message`,
-      { ...source, err: error },
-    );
-  };
-
-  readonly #reports: AdapterReports = {
-    onBlocked: this.#onBlocked,
-    watch: (groupId) => this.watchGroup(groupId, [], true),
-    warn: ({ message }) => warn(this.#settings, 'SENDONCE_SHARED_NAMESPACE', message),
-  };
-
-  /** Runs in the background: no message waits for it, and a failure only emits an event. */
-  #maintainWhenDue(): void {
-    const store = this.#store;
-    if (store.kind === 'lease' || performance.now() - this.#maintainedMs < this.#maintainEveryMs) return;
-    this.#maintainedMs = performance.now();
-    const maintaining = observed(this.#settings, store.name, 'maintain', 0, () => store.maintain());
-    void this.#track(maintaining.catch(() => undefined));
-  }
-
-  #track<T>(work: Promise<T>): Promise<T> {
-    this.#running.add(work);
-    const forget = (): void => void this.#running.delete(work);
-    work.then(forget, forget);
-    return work;
-  }
-}
-
-const nowhere: MessageSource = { topic: null, partition: null, offset: null };
-
-function placeOf(source: MessageSource | Failed): MessageSource {
-  return 'status' in source ? nowhere : source;
-}
-
-function readSource(message: ConsumedMessage, at: TopicPartition | undefined): MessageSource | Failed {
-  try {
-    return sourceOf(message, at);
-  } catch (error) {
-    return unreadable(error);
-  }
-}
-
-function unreadable(error: unknown): Failed {
-  return { status: 'failed', key: null, reason: error instanceof DedupConfigError ? 'config' : 'message', error };
 }
 
 /** A transaction's effects commit or roll back together: there is nothing to mark. A lease store's context has its own. */

@@ -50,6 +50,8 @@ export type {
   Isolation,
   LeaseBatchContext,
   LeaseContext,
+  SharedCall,
+  SharedTransaction,
   TransactionContext,
 } from './model/handler.ts';
 export type {

@@ -20,7 +20,8 @@ export type FingerprintReader = (message: ConsumedMessage) => Buffer | null;
 
 export function createFingerprintReader(source: FingerprintSource): FingerprintReader {
   if (source === false || String(source).toLowerCase() === 'false') return () => null;
-  if (source === 'value') return ({ value }) => sha256(tagged(value));
+  // A null value and an empty one count as the same payload.
+  if (source === 'value') return ({ value }) => sha256(value ?? '');
   if (typeof source === 'function') return (message) => sha256(notAsync('fingerprint', source(message)));
   throw new DedupConfigError(`fingerprint: must be 'value', false or a function, not ${JSON.stringify(source)}`, [
     'fingerprint',
@@ -60,8 +61,12 @@ export function withJsonDigest(note: string | null, message: ConsumedMessage, fi
   if (text === null) return note;
   const digest = jsonDigest(normalizeJson(text));
   if (digest === digestOf(fingerprint)) return note;
-  const whole = `${note === null ? '' : `${note} `}json:${digest}`;
-  return whole.length <= maxNoteLength ? whole : note;
+  return note === null ? `json:${digest}` : joinNotes(note, `json:${digest}`);
+}
+
+/** A hook's note with the digest that {@link withJsonDigest} gives without one, if both fit. */
+export function joinNotes(note: string, digest: string | null): string {
+  return digest === null || note.length + digest.length >= maxNoteLength ? note : `${note} ${digest}`;
 }
 
 /** The note as its hook gave it. */
@@ -70,7 +75,10 @@ export function withoutJsonDigest(note: string | null): string | null {
 }
 
 /** Whether a record may be of this payload: the same bytes, the same JSON, or nothing to compare. */
-export function isSamePayload({ message, fingerprint, note }: Payload, record: StoredRecord): boolean {
+export function isSamePayload(
+  { message, fingerprint, note }: Payload,
+  record: Pick<StoredRecord, 'fingerprint' | 'note'>,
+): boolean {
   if (!fingerprintsDiffer(record.fingerprint, fingerprint)) return true;
   const own = jsonTag.exec(note ?? '')?.[1];
   const stored = jsonTag.exec(record.note ?? '')?.[1] ?? digestOf(record.fingerprint!);
@@ -92,9 +100,4 @@ function digestOf({ buffer, byteOffset, length }: Uint8Array): string {
 /** Fingerprints differ only if both are present. */
 export function fingerprintsDiffer(stored: Uint8Array | null, given: Uint8Array | null): boolean {
   return stored !== null && given !== null && Buffer.compare(stored, given) !== 0;
-}
-
-/** A null value and an empty one count as the same payload. */
-function tagged(value: Uint8Array | string | null | undefined): Uint8Array | string {
-  return value ?? '';
 }

@@ -1,23 +1,8 @@
 import type { ClaimRequest, DedupTransaction, StoredRecord } from '../model/store.ts';
-import { type AliasesOf, aliasClaims, earlierRecord, nameOf, takeWritten } from './alias.ts';
+import { type Alias, type AliasesOf, aliasClaims, earlierRecord, nameOf, takeWritten } from './alias.ts';
 
-/** The transaction with aliases claimed beside the keys. Its `claim` must be given requests of the type that `aliasesOf` takes. */
-export function withAliasedClaims<Client, R extends ClaimRequest>(
-  transaction: DedupTransaction<Client>,
-  aliasesOf: AliasesOf<R>,
-): DedupTransaction<Client> {
-  const claims = new AliasedClaims(transaction, aliasesOf);
-  return new Proxy(transaction, {
-    get(target, name): unknown {
-      if (name === 'claim' || name === 'forget' || name === 'keepResults') return claims[name].bind(claims);
-      const member: unknown = Reflect.get(target, name);
-      return typeof member === 'function' && name !== 'client' ? member.bind(target) : member;
-    },
-  });
-}
-
-/** Without aliases, calls go to the transaction unchanged. */
-class AliasedClaims<Client, R extends ClaimRequest> {
+/** Claims aliases beside the keys of a transaction. Without aliases, calls go to the transaction unchanged. */
+export class AliasedClaims<Client, R extends ClaimRequest> {
   readonly #transaction: DedupTransaction<Client>;
   readonly #aliasesOf: AliasesOf<R>;
   /** The aliases that are written with each key, by its name. */
@@ -28,9 +13,16 @@ class AliasedClaims<Client, R extends ClaimRequest> {
     this.#aliasesOf = aliasesOf;
   }
 
-  async claim(requests: readonly R[]): Promise<readonly ('fresh' | StoredRecord)[]> {
+  claim(requests: readonly R[]): Promise<readonly ('fresh' | StoredRecord)[]> {
     const aliases = requests.map(this.#aliasesOf);
     if (aliases.every(({ length }) => length === 0)) return this.#transaction.claim(requests);
+    return this.#claimWith(requests, aliases);
+  }
+
+  async #claimWith(
+    requests: readonly R[],
+    aliases: readonly (readonly Alias[])[],
+  ): Promise<readonly ('fresh' | StoredRecord)[]> {
     const claims = aliasClaims(requests, aliases);
     for (const request of requests) claims.set(nameOf(request.key), request);
     // One claim, in the order that every release takes its keys in: no two transactions wait for each other.

@@ -2,19 +2,20 @@ import { StoreBehindError } from './errors.ts';
 import type { MessageSource, TopicPartition } from './message.ts';
 
 /**
- * The stored offset below which messages of `at` would leave a gap; `undefined` if there is none. What is missing from their first offset on is
- * no gap: it is being read again.
+ * Lowers the expected offset to that below which these messages would leave a gap; `undefined` if there is none. What is missing from
+ * their first offset on is no gap: it is being read again.
  */
-export function expectedOffsetOf(
-  sources: readonly MessageSource[],
+export function withExpectedOffset(
   at: TopicPartition | undefined,
-): bigint | undefined {
-  if (at?.expectedOffset === undefined) return undefined;
+  sources: readonly MessageSource[],
+): TopicPartition | undefined {
+  if (at?.expectedOffset === undefined) return at;
   let expected = at.expectedOffset;
   for (const { topic, partition, offset } of sources) {
     if (topic === at.topic && partition === at.partition && offset !== null && offset < expected) expected = offset;
   }
-  return expected > 0n ? expected : undefined;
+  if (expected > 0n && expected === at.expectedOffset) return at;
+  return { ...at, expectedOffset: expected > 0n ? expected : undefined };
 }
 
 /** Throws {@link StoreBehindError} if `stored`, which is 0 for no offset, is below the expected offset. */

@@ -1,4 +1,5 @@
-import type { ConsumedMessage } from './message.ts';
+import type { ConsumedMessage, TopicPartition } from './message.ts';
+import type { Outcome } from './outcome.ts';
 
 /** The context of a single-message handler with a lease store. */
 export interface LeaseContext {
@@ -56,6 +57,28 @@ export type Handler<M, Context, R> = (message: M, context: Context) => R | Promi
 export type BatchHandler<M, Context, R> =
   | ((fresh: readonly M[], context: Context) => readonly R[] | Promise<readonly R[]>)
   | ((fresh: readonly M[], context: Context) => void);
+
+/** A transaction that has claimed several messages: see `shareTransaction`. */
+export interface SharedTransaction<M, Context> {
+  /** How many leading messages can run: those before the first conflict or unreadable key. */
+  readonly count: number;
+  /**
+   * Runs the next message, unless it is a duplicate, and resolves when the handler has ended. The claims of messages that do not run are
+   * released. Rejects only if it is called more than `count` times, or after `work` has resolved.
+   */
+  run(handler: Handler<M, Context, unknown>): Promise<SharedCall>;
+}
+
+/** A message that has run in a {@link SharedTransaction}. */
+export interface SharedCall {
+  /** The transaction will roll back, so no further message should run. */
+  readonly hasFailed: boolean;
+  /**
+   * Call it once, after `shareTransaction` has resolved. Reports and returns the message's outcome. If the transaction did not commit,
+   * the message is first processed in its own, as by `process`; with `null` it fails instead.
+   */
+  finish(at: TopicPartition | null): Promise<Outcome>;
+}
 
 /**
  * The scope of a batch handler's failure. `batch`: all messages of the call fail. `message`: each

@@ -79,6 +79,13 @@ export interface TopicPartition {
    * the `sendonce-positions` header.
    */
   originalPosition?(message: ConsumedMessage): LogPosition | null;
+  /**
+   * For `process`: the partition's next message, if it will probably be submitted as soon as this call resolves. Postgres then claims
+   * it in the request that commits this one, and releases it if it does not follow within a few milliseconds.
+   */
+  readonly next?: ConsumedMessage | undefined;
+  /** True if the handler changes no message that it is given, so that none needs restoring before it runs again. */
+  readonly isCopied?: boolean | undefined;
 }
 
 /** The position of `message`; `at` supplies what the message itself does not carry. */

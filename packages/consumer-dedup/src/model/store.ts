@@ -200,9 +200,13 @@ export interface DedupTransaction<Client> {
   /**
    * Moves an offset back only if the topic was recreated: it has another ID, or a message before
    * the stored offset is not a duplicate. Duplicates do not move it back, since they may come from
-   * a stale consumer.
+   * a stale consumer. With `mayDefer` the store may send them with the commit, and reject the transaction instead of this call.
    */
-  storeOffsets(offsets: readonly NextOffset[]): Promise<void>;
+  storeOffsets(offsets: readonly NextOffset[], mayDefer?: boolean): Promise<void>;
+  /** Replaces the notes of this transaction's claims. Without it, messages that share a transaction keep no note of a hook. */
+  keepNotes?(notes: readonly { readonly key: Buffer; readonly note: string }[]): Promise<void>;
+  /** A hint: a transaction with the same settings will probably claim this key, alone, as soon as this one has committed. */
+  expectNext?(request: ClaimRequest): void;
   /** Runs `work` in a savepoint: if it throws, only its own changes are rolled back. */
   savepoint<T>(work: () => Promise<T>): Promise<T>;
   /** Whether the error calls for a new transaction: a serialization failure or a deadlock. */

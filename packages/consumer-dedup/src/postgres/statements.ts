@@ -25,6 +25,8 @@ export interface ClaimStatements {
   readonly forget: readonly string[];
   /** One statement for each table. 1 namespace, 2 keys, 3 results. */
   readonly keepResults: readonly string[];
+  /** Likewise, with notes. */
+  readonly keepNotes: readonly string[];
 }
 
 export function claimStatements({ keys, claims }: TableNames, epoch: number): ClaimStatements {
@@ -33,16 +35,19 @@ export function claimStatements({ keys, claims }: TableNames, epoch: number): Cl
     const typed = claimTypes.map((type, index) => `${args[index]}::${type}`);
     return `SELECT ${claims[phaseOf(epoch)]}(${typed.join(', ')}) AS answer`;
   };
+  const update = (column: string): string[] =>
+    written.map(
+      (table) =>
+        `UPDATE ${table} AS kept SET ${column} = given.value FROM ${rowsOf('$2::pg_catalog.bytea[]', '$3::pg_catalog.text[]')} AS given (key, value) WHERE kept.namespace ${equals} $1 AND kept.key ${equals} given.key`,
+    );
   return {
     claim: claimOf(claimTypes.map((_, index) => `$${index + 1}`)),
     claimOf,
     forget: written.map(
       (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
     ),
-    keepResults: written.map(
-      (table) =>
-        `UPDATE ${table} AS kept SET result = given.result FROM ${rowsOf('$2::pg_catalog.bytea[]', '$3::pg_catalog.text[]')} AS given (key, result) WHERE kept.namespace ${equals} $1 AND kept.key ${equals} given.key`,
-    ),
+    keepResults: update('result'),
+    keepNotes: update('note'),
   };
 }
 

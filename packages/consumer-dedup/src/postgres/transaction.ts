@@ -195,12 +195,21 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     for (const statement of this.#statements.forget) await this.#query(statement, [ArrayParameter.bytea(keys)]);
   }
 
-  async keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void> {
-    const parameters = [
-      ArrayParameter.bytea(results.map(({ key }) => key)),
-      ArrayParameter.text(results.map(({ result }) => result)),
-    ];
-    for (const statement of this.#statements.keepResults) await this.#query(statement, parameters);
+  keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void> {
+    return this.#update(this.#statements.keepResults, results, ({ result }) => result);
+  }
+
+  keepNotes(notes: readonly { readonly key: Buffer; readonly note: string }[]): Promise<void> {
+    return this.#update(this.#statements.keepNotes, notes, ({ note }) => note);
+  }
+
+  async #update<T extends { readonly key: Buffer }>(
+    statements: readonly string[],
+    rows: readonly T[],
+    textOf: (row: T) => string,
+  ): Promise<void> {
+    const parameters = [ArrayParameter.bytea(rows.map(({ key }) => key)), ArrayParameter.text(rows.map(textOf))];
+    for (const statement of statements) await this.#query(statement, parameters);
   }
 
   async storeOffsets(offsets: readonly NextOffset[]): Promise<void> {

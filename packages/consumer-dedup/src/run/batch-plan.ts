@@ -126,28 +126,30 @@ export function nextOffsets(
   at: TopicPartition | undefined,
 ): NextOffset[] {
   const partitions = new Map<string, { stopped: boolean; next: NextOffset | null }>();
-  const inOrder = sources
-    .flatMap((source, index) => ('status' in source ? [] : [{ source, outcome: outcomes[index]! }]))
-    .filter(({ source }) => source.topic !== null && source.partition !== null && source.offset !== null)
-    .sort((a, b) => (a.source.offset! < b.source.offset! ? -1 : a.source.offset! > b.source.offset! ? 1 : 0));
-  for (const { source, outcome } of inOrder) {
-    const name = `${source.partition} ${source.topic}`;
-    const partition = partitions.get(name) ?? { stopped: false, next: null };
-    partitions.set(name, partition);
-    if (!isCommittable(outcome)) partition.stopped = true;
-    if (partition.stopped) continue;
-    const isAt = source.topic === at?.topic && source.partition === at.partition;
-    partition.next = {
-      topic: source.topic!,
-      topicId: (source.topic === at?.topic ? at?.topicId : null) ?? null,
-      partition: source.partition!,
-      nextOffset: source.offset! + 1n,
+  const inOrder: { topic: string; partition: number; offset: bigint; outcome: Outcome }[] = [];
+  for (const [index, source] of sources.entries()) {
+    if ('status' in source) continue;
+    const { topic, partition, offset } = source;
+    if (topic !== null && partition !== null && offset !== null)
+      inOrder.push({ topic, partition, offset, outcome: outcomes[index]! });
+  }
+  for (const { topic, partition, offset, outcome } of inOrder.sort((a, b) => Number(a.offset - b.offset))) {
+    const name = `${partition} ${topic}`;
+    const state = partitions.get(name) ?? { stopped: false, next: null };
+    partitions.set(name, state);
+    state.stopped ||= !isCommittable(outcome);
+    if (state.stopped) continue;
+    state.next = {
+      topic,
+      topicId: (topic === at?.topic ? at.topicId : null) ?? null,
+      partition,
+      nextOffset: offset + 1n,
       reader: at?.reader ?? null,
-      processedFrom: partition.next?.processedFrom ?? (outcome.status === 'processed' ? source.offset : null),
-      expectedOffset: isAt ? at.expectedOffset : undefined,
+      processedFrom: state.next?.processedFrom ?? (outcome.status === 'processed' ? offset : null),
+      expectedOffset: topic === at?.topic && partition === at.partition ? at.expectedOffset : undefined,
     };
   }
-  const offsets = [...partitions.values()].flatMap(({ next }) => (next === null ? [] : [next]));
+  const offsets = Array.from(partitions.values(), ({ next }) => next).filter((next) => next !== null);
   // A fixed order, as for keys, so that transactions that store the same partitions cannot
   // deadlock.
   return offsets.sort((a, b) => (a.topic === b.topic ? a.partition - b.partition : a.topic < b.topic ? -1 : 1));

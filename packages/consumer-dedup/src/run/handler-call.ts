@@ -28,7 +28,7 @@ export function isOutboxProbe(sql: string, session: object): boolean {
 
 /** Calls the job's handler. `client` is the one of its transaction, or `null` with a lease store. */
 export function callHandler<M, R, Context>(
-  job: Job<M, R, Context>,
+  job: Pick<Job<M, R, Context>, 'invoke' | 'isBatch'>,
   groups: readonly KeyGroup<M>[],
   context: Context,
   client: unknown,

@@ -1,0 +1,72 @@
+import type { AliasesOf } from '../legacy/alias.ts';
+import type { Keyed } from '../legacy/alias-reader.ts';
+import { AliasedClaims } from '../legacy/aliased-transaction.ts';
+import { StoreUnavailableError } from '../model/errors.ts';
+import type { TransactionContext } from '../model/handler.ts';
+import type { DedupTransaction } from '../model/store.ts';
+import type { Settings } from '../options.ts';
+import { type Found, type KeyGroup, repeatOf } from './batch-plan.ts';
+import { callHandler } from './handler-call.ts';
+import { encodeResult, type Job } from './runner.ts';
+
+/** The keys of one transaction, and their outcomes so far. */
+export class ClaimedKeys<M, R, Client> {
+  readonly found: Found<M, R> = new Map();
+  readonly transaction: DedupTransaction<Client>;
+  readonly #claims: AliasedClaims<Client, Keyed>;
+  readonly #settings: Settings;
+
+  constructor(transaction: DedupTransaction<Client>, settings: Settings, aliasesOf: AliasesOf<Keyed>) {
+    this.transaction = transaction;
+    this.#claims = new AliasedClaims(transaction, aliasesOf);
+    this.#settings = settings;
+  }
+
+  /** Resolves to the groups that are new. The others have their outcome. */
+  async claim(groups: readonly KeyGroup<M>[]): Promise<KeyGroup<M>[]> {
+    const responses = await this.#claims.claim(groups);
+    return groups.filter((group, index) => {
+      const response = responses[index]!;
+      if (response !== 'fresh') this.found.set(group, { outcome: repeatOf(group, response), record: response });
+      return response === 'fresh';
+    });
+  }
+
+  forget(groups: readonly KeyGroup<M>[]): Promise<void> {
+    return this.#claims.forget(groups.map(({ key }) => key));
+  }
+
+  /** Runs the handler. Returns what it threw, unless the database asks for a fresh transaction. */
+  async invoke(
+    job: Pick<Job<M, R, TransactionContext<Client>>, 'invoke' | 'isBatch'>,
+    groups: readonly KeyGroup<M>[],
+    inSavepoint: boolean,
+  ): Promise<{ cause: unknown } | null> {
+    const { transaction } = this;
+    const { attempt } = transaction;
+    let results: readonly R[] = [];
+    let kept: readonly (string | null)[] = [];
+    const handle = async (): Promise<void> => {
+      const { client } = transaction;
+      results = await callHandler(job, groups, { client, attempt }, client, this.#settings);
+      await transaction.endHandler?.();
+      if (this.#settings.keepResult) kept = results.map(encodeResult);
+    };
+    try {
+      await (inSavepoint ? transaction.savepoint(handle) : handle());
+    } catch (cause) {
+      if (transaction.wantsRetry(cause) || cause instanceof StoreUnavailableError) throw cause;
+      return { cause };
+    }
+    const toKeep = kept.flatMap((result, index) => (result === null ? [] : [{ key: groups[index]!.key, result }]));
+    if (toKeep.length > 0) await this.#claims.keepResults(toKeep);
+    for (const [index, group] of groups.entries()) {
+      const { businessKey: key, source, fingerprint, note } = group;
+      this.found.set(group, {
+        outcome: { status: 'processed', key, result: results[index]!, attempt },
+        record: { processedAtMs: transaction.startedAtMs, source, fingerprint, note, result: kept[index] ?? null },
+      });
+    }
+    return null;
+  }
+}

@@ -1,0 +1,106 @@
+import { createFingerprintReader, type FingerprintReader, withJsonDigest } from '../key/fingerprint.ts';
+import { createFirstPositionReader, type FirstPositionReader } from '../key/first-position.ts';
+import { createKeyReader, type KeyReader, positionKey } from '../key/key.ts';
+import { createKeyScope, type KeyScope } from '../key/key-scope.ts';
+import type { FormerKey } from '../legacy/alias-reader.ts';
+import { DedupConfigError, KeyError } from '../model/errors.ts';
+import { warn } from '../model/logger.ts';
+import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from '../model/message.ts';
+import type { Failed } from '../model/outcome.ts';
+import type { Settings } from '../options.ts';
+import type { Read } from './batch-plan.ts';
+
+/** Reads what is claimed for a message: its key, fingerprint and note. */
+export class MessageReader {
+  /** Whether reading calls functions of the application, which expect each message once, when it is due. */
+  readonly callsApplication: boolean;
+  readonly #settings: Settings;
+  readonly #readKey: KeyReader;
+  readonly #scope: KeyScope;
+  readonly #firstPosition: FirstPositionReader;
+  readonly #readFingerprint: FingerprintReader;
+  #hasWarnedOfMissingTopic = false;
+
+  constructor(settings: Settings) {
+    const { key, scope, fingerprint } = settings;
+    this.callsApplication = [key, scope.tenant, fingerprint].some((source) => typeof source === 'function');
+    this.#settings = settings;
+    this.#readKey = createKeyReader(key);
+    this.#scope = createKeyScope(scope);
+    this.#firstPosition = createFirstPositionReader(scope.originalTopics);
+    this.#readFingerprint = createFingerprintReader(fingerprint);
+  }
+
+  read<M extends ConsumedMessage>(
+    message: M,
+    source: MessageSource | Failed,
+    at: TopicPartition | undefined,
+    index: number,
+    note: string | null = null,
+  ): Read<M> {
+    if ('status' in source) return source;
+    try {
+      const { onMissingKey, commitOffsets } = this.#settings;
+      const hasPosition = source.topic !== null && source.partition !== null && source.offset !== null;
+      if (commitOffsets && !hasPosition) {
+        throw new DedupConfigError('commitOffsets: is on, and the message has no topic, partition and offset', [
+          'commitOffsets',
+        ]);
+      }
+      const usesPosition = onMissingKey === 'use-position';
+      let formerKey: FormerKey | null = null;
+      const onFormer = (blank: Buffer | null): void => {
+        const key = blank ?? (usesPosition && hasPosition ? positionKey(source, at?.topicId) : null);
+        if (key !== null) formerKey = { key, isBlank: blank !== null };
+      };
+      let businessKey = this.#readKey(message, onFormer);
+      if (businessKey === null && usesPosition) {
+        const first = this.#firstPosition(message, source, at);
+        businessKey = positionKey(first ?? source, (first ?? at)?.topicId);
+        // Earlier releases gave a moved message the key of its new position.
+        if (first !== undefined && formerKey === null) onFormer(null);
+      }
+      if (businessKey === null) {
+        throw new KeyError(
+          "the message has no key for deduplication, or a blank one, in the header idempotency-key or wherever the `key` option points; set it in the producer, or use onMissingKey: 'use-position'",
+          'MISSING_KEY',
+        );
+      }
+      if (source.topic === null) this.#warnOfMissingTopic();
+      const key = this.#scope(businessKey, message, source.topic, at?.originalTopic);
+      const fingerprint = this.#readFingerprint(message);
+      const kept = this.#settings.fingerprint === 'value' ? withJsonDigest(note, message, fingerprint!) : note;
+      return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept };
+    } catch (error) {
+      return unreadable(error);
+    }
+  }
+
+  #warnOfMissingTopic(): void {
+    const { namespace, scope } = this.#settings;
+    if (this.#hasWarnedOfMissingTopic || scope.scope === 'namespace') return;
+    this.#hasWarnedOfMissingTopic = true;
+    warn(
+      this.#settings,
+      'SENDONCE_TOPIC_NOT_TOLD',
+      `${namespace}: a message was passed without its topic, so its key cannot be distinguished from the same key in another topic. Pass { topic, partition } with the message, or set scope: 'namespace' if keys are unique across topics`,
+    );
+  }
+}
+
+export function readSource(message: ConsumedMessage, at: TopicPartition | undefined): MessageSource | Failed {
+  try {
+    return sourceOf(message, at);
+  } catch (error) {
+    return unreadable(error);
+  }
+}
+
+/** The source as events give it, also if it could not be read. */
+export function reportedSource(source: MessageSource | Failed): MessageSource {
+  return 'status' in source ? { topic: null, partition: null, offset: null } : source;
+}
+
+function unreadable(error: unknown): Failed {
+  return { status: 'failed', key: null, reason: error instanceof DedupConfigError ? 'config' : 'message', error };
+}

@@ -1,0 +1,129 @@
+import { createAliasReader, type Keyed } from '../legacy/alias-reader.ts';
+import { withAliases } from '../legacy/aliased-leases.ts';
+import { withExpectedOffset } from '../model/expected-offset.ts';
+import type { Isolation } from '../model/handler.ts';
+import { callHook, type MessageWatch, type OutcomeEvent } from '../model/hooks.ts';
+import type { ConsumedMessage, MessageSource, TopicPartition } from '../model/message.ts';
+import { snapshotOf } from '../model/message-snapshot.ts';
+import { isCommittable, type Outcome } from '../model/outcome.ts';
+import type { DedupStore } from '../model/store.ts';
+import type { Settings } from '../options.ts';
+import { type Found, failed, groupByKey, isEntry, nextOffsets, spread } from './batch-plan.ts';
+import { LeaseRunner } from './lease-runner.ts';
+import { MessageReader, readSource, reportedSource } from './message-reader.ts';
+import type { Job, Runner } from './runner.ts';
+import { StoreLifecycle } from './store-lifecycle.ts';
+import { TransactionRunner } from './transaction-runner.ts';
+import { noteOf, runWatched, watchMessages } from './watched-message.ts';
+
+/** One call of `process` or `processBatch`. A single message is a batch of one. */
+export interface Call<M, R, Context> {
+  readonly messages: readonly M[];
+  readonly at: TopicPartition | undefined;
+  readonly isolate: Isolation;
+  readonly isBatch: boolean;
+  /** Given if `onMessage` has been called already. */
+  readonly watches?: ReturnType<typeof watchMessages>;
+  invoke(fresh: readonly M[], context: Context): Promise<readonly R[]>;
+}
+
+/** A message's way through the deduplicator: read its key, have the store's runner claim and handle it, and report the outcome. */
+export class Processor {
+  readonly settings: Settings;
+  readonly lifecycle: StoreLifecycle;
+  readonly reader: MessageReader;
+  readonly runner: LeaseRunner | TransactionRunner<unknown>;
+  readonly #store: DedupStore;
+
+  constructor(store: DedupStore, settings: Settings) {
+    this.#store = store;
+    this.settings = settings;
+    this.reader = new MessageReader(settings);
+    this.lifecycle = new StoreLifecycle(store, settings);
+    const readAliases = createAliasReader(settings.scope);
+    const aliasesOf = (keyed: Keyed) => readAliases(keyed, this.lifecycle.legacy.isOn);
+    this.runner =
+      store.kind === 'lease'
+        ? new LeaseRunner(withAliases(store, aliasesOf), settings)
+        : new TransactionRunner(store, settings, aliasesOf);
+  }
+
+  /** Never rejects. */
+  process<M extends ConsumedMessage, R, Context>(call: Call<M, R, Context>): Promise<Outcome<R>[]> {
+    return this.lifecycle.track(this.#process(call));
+  }
+
+  report(source: MessageSource, outcome: Outcome, durationMs: number, watch: MessageWatch | undefined): void {
+    const { namespace, hooks } = this.settings;
+    const { status, key } = outcome;
+    const event: OutcomeEvent = {
+      namespace,
+      store: this.#store.name,
+      source,
+      status,
+      key,
+      reason: status === 'failed' ? outcome.reason : null,
+      error: isCommittable(outcome) ? null : outcome.error,
+      first: status === 'duplicate' || status === 'conflict' ? outcome.first : null,
+      durationMs,
+    };
+    if (watch !== undefined) callHook(watch, watch.onOutcome, () => event);
+    callHook(hooks, hooks.onOutcome, () => event);
+  }
+
+  async #process<M extends ConsumedMessage, R, Context>(call: Call<M, R, Context>): Promise<Outcome<R>[]> {
+    const { messages, isolate, isBatch } = call;
+    const { hooks, commitOffsets } = this.settings;
+    const startMs = performance.now();
+    const sources = messages.map((message) => readSource(message, call.at));
+    const at = commitOffsets ? withExpectedOffset(call.at, sources.map(reportedSource)) : call.at;
+    const watches = call.watches ?? watchMessages(hooks, messages, (index) => reportedSource(sources[index]!));
+    const reads = messages.map((message, index) =>
+      this.reader.read(message, sources[index]!, at, index, watches && noteOf(watches[index])),
+    );
+    const groups = groupByKey(reads, this.#store.kind === 'lease' ? 'by-message' : 'by-key');
+    const watch = watches?.length === 1 ? watches[0] : undefined;
+    const restores: (() => void)[] = [];
+    const restored = ({ message, index }: (typeof groups)[number]): M => {
+      if (at?.isCopied) return message;
+      // An earlier call of the handler may have changed it.
+      restores[index]?.();
+      restores[index] ??= snapshotOf(message);
+      return message;
+    };
+    const job: Job<M, R, Context> = {
+      groups,
+      isolate,
+      isBatch,
+      invoke: (fresh, context) => call.invoke(fresh.map(restored), context),
+      offsetsAfter: (found) => (commitOffsets ? nextOffsets(sources, spread(reads, groups, found), at) : []),
+      // The claim of a watched message has a note, which is not known in advance.
+      next: isBatch || watch !== undefined ? null : this.#readAhead(at),
+    };
+    const outcomes = spread(reads, groups, await runWatched(watch, () => this.#run(job, at)));
+    if (hooks.onOutcome === undefined && watches === null) return outcomes;
+    const durationMs = performance.now() - startMs;
+    for (const [index, outcome] of outcomes.entries())
+      this.report(reportedSource(sources[index]!), outcome, durationMs, watches?.[index]);
+    return outcomes;
+  }
+
+  #readAhead(at: TopicPartition | undefined): Keyed | null {
+    if (at?.next === undefined || this.#store.kind === 'lease' || this.reader.callsApplication) return null;
+    const read = this.reader.read(at.next, readSource(at.next, at), at, 0);
+    return isEntry(read) ? read : null;
+  }
+
+  async #run<M, R, Context>(job: Job<M, R, Context>, at: TopicPartition | undefined): Promise<Found<M, R>> {
+    if (job.groups.length === 0) return new Map();
+    try {
+      await this.lifecycle.beforeClaim(at);
+    } catch (error) {
+      return new Map(job.groups.map((group) => [group, failed(group, 'store', error)]));
+    }
+    // The public types pair each store with its own context; inside, the pairing is this line.
+    const found = await (this.runner as Runner<unknown> as Runner<Context>).run(job);
+    this.lifecycle.afterClaim(job.groups.length);
+    return found;
+  }
+}

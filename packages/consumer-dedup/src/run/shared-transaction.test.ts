@@ -1,0 +1,142 @@
+import { PGlite, type Transaction } from '@electric-sql/pglite';
+import { afterAll, beforeAll, expect, it } from 'vitest';
+import { createDeduplicator } from '../deduplicator.ts';
+import type { SharedCall } from '../model/handler.ts';
+import type { DeduplicatorOptions } from '../options.ts';
+import { type PostgresStore, pgliteStore } from '../postgres/index.ts';
+
+let db: PGlite;
+beforeAll(async () => {
+  db = await PGlite.create();
+  await db.exec('CREATE TABLE effects (namespace text, key text, xid text DEFAULT pg_current_xact_id()::text)');
+  await pgliteStore({ db }).ensureSchema();
+}, 60_000);
+afterAll(() => db.close());
+
+const at = { topic: 'payments', partition: 0 };
+let namespaces = 0;
+
+/** `a=1` is the key `a` with the value `1`. */
+function messagesOf(keys: string) {
+  return keys.split(' ').map((text, offset) => {
+    const [key, value = '{ "amount": 1 }'] = text.split('=');
+    return { offset, value, headers: { 'idempotency-key': key } };
+  });
+}
+
+function setUp(options: Partial<DeduplicatorOptions<PostgresStore<Transaction>>> = {}) {
+  const namespace = `shared-${namespaces++}`;
+  const dedup = createDeduplicator({ store: pgliteStore({ db }), namespace, commitOffsets: true, ...options });
+  const calls: string[] = [];
+  const share = async (keys: string, after?: (key: string, client: Transaction) => unknown, most = 100) => {
+    const ran: SharedCall[] = [];
+    const together = await dedup.shareTransaction!(messagesOf(keys), at, async ({ count, run }) => {
+      while (ran.length < Math.min(count, most) && !ran.at(-1)?.hasFailed) {
+        const call = await run(async ({ headers: { 'idempotency-key': key = '' } }, { client }) => {
+          calls.push(key);
+          await client.query('INSERT INTO effects VALUES ($1, $2)', [namespace, key]);
+          await after?.(key, client);
+          return key;
+        });
+        ran.push(call);
+      }
+    });
+    const outcomes = [];
+    for (const call of ran) outcomes.push(await call.finish(at));
+    return { together: together.map(({ status }) => status), statuses: outcomes.map(({ status }) => status), outcomes };
+  };
+  const stored = async () => {
+    const sql = `SELECT string_agg(key, '' ORDER BY key) AS keys FROM effects WHERE namespace = $1 GROUP BY xid ORDER BY 1`;
+    const { rows } = await db.query<{ keys: string }>(sql, [namespace]);
+    return { transactions: rows.map(({ keys }) => keys), offset: (await dedup.offsets(['payments']))[0]?.nextOffset };
+  };
+  return { dedup, calls, share, stored };
+}
+
+it.each([false, true])(
+  'D3: messages share a transaction, and duplicates do not run (legacyKeys: %s)',
+  async (legacyKeys) => {
+    const { share, stored, calls } = setUp({ legacyKeys, keepResult: true });
+    await share('b');
+    const { together, statuses, outcomes } = await share('c b a c');
+    expect(statuses).toEqual(['processed', 'duplicate', 'processed', 'duplicate']);
+    expect(together).toEqual(statuses);
+    expect(outcomes[3]).toMatchObject({ first: { result: 'c', source: { offset: 0n } } });
+    expect(calls).toEqual(['b', 'c', 'a']);
+    expect(await stored()).toEqual({ transactions: ['ac', 'b'], offset: 4n });
+  },
+);
+
+it.each([
+  ['a conflict with a stored key', 'a old=2 b'],
+  ['a conflict with an earlier message', 'a a=2 b'],
+  ['a missing key', 'a =1 b'],
+])('D2: the transaction ends before %s, and releases the later keys', async (_, keys) => {
+  const { share, stored } = setUp({ legacyKeys: true });
+  await share('old');
+  expect((await share(keys)).statuses).toEqual(['processed']);
+  expect((await stored()).offset).toBe(1n);
+  expect((await share('b')).statuses).toEqual(['processed']);
+});
+
+it('D7: messages that the caller does not run stay unprocessed', async () => {
+  const { share, stored } = setUp();
+  expect((await share('a b c', undefined, 0)).together).toEqual([]);
+  await share('a b c', undefined, 2);
+  expect(await stored()).toEqual({ transactions: ['ab'], offset: 2n });
+  expect((await share('a b c')).statuses).toEqual(['duplicate', 'duplicate', 'processed']);
+});
+
+const deadlock = "DO $$ BEGIN RAISE EXCEPTION USING ERRCODE = '40P01'; END $$";
+
+it.each([
+  ['throws', () => Promise.reject(new Error('poison'))],
+  ['hides a failed statement', (client: Transaction) => client.query('SELECT 1 / 0').catch(() => {})],
+  ['rolls back', (client: Transaction) => client.query('ROLLBACK')],
+])('D7: a handler that %s fails only its own message', async (_, fail) => {
+  const { share, stored } = setUp();
+  const { together, statuses } = await share('a b', (key, client) => key === 'b' && fail(client));
+  expect(together).toEqual(['failed', 'failed']);
+  expect(statuses).toEqual(['processed', 'failed']);
+  expect(await stored()).toEqual({ transactions: ['a'], offset: 1n });
+});
+
+it.each([
+  ['a deadlock', deadlock],
+  ['a stricter isolation level', 'BEGIN ISOLATION LEVEL SERIALIZABLE'],
+  ['a statement that fails only in a shared transaction', 'SELECT 1 / 0'],
+])('D3: after %s each message is processed in its own transaction', async (_, sql) => {
+  const { share, stored, calls } = setUp();
+  const { statuses } = await share('a b c', (_key, client) => calls.length === 2 && client.query(sql));
+  expect(statuses).toEqual(['processed', 'processed']);
+  expect(calls).toEqual(['a', 'b', 'a', 'b']);
+  expect(await stored()).toEqual({ transactions: ['a', 'b'], offset: 2n });
+});
+
+it.each([false, true])('each message has one watch, one outcome and its own note (rolled back: %s)', async (fails) => {
+  const events: string[] = [];
+  const { share, calls } = setUp({
+    hooks: {
+      onMessage: (_, { offset }) => {
+        events.push(`start ${offset}`);
+        return { note: `note ${offset}`, onOutcome: ({ status }) => events.push(`${status} ${offset}`) };
+      },
+    },
+  });
+  await share('a b', () => fails && calls.length === 2 && Promise.reject(new Error('once')));
+  expect(events).toEqual(['start 0', 'start 1', 'processed 0', 'processed 1']);
+  const { outcomes } = await share('b={"amount":\t1} a');
+  expect(outcomes.map((each) => each.status === 'duplicate' && each.first.note)).toEqual(['note 1', 'note 0']);
+});
+
+it('D6: nothing commits if the store has lost earlier offsets', async () => {
+  const { dedup, stored } = setUp();
+  const messages = messagesOf('a b c').slice(2);
+  let call!: SharedCall;
+  const outcomes = await dedup.shareTransaction!(messages, { ...at, expectedOffset: 2n }, async ({ run }) => {
+    call = await run(() => {});
+  });
+  expect(outcomes).toMatchObject([{ status: 'failed', reason: 'store', error: { code: 'STORE_BEHIND' } }]);
+  expect(await call.finish(null)).toMatchObject({ status: 'failed', reason: 'store' });
+  expect(await stored()).toEqual({ transactions: [], offset: undefined });
+});

@@ -1,0 +1,173 @@
+import { maxBatchMessages } from '../call-checks.ts';
+import { isSamePayload, joinNotes } from '../key/fingerprint.ts';
+import { DedupError, StoreUnavailableError } from '../model/errors.ts';
+import { withExpectedOffset } from '../model/expected-offset.ts';
+import type { Handler, SharedCall, SharedTransaction, TransactionContext } from '../model/handler.ts';
+import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
+import { snapshotOf } from '../model/message-snapshot.ts';
+import type { FailureReason, Outcome } from '../model/outcome.ts';
+import { type Entry, groupByKey, isEntry, type KeyGroup, nextOffsets, repeatOf } from './batch-plan.ts';
+import type { ClaimedKeys } from './claimed-keys.ts';
+import { readSource } from './message-reader.ts';
+import type { Processor } from './processor.ts';
+import { failureReasonOf, RollBack, type TransactionRunner } from './transaction-runner.ts';
+import { noteOf, runWatched, watchMessages } from './watched-message.ts';
+
+type AnyHandler<M> = Handler<M, TransactionContext<unknown>, unknown>;
+
+/**
+ * Several messages in one transaction, each with its own handler call. That is only an optimisation: the transaction commits every
+ * message that ran or none, and is never retried. After a rollback each message gets its own, and only a failure there is its outcome.
+ */
+export class TransactionSharing<M extends ConsumedMessage> {
+  readonly #processor: Processor;
+  readonly #at: TopicPartition | undefined;
+  /** The leading messages that can run. */
+  readonly #entries: Entry<M>[] = [];
+  /** Of the messages that ran, in order. They count once the transaction has committed. */
+  readonly #outcomes: Outcome[] = [];
+  readonly #notes: { readonly key: Buffer; readonly note: string }[] = [];
+  #started = 0;
+  #state: 'claiming' | 'running' | 'ending' | 'committed' = 'claiming';
+  #failure: { readonly reason: FailureReason; readonly error: unknown } | null = null;
+
+  constructor(processor: Processor, messages: readonly M[], at: TopicPartition) {
+    this.#processor = processor;
+    for (const message of messages.slice(0, maxBatchMessages)) {
+      const read = processor.reader.read(message, readSource(message, at), at, this.#entries.length);
+      if (!isEntry(read)) break;
+      this.#entries.push(read);
+    }
+    this.#at = withExpectedOffset(
+      at,
+      this.#entries.map(({ source }) => source),
+    );
+  }
+
+  /** Never rejects. */
+  async run(
+    runner: TransactionRunner<unknown>,
+    work: (shared: SharedTransaction<M, TransactionContext<unknown>>) => Promise<void>,
+  ): Promise<readonly Outcome[]> {
+    const { lifecycle } = this.#processor;
+    const groups = groupByKey(this.#entries, 'by-key');
+    if (groups.length === 0) return [];
+    try {
+      await lifecycle.beforeClaim(this.#at);
+      await runner.transaction<M, unknown>(groups.length, (keys) => this.#share(keys, groups, work), false);
+      lifecycle.afterClaim(this.#started);
+      if (this.#failure === null) {
+        this.#state = 'committed';
+        return this.#outcomes;
+      }
+    } catch (error) {
+      this.#failure = { reason: failureReasonOf(error), error };
+    }
+    return this.#entries
+      .slice(0, this.#started)
+      .map((entry) => ({ status: 'failed', key: entry.businessKey, ...this.#failure! }));
+  }
+
+  async #share(
+    keys: ClaimedKeys<M, unknown, unknown>,
+    groups: readonly KeyGroup<M>[],
+    work: (shared: SharedTransaction<M, TransactionContext<unknown>>) => Promise<void>,
+  ): Promise<void> {
+    if (this.#state !== 'claiming') {
+      this.#failure ??= { reason: 'store', error: notCommitted() };
+      throw new RollBack();
+    }
+    const fresh = await keys.claim(groups);
+    const groupOf = new Map(groups.flatMap((group) => [group, ...group.repeats].map(({ index }) => [index, group])));
+    const conflict = this.#entries.findIndex((entry) => {
+      const group = groupOf.get(entry.index)!;
+      return !isSamePayload(entry, keys.found.get(group)?.record ?? group);
+    });
+    const count = conflict < 0 ? this.#entries.length : conflict;
+    let last: Promise<unknown> = Promise.resolve();
+    const run = (handler: AnyHandler<M>): Promise<SharedCall> => {
+      if (this.#state !== 'running' || this.#started === count) {
+        const error = new DedupError('run: every message has run, or the transaction is over', { code: 'CLOSED' });
+        return Promise.reject(error);
+      }
+      const index = this.#started++;
+      // The handlers share a connection, so they must not overlap.
+      const call = last.then(() => this.#call(keys, this.#entries[index]!, groupOf.get(index)!, handler));
+      last = call;
+      return call;
+    };
+    this.#state = 'running';
+    try {
+      if (count > 0) await work({ count, run });
+    } finally {
+      this.#state = 'ending';
+      await last;
+    }
+    if (this.#failure !== null || this.#started === 0) throw new RollBack();
+    const unhandled = fresh.filter(({ index }) => index >= this.#started);
+    if (unhandled.length > 0) await keys.forget(unhandled);
+    if (this.#notes.length > 0) await keys.transaction.keepNotes?.(this.#notes);
+    if (!this.#processor.settings.commitOffsets) return;
+    const sources = this.#entries.slice(0, this.#started).map(({ source }) => source);
+    await keys.transaction.storeOffsets(nextOffsets(sources, this.#outcomes, this.#at), true);
+  }
+
+  async #call(
+    keys: ClaimedKeys<M, unknown, unknown>,
+    entry: Entry<M>,
+    group: KeyGroup<M>,
+    handler: AnyHandler<M>,
+  ): Promise<SharedCall> {
+    const processor = this.#processor;
+    const { message, source, index } = entry;
+    const startMs = performance.now();
+    const watches = watchMessages(processor.settings.hooks, [message], () => source);
+    const watch = watches?.[0];
+    const restore = this.#at?.isCopied ? null : snapshotOf(message);
+    const invoke = async (_: unknown, context: TransactionContext<unknown>) => [await handler(message, context)];
+    try {
+      if (this.#failure === null && !keys.found.has(group)) {
+        const failure = await runWatched(watch, () => keys.invoke({ invoke, isBatch: false }, [group], false));
+        if (failure === null) this.#keepNote(keys, group, noteOf(watch));
+        else this.#failure = { reason: 'handler', error: failure.cause };
+      }
+      if (this.#failure === null) {
+        const { outcome, record } = keys.found.get(group)!;
+        this.#outcomes.push(index === group.index ? outcome : repeatOf(entry, record!));
+      }
+    } catch (error) {
+      this.#failure = { reason: failureReasonOf(error), error };
+    }
+    const finish = async (at: TopicPartition | null): Promise<Outcome> => {
+      if (this.#state !== 'committed' && at !== null) {
+        restore?.();
+        return (
+          await processor.process({ messages: [message], at, isolate: 'batch', isBatch: false, watches, invoke })
+        )[0]!;
+      }
+      const outcome: Outcome =
+        this.#state === 'committed'
+          ? this.#outcomes[index]!
+          : { status: 'failed', key: entry.businessKey, reason: 'store', error: notCommitted() };
+      processor.report(source, outcome, performance.now() - startMs, watch);
+      return outcome;
+    };
+    return { hasFailed: this.#failure !== null, finish };
+  }
+
+  /** A watch exists only once its message runs, which is after the claim. */
+  #keepNote({ found }: ClaimedKeys<M, unknown, unknown>, group: KeyGroup<M>, own: string | null): void {
+    if (own === null) return;
+    const { outcome, record } = found.get(group)!;
+    const note = joinNotes(own, group.note);
+    found.set(group, { outcome, record: { ...record!, note } });
+    this.#notes.push({ key: group.key, note });
+  }
+}
+
+function notCommitted(): DedupError {
+  return new StoreUnavailableError(
+    'the shared transaction did not commit, or its result is unknown; process the message again',
+    { commit: 'unknown' },
+  );
+}

@@ -1,0 +1,110 @@
+import { LegacyMode } from '../legacy/legacy-mode.ts';
+import { DedupConfigError, DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
+import { checkExpectedOffset } from '../model/expected-offset.ts';
+import { observed } from '../model/hooks.ts';
+import { warn } from '../model/logger.ts';
+import type { TopicPartition } from '../model/message.ts';
+import type { DedupStore, StoredOffset } from '../model/store.ts';
+import type { Settings } from '../options.ts';
+import { withTimeout } from './timeout.ts';
+
+/** The longest interval between retention checks: negligible in cost, yet frequent enough that no step is late. */
+const maxMaintenanceIntervalMs = 60_000;
+const maintenanceChecksPerRetention = 50;
+
+/** Opens the store on first use, maintains it while messages arrive, and tracks the work that `close` waits for. */
+export class StoreLifecycle {
+  readonly legacy: LegacyMode;
+  readonly #store: DedupStore;
+  readonly #settings: Settings;
+  readonly #running = new Set<Promise<unknown>>();
+  #nextMaintenanceMs = 0;
+  #opened: Promise<void> | null = null;
+  #closed = false;
+
+  constructor(store: DedupStore, settings: Settings) {
+    this.#store = store;
+    this.#settings = settings;
+    this.legacy = new LegacyMode(store, settings);
+  }
+
+  ready(): Promise<void> {
+    this.#opened ??= this.#open().catch((error: unknown) => {
+      this.#opened = null;
+      throw error;
+    });
+    return this.#opened;
+  }
+
+  /** Resolves when messages of `at` may be claimed. */
+  beforeClaim(at: TopicPartition | undefined): Promise<void> {
+    if (this.#closed) throw new DedupError('the deduplicator is closed; create a new one', { code: 'CLOSED' });
+    const store = this.#store;
+    const mustCheck = store.kind === 'transaction' && store.checksOffsets !== true && at?.expectedOffset !== undefined;
+    return mustCheck && this.#settings.commitOffsets ? this.ready().then(() => this.#checkOffset(at)) : this.ready();
+  }
+
+  /** Starts what is due in the background: no message waits for it, and a failure only emits an event. */
+  afterClaim(keys: number): void {
+    this.legacy.count(keys);
+    const store = this.#store;
+    if (store.kind === 'lease' || performance.now() < this.#nextMaintenanceMs) return;
+    const intervalMs = Math.min(maxMaintenanceIntervalMs, this.#settings.retentionMs / maintenanceChecksPerRetention);
+    this.#nextMaintenanceMs = performance.now() + intervalMs;
+    void this.track(observed(this.#settings, store.name, 'maintain', 0, () => store.maintain()));
+  }
+
+  /** `topics` maps names to their current IDs, where known. */
+  async offsets(topics: ReadonlyMap<string, string | undefined>): Promise<readonly StoredOffset[]> {
+    if (this.#store.kind === 'lease' || !this.#settings.commitOffsets) {
+      throw new DedupConfigError('commitOffsets: is off, so no offsets are stored; turn it on', ['commitOffsets']);
+    }
+    await this.ready();
+    const stored = await this.#store.offsets(this.#settings.namespace, [...topics.keys()]);
+    // A store written against the first release has neither topic ids nor readers.
+    return stored
+      .map(({ topicId = null, reader = null, ...offset }) => ({ ...offset, topicId, reader }))
+      .filter(({ topic, topicId }) => topicId === null || topicId === (topics.get(topic) ?? topicId));
+  }
+
+  /** Opens the store, then runs the request. Does not run it if that fails, or after `close`. */
+  readonly whenOpen = async <T>(request: () => Promise<T>): Promise<T | undefined> =>
+    this.#closed ? undefined : this.track(this.ready().then(request, () => undefined));
+
+  track<T>(work: Promise<T>): Promise<T> {
+    this.#running.add(work);
+    const forget = (): void => void this.#running.delete(work);
+    work.then(forget, forget);
+    return work;
+  }
+
+  async close(): Promise<void> {
+    this.#closed = true;
+    await Promise.allSettled([...this.#running, this.legacy.close()]);
+  }
+
+  async #open(): Promise<void> {
+    const { retentionMs, storeTimeoutMs } = this.#settings;
+    const store = this.#store;
+    const opening: Promise<unknown> = store.kind === 'lease' ? store.open().then(() => []) : store.open(retentionMs);
+    const warnings = await withTimeout(opening, storeTimeoutMs, `opening the ${store.name} store`).catch(
+      (cause: unknown) => {
+        if (cause instanceof DedupError) throw cause;
+        throw new StoreUnavailableError(
+          `the ${store.name} store is unreachable${networkCode(cause)}; do not commit the offset`,
+          { cause },
+        );
+      },
+    );
+    for (const warning of Array.isArray(warnings) ? warnings : [])
+      warn(this.#settings, 'SENDONCE_WEAK_GUARANTEES', warning);
+    await this.legacy.open(warnings === undefined);
+  }
+
+  /** For a store that does not check the expected offset in its transaction. */
+  async #checkOffset(at: TopicPartition): Promise<void> {
+    const reading = this.offsets(new Map([[at.topic, at.topicId]]));
+    const stored = await withTimeout(reading, this.#settings.storeTimeoutMs, 'reading the stored offsets');
+    checkExpectedOffset(at, stored.find(({ partition }) => partition === at.partition)?.nextOffset ?? 0n);
+  }
+}
