@@ -5,7 +5,7 @@ import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { OutboxRelay } from '@sendonce/outbox';
 import type { Producer } from '@sendonce/producer-core';
 import type { Client, ClientCloseOptions, IdleOptions } from './client.ts';
-import { consumingGuarantees, type RunningConsumer, startConsumer } from './consuming/consume.ts';
+import { type ConsumeParts, consumingGuarantees, type RunningConsumer, startConsumer } from './consuming/consume.ts';
 import { type ConsumeOptions, readConsumeOptions } from './consuming/options.ts';
 import type { Databases } from './database/open.ts';
 import { type ClientHealth, type ClientState, healthOf } from './health.ts';
@@ -67,9 +67,11 @@ export class RunningClient implements Client {
 
   readonly publish: Publish = (events, options) => this.#whileOpen(() => this.#publisher.publish(events, options));
 
-  readonly consume = async (given: object): Promise<Consumer> => {
+  readonly consume = async (given: object, adapter?: unknown): Promise<Consumer> => {
     const options = readConsumeOptions(given as ConsumeOptions, this.#keyStore);
-    const parts = { ...this.#parts, publisher: this.#publisher, ensureTopics: this.ensureTopics };
+    // `list.map(client.consume)` passes an index.
+    const adapt = (typeof adapter === 'function' ? adapter : (same: object) => same) as ConsumeParts['adapt'];
+    const parts = { ...this.#parts, publisher: this.#publisher, ensureTopics: this.ensureTopics, adapt };
     const running = await this.#withTransport((transport) => startConsumer(options, { ...parts, transport }));
     if (this.#state !== 'running') {
       await running.consumer.close({ timeoutMs: 0 });

@@ -5,6 +5,35 @@ import { ConfigError } from '@sendonce/producer-core';
 /** A message as Nest's parser returns it. */
 export type ParsedMessage = ReturnType<KafkaContext['getMessage']>;
 
+const unsupportedMethods = [
+  'connect',
+  'describeGroup',
+  'disconnect',
+  'logger',
+  'on',
+  'pause',
+  'paused',
+  'resume',
+  'run',
+  'seek',
+  'stop',
+  'subscribe',
+];
+
+/** What `getConsumer()` returns in place of kafkajs's consumer. */
+const consumer = Object.freeze({
+  ...Object.fromEntries(unsupportedMethods.map((name) => [name, () => refuse(name)])),
+  // The offset is committed when the handler succeeds. An earlier commit would lose a message whose effect is then rolled back.
+  async commitOffsets(): Promise<void> {},
+});
+
+function refuse(method: string): never {
+  throw new ConfigError(
+    `getConsumer().${method}() is not supported: there is no kafkajs consumer. To pause or seek, use the strategy’s unwrap().`,
+    ['getConsumer'],
+  );
+}
+
 /**
  * What `@Ctx()` injects: Nest's `KafkaContext`, and the consumer's own context. `Claim` is what `dedup` or `transactions` add to that,
  * such as `{ client: PoolClient }`.
@@ -21,21 +50,13 @@ export class SendonceContext<Claim = unknown> extends KafkaContext {
   ) {
     // The consumer sends its heartbeats in the background.
     const heartbeat = async (): Promise<void> => {};
-    super([message, partition, topic, undefined as never, heartbeat, undefined as never, metadata]);
+    super([message, partition, topic, consumer as never, heartbeat, undefined as never, metadata]);
     this.#context = context;
   }
 
   /** The second argument of a consumer's handler: `attempt`, `signal`, and the deduplicator's `client` or the transaction's `tx`. */
   getMessageContext(): MessageContext & Claim {
     return this.#context;
-  }
-
-  /** @throws {ConfigError} always. */
-  override getConsumer(): never {
-    throw new ConfigError(
-      'getConsumer() is not supported: there is no kafkajs consumer. Offsets are committed when the handler succeeds; to pause or seek, use the strategy’s unwrap().',
-      ['getConsumer'],
-    );
   }
 
   /** @throws {ConfigError} always. */

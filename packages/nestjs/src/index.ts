@@ -1,3 +1,10 @@
 export { SendonceContext } from './context.ts';
-export { SendonceModule, type SendonceModuleAsyncOptions, type SendonceModuleOptions } from './module.ts';
-export { SendonceStrategy, type SendonceStrategyOptions } from './strategy.ts';
+export {
+  SENDONCE_CLIENT,
+  SendonceModule,
+  type SendonceModuleAsyncOptions,
+  type SendonceModuleClientOptions,
+  type SendonceModuleOptions,
+} from './module.ts';
+export type { SendonceClient, SendonceStrategyClientOptions, SendonceStrategyOptions } from './options.ts';
+export { SendonceStrategy } from './strategy.ts';

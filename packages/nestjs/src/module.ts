@@ -1,7 +1,8 @@
 import { type DynamicModule, type FactoryProvider, Inject, Logger, type OnApplicationShutdown } from '@nestjs/common';
 import { createProducer, Producer, type ProducerOptions } from '@sendonce/producer-core';
-import { callback, checkFields, duration, optional } from '@sendonce/producer-core/option-reader';
+import { callback, checkFields, duration, optional, withMethods } from '@sendonce/producer-core/option-reader';
 import type { Transport } from '@sendonce/producer-core/transport';
+import type { SendonceClient } from './options.ts';
 
 /** The options of `createProducer`. The logger defaults to Nest's. */
 export interface SendonceModuleOptions extends Omit<ProducerOptions, 'transport'> {
@@ -10,6 +11,16 @@ export interface SendonceModuleOptions extends Omit<ProducerOptions, 'transport'
   /**
    * How long shutdown waits for pending records, which then fail.
    * @defaultValue the producer's `deliveryTimeoutMs`
+   */
+  readonly closeTimeoutMs?: number | undefined;
+}
+
+export interface SendonceModuleClientOptions {
+  /** The result of `createClient`. The module closes it at shutdown. */
+  readonly client: SendonceClient;
+  /**
+   * How long the client may take to close.
+   * @defaultValue that of its `close`
    */
   readonly closeTimeoutMs?: number | undefined;
 }
@@ -25,11 +36,28 @@ export interface SendonceModuleAsyncOptions {
    * @defaultValue none
    */
   readonly inject?: FactoryProvider['inject'];
-  /** Returns the producer's options. */
-  readonly useFactory: (...injected: never[]) => SendonceModuleOptions | Promise<SendonceModuleOptions>;
+  /** Returns the producer's options, or a client. */
+  readonly useFactory: (
+    ...injected: never[]
+  ) =>
+    | SendonceModuleOptions
+    | SendonceModuleClientOptions
+    | Promise<SendonceModuleOptions | SendonceModuleClientOptions>;
 }
 
+/** The injection token of the module's `client`. Without that option it provides `null`. */
+export const SENDONCE_CLIENT: unique symbol = Symbol.for('@sendonce/nestjs/client');
+
 const optionsToken = Symbol('SendonceModuleOptions');
+
+type Options = SendonceModuleOptions | SendonceModuleClientOptions;
+
+function clientOf(options: Options): SendonceClient | null {
+  optional(duration(undefined))(options.closeTimeoutMs, 'closeTimeoutMs');
+  if (!('client' in options)) return null;
+  checkFields('SendonceModule with a client', options, ['client', 'closeTimeoutMs']);
+  return withMethods<SendonceClient>('consume', 'close')(options.client, 'client');
+}
 
 function producerOf({
   transport,
@@ -37,32 +65,31 @@ function producerOf({
   closeTimeoutMs,
   ...options
 }: SendonceModuleOptions): Promise<Producer> {
-  optional(duration(undefined))(closeTimeoutMs, 'closeTimeoutMs');
   return createProducer({ ...options, logger, transport: typeof transport === 'function' ? transport() : transport });
 }
 
-/** A global module that provides `Producer`. It connects at start-up, and delivers what is pending and closes at shutdown. */
+/** A global module that provides `Producer`, and optionally a client. It connects at start-up, and delivers what is pending and closes at shutdown. */
 export class SendonceModule implements OnApplicationShutdown {
   static {
     Inject(Producer)(SendonceModule, undefined, 0);
     Inject(optionsToken)(SendonceModule, undefined, 1);
   }
 
-  readonly #producer: Producer;
+  readonly #owned: Producer | SendonceClient;
   readonly #timeoutMs: number | undefined;
 
   /** @internal */
-  constructor(producer: Producer, { closeTimeoutMs }: SendonceModuleOptions) {
-    this.#timeoutMs = closeTimeoutMs;
-    this.#producer = producer;
+  constructor(producer: Producer, options: Options) {
+    this.#timeoutMs = options.closeTimeoutMs;
+    this.#owned = 'client' in options ? options.client : producer;
   }
 
   /** Nest calls this hook after its servers have finished their handlers, and last for global modules. */
   onApplicationShutdown(): Promise<void> {
-    return this.#producer.close({ timeoutMs: this.#timeoutMs });
+    return this.#owned.close({ timeoutMs: this.#timeoutMs });
   }
 
-  static forRoot(options: SendonceModuleOptions): DynamicModule {
+  static forRoot(options: SendonceModuleOptions | SendonceModuleClientOptions): DynamicModule {
     return SendonceModule.forRootAsync({ useFactory: () => options });
   }
 
@@ -80,9 +107,15 @@ export class SendonceModule implements OnApplicationShutdown {
       imports,
       providers: [
         { provide: optionsToken, inject, useFactory },
-        { provide: Producer, inject: [optionsToken], useFactory: producerOf },
+        { provide: SENDONCE_CLIENT, inject: [optionsToken], useFactory: clientOf },
+        {
+          provide: Producer,
+          inject: [SENDONCE_CLIENT, optionsToken],
+          useFactory: (client: SendonceClient | null, given: SendonceModuleOptions) =>
+            client?.producer ?? producerOf(given),
+        },
       ],
-      exports: [Producer],
+      exports: [Producer, SENDONCE_CLIENT],
     };
   }
 }

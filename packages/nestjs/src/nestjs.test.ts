@@ -4,11 +4,8 @@ import {
   BadRequestException,
   type CallHandler,
   ConsoleLogger,
-  Controller,
-  type DynamicModule,
   Inject,
   Logger,
-  Module,
   Scope,
   UnprocessableEntityException,
   UseFilters,
@@ -19,13 +16,9 @@ import { NestFactory } from '@nestjs/core';
 import {
   type AsyncMicroserviceOptions,
   CONTEXT,
-  Ctx,
-  EventPattern,
   KafkaParser,
   MessagePattern,
-  type MicroserviceOptions,
   NestMicroservice,
-  Payload,
   RpcException,
   ServerKafka,
   ServerTCP,
@@ -38,41 +31,10 @@ import { createProducer, Producer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { concat, EMPTY, lastValueFrom, of, Subject, throwError } from 'rxjs';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { type SendonceContext, SendonceModule, SendonceStrategy, type SendonceStrategyOptions } from './index.ts';
+import { SendonceModule, SendonceStrategy, type SendonceStrategyOptions } from './index.ts';
+import { controller, fail, type Handler, moduleOf, onEvent, serve } from './nest.testkit.ts';
 
 // test/versions.long.test.ts runs this file with Nest 10 and 11 too.
-
-const onEvent = EventPattern as (pattern: string | RegExp, transport?: Transport) => MethodDecorator;
-
-type Handler = (payload: unknown, context: SendonceContext<{ client: PGlite }>) => unknown;
-
-/** A controller with one method. Decorators are applied by hand, since Node does not run their syntax. */
-function controller(handle: Handler, decorators: MethodDecorator[] = [onEvent('orders')], scope = Scope.DEFAULT) {
-  class Orders {
-    handle(...args: Parameters<Handler>) {
-      return handle(...args);
-    }
-  }
-  Payload()(Orders.prototype, 'handle', 0);
-  Ctx()(Orders.prototype, 'handle', 1);
-  for (const decorate of decorators)
-    decorate(Orders.prototype, 'handle', Object.getOwnPropertyDescriptor(Orders.prototype, 'handle')!);
-  Controller({ scope })(Orders);
-  return Orders;
-}
-
-function moduleOf(metadata: Omit<DynamicModule, 'module'>) {
-  class App {}
-  Module(metadata)(App);
-  return App;
-}
-
-async function serve(metadata: Omit<DynamicModule, 'module'>, strategy: SendonceStrategy | ServerTCP | ServerKafka) {
-  const options = { strategy, logger: false, abortOnError: false } as const;
-  const app = await NestFactory.createMicroservice<MicroserviceOptions>(moduleOf(metadata), options);
-  onTestFinished(() => app.close());
-  return app;
-}
 
 async function start(
   controllers: ReturnType<typeof controller>[],
@@ -101,9 +63,6 @@ async function start(
   return { app, strategy, cluster, deliver };
 }
 
-const fail = (error: unknown) => (): never => {
-  throw error;
-};
 const filtered = (result: () => unknown) => [onEvent('orders'), UseFilters({ catch: result })];
 /** Any interceptor turns the handler's exception into a failed Observable, which Nest filters by other code. */
 const intercepted = UseInterceptors({ intercept: (_: unknown, next: CallHandler) => next.handle() });
@@ -138,7 +97,7 @@ describe('SendonceStrategy', () => {
     ]);
     expect(context.getMessageContext().attempt).toBe(1);
     await context.getHeartbeat()();
-    expect(() => context.getConsumer()).toThrow('getConsumer() is not supported');
+    expect(() => context.getConsumer().pause([])).toThrow('getConsumer().pause() is not supported');
     expect(() => context.getProducer()).toThrow('Inject Producer');
     expect(other).not.toHaveBeenCalled();
     expect(strategy.unwrap().health().canHandle).toBe(true);
@@ -284,6 +243,19 @@ describe('SendonceStrategy', () => {
     );
     expect(await deliver({ timestamp: 7 }, { topic: 'refunds', partition: 1, timestamp: 8 })).toEqual([]);
     expect(seen.toSorted()).toEqual(['one orders 0 0 7', 'two refunds 1 0 8']);
+  });
+
+  test('a handler that commits by hand has its effect once, and its offset is committed only if it succeeds', async () => {
+    const committed: unknown[] = [];
+    const handle: Handler = async (_, context) => {
+      const offset = String(Number(context.getMessage().offset) + 1);
+      await context.getConsumer().commitOffsets([{ topic: 'orders', partition: 0, offset }]);
+      committed.push(cluster.committedOffset('shop', 'orders', 0) === 1);
+    };
+    const { cluster, deliver } = await start([controller(handle)]);
+    expect(await deliver({})).toEqual([]);
+    expect(committed).toEqual([false]);
+    expect(cluster.committedOffset('shop', 'orders', 0)).toBe(1);
   });
 
   test('fails if one of several handlers of a topic does', async () => {

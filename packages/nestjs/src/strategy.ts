@@ -5,80 +5,81 @@ import {
   KafkaParser,
   type MessageHandler,
   type MsPattern,
+  type Serializer,
   Server,
   Transport,
 } from '@nestjs/microservices';
-import { RequestContextHost } from '@nestjs/microservices/context/request-context-host.js';
 import { KafkaRequestDeserializer } from '@nestjs/microservices/deserializers/kafka-request.deserializer.js';
+import { KafkaRequestSerializer } from '@nestjs/microservices/serializers/kafka-request.serializer.js';
 import {
   type Consumer,
   type ConsumerMessage,
-  type ConsumerOptions,
   createConsumer,
   type FailureAction,
   type MessageContext,
-  type OffsetTransaction,
+  originalPositionOf,
   UnprocessableError,
-  type Verdict,
 } from '@sendonce/consumer';
-import { ConfigError } from '@sendonce/producer-core';
-import { checkFields, withDefault, withMethods } from '@sendonce/producer-core/option-reader';
-import { isObservable, lastValueFrom } from 'rxjs';
+import { ConfigError, type Producer } from '@sendonce/producer-core';
+import { checkFields, optional, withDefault, withMethods } from '@sendonce/producer-core/option-reader';
 import { type ParsedMessage, SendonceContext } from './context.ts';
-import { collectExceptions, failureOf } from './exceptions.ts';
 import { asKafkajsMessage, metadataOf } from './kafkajs-message.ts';
+import type {
+  AnyConsumerOptions,
+  SendonceClient,
+  SendonceStrategyClientOptions,
+  SendonceStrategyOptions,
+} from './options.ts';
+import { Replies, type ReplyAddress, replyAddressOf } from './replies.ts';
+import { Requests } from './requests.ts';
+import { type HandlerRun, runHandlers, type ValueListener } from './run-handlers.ts';
 
-type AnyConsumerOptions<Action extends FailureAction> = ConsumerOptions<
-  unknown,
-  unknown,
-  OffsetTransaction,
-  unknown,
-  Action
->;
-
-/** The options of `createConsumer`, without the topics and the handler, which the controllers give. The logger defaults to Nest's. */
-export interface SendonceStrategyOptions<Action extends FailureAction = Verdict>
-  extends Omit<AnyConsumerOptions<Action>, 'topics' | 'handle' | 'handleBatch'> {
-  /**
-   * As in Nest's Kafka transport: with `keepBinary`, payloads stay bytes.
-   * @defaultValue payloads are text, or parsed if they are JSON objects or arrays
-   */
-  readonly parser?: { readonly keepBinary?: boolean; readonly maxMessageSize?: number } | undefined;
-  /**
-   * As in Nest's Kafka transport: turns a parsed message into a pattern and a payload.
-   * @defaultValue the topic and the value
-   */
-  readonly deserializer?: ConsumerDeserializer | undefined;
-}
+/** The client's `consume`, with the argument that it has for framework adapters. */
+type Consume = (options: never, adapt: (options: AnyConsumerOptions) => AnyConsumerOptions) => Promise<Consumer>;
 
 /** Nest 10 and 11 would replace a decoded `null` with the whole message. */
 const decodedValueDeserializer: ConsumerDeserializer = {
   deserialize: ({ topic, value }) => ({ pattern: topic, data: value }),
 };
 
-/** A Nest transport strategy that runs `@EventPattern` handlers on a sendonce consumer, in place of `Transport.KAFKA`. */
-export class SendonceStrategy extends Server implements CustomTransportStrategy {
+/** A Nest transport strategy that runs `@EventPattern` and `@MessagePattern` handlers on a sendonce consumer, in place of `Transport.KAFKA`. */
+export class SendonceStrategy<Client extends SendonceClient = SendonceClient>
+  extends Server
+  implements CustomTransportStrategy
+{
   /** So it gets the handlers that Nest's Kafka transport would. Assign another ID to run beside that one. */
   override transportId: Transport | symbol = Transport.KAFKA;
   override readonly propagatesEventHandlerErrors: boolean = true;
-  readonly #options: Omit<SendonceStrategyOptions<FailureAction>, 'parser' | 'deserializer'>;
+  /** Once the consumer starts, these include what a client adds. */
+  #options: Omit<AnyConsumerOptions, 'topics'>;
+  readonly #client: SendonceClient | undefined;
+  readonly #replies: Replies | undefined;
   readonly #parser: KafkaParser;
   readonly #deserializer: ConsumerDeserializer;
   /** The patterns that are regular expressions, by their key in `messageHandlers`. */
   readonly #expressions = new Map<string, RegExp>();
   readonly #requestPatterns: string[] = [];
+  #requests: Requests | undefined;
+  #isClosed = false;
   #starting: Promise<void> | undefined;
   #consumer: Consumer | undefined;
 
   /** @throws {ConfigError} naming the invalid option. The consumer's options are checked by `listen`. */
-  constructor({ parser = {}, deserializer, ...options }: SendonceStrategyOptions<FailureAction>) {
+  constructor(given: SendonceStrategyOptions<FailureAction> | SendonceStrategyClientOptions<Client>) {
     super();
-    const given = ['topics', 'handle', 'handleBatch'].find((name) => name in options);
-    if (given !== undefined) {
-      throw new ConfigError(
-        `SendonceStrategy has no option "${given}". It runs the @EventPattern handlers of your controllers.`,
-        [given],
-      );
+    const {
+      parser = {},
+      deserializer,
+      serializer,
+      client,
+      producer,
+      ...options
+    } = given as SendonceStrategyOptions<FailureAction> & { readonly client?: unknown };
+    const replaced = ['topics', 'handle', 'handleBatch'].find((name) => name in options);
+    if (replaced !== undefined) {
+      throw new ConfigError(`SendonceStrategy has no option "${replaced}". It runs the handlers of your controllers.`, [
+        replaced,
+      ]);
     }
     checkFields('parser', parser, ['keepBinary', 'maxMessageSize']);
     this.#options = options;
@@ -93,7 +94,12 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
       deserializer,
       'deserializer',
     );
-    withMethods('connect', 'close')(options.transport, 'transport');
+    this.#client = optional(withMethods<SendonceClient>('consume'))(client, 'client');
+    if (client === undefined) withMethods('connect', 'close')(options.transport, 'transport');
+    const sender = optional(withMethods<Producer>('send'))(producer, 'producer') ?? this.#client?.producer;
+    const readSerializer = withDefault<Serializer>(new KafkaRequestSerializer(), withMethods('serialize'));
+    this.serializer = readSerializer(serializer, 'serializer');
+    this.#replies = sender && new Replies(sender, this.serializer);
     // Nest 10 has no hooks, and no `_status$`.
     this.onProcessingStartHook ??= (_, __, done) => done();
   }
@@ -105,9 +111,9 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
     extras?: Record<string, unknown>,
   ): void {
     const key = pattern instanceof RegExp ? String(pattern) : this.normalizePattern(pattern as MsPattern);
-    if (pattern instanceof RegExp) this.#expressions.set(key, pattern);
+    if (pattern instanceof RegExp) this.#expressions.set(key, isEventHandler ? pattern : withoutReplies(pattern));
     if (!isEventHandler) this.#requestPatterns.push(key);
-    // Nest chains the handlers of one pattern, and each calls the next. Wrapped, they leave that to `rejectionsOfChain`.
+    // Nest chains the handlers of one pattern, and each calls the next. Wrapped, they leave that to `runHandlers`.
     const link: MessageHandler = (...args) => handler(...args);
     super.addHandler(key, link, isEventHandler, extras);
   }
@@ -118,12 +124,14 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
     await this.#starting.then(() => callback(), callback);
   }
 
-  /** Lets running handlers finish, commits and leaves the group. Nest calls it. */
+  /** Lets running handlers finish, commits, leaves the group and sends pending replies. Nest calls it. */
   async close(): Promise<void> {
+    this.#isClosed = true;
     // This ends a wait for the brokers.
-    if (this.#consumer === undefined) await this.#options.transport.close();
+    if (this.#consumer === undefined) await this.#options.transport?.close();
     await Promise.allSettled([this.#starting]);
     await this.#consumer?.close();
+    await this.#replies?.drain();
     this.#starting = undefined;
     this._status$?.next('disconnected');
   }
@@ -145,43 +153,77 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
   }
 
   async #start(): Promise<void> {
-    if (this.#requestPatterns.length > 0) {
-      throw new ConfigError(
-        `@MessagePattern (${this.#requestPatterns.join(', ')}) is not supported: SendonceStrategy sends no replies. Use @EventPattern, ` +
-          'or name another transport in those decorators. If that is Transport.KAFKA, give this strategy its own transportId.',
-        ['@MessagePattern'],
-      );
-    }
+    if (this.#isClosed)
+      throw new ConfigError('SendonceStrategy is closed. Create another to listen again.', ['listen']);
+    if (this.#requestPatterns.length > 0) this.#requests = this.#createRequests();
     const topics = Array.from(this.messageHandlers.keys(), (key) => this.#expressions.get(key) ?? key);
-    if (topics.length === 0)
-      throw new ConfigError('No controller has an @EventPattern handler for SendonceStrategy.', ['@EventPattern']);
-    const { logger = new Logger('SendonceConsumer'), ...options } = this.#options;
-    this.#consumer = await createConsumer<unknown, unknown, OffsetTransaction, unknown>({
-      ...options,
-      logger,
+    if (topics.length === 0) {
+      throw new ConfigError('No controller has an @EventPattern or @MessagePattern handler for SendonceStrategy.', [
+        '@EventPattern',
+      ]);
+    }
+    const options: AnyConsumerOptions = {
+      ...this.#options,
       topics,
       handle: (message, context) => this.#handle(message, context),
-    });
+    };
+    const adapt = (complete: AnyConsumerOptions): AnyConsumerOptions => {
+      this.#options = complete;
+      // close() was called before the client had created the transport.
+      if (this.#isClosed) void complete.transport.close();
+      return this.#requests?.adapt(complete) ?? complete;
+    };
+    this.#consumer = await (this.#client === undefined
+      ? createConsumer(adapt({ ...options, logger: options.logger ?? new Logger('SendonceConsumer') }))
+      : (this.#client.consume as Consume)(options as never, adapt));
     this._status$?.next('connected');
   }
 
-  async #handle(message: ConsumerMessage<unknown>, messageContext: MessageContext): Promise<void> {
+  #createRequests(): Requests {
+    if (this.#replies !== undefined) return new Requests(this.#replies, (message) => this.#addressOf(message));
+    throw new ConfigError(
+      `@MessagePattern (${this.#requestPatterns.join(', ')}) needs a producer for its replies. Pass producer or client to ` +
+        'SendonceStrategy, or name another transport in those decorators.',
+      ['@MessagePattern', 'producer'],
+    );
+  }
+
+  /** Where to reply, or `null` for an event. The sender chooses the topic, and must not make this service write to its own input. */
+  #addressOf(message: ConsumerMessage<unknown>): ReplyAddress | null {
+    const to = replyAddressOf(message);
+    if (to === null || (!to.topic.endsWith('.reply') && this.#handlerOf(to.topic) !== null)) return null;
+    const { topic } = originalPositionOf(message, this.#options.onFailure?.delays ?? []);
+    return this.#handlerOf(topic)?.isEventHandler ? null : to;
+  }
+
+  async #handle(message: ConsumerMessage<unknown>, context: MessageContext & { tx?: object }): Promise<void> {
+    const to = this.#requests && this.#addressOf(message);
+    if (to) return this.#requests!.handle(message, to, context.tx, (onValue) => this.#run(message, context, onValue));
+    const { failure } = await this.#run(message, context);
+    if (failure !== null) throw failure.error;
+  }
+
+  async #run(message: ConsumerMessage<unknown>, own: MessageContext, onValue?: ValueListener): Promise<HandlerRun> {
     const raw = asKafkajsMessage(message, this.#options.onFailure?.delays);
     const parsed = this.#parse(raw);
     const { pattern, data } = await this.#deserializer.deserialize(parsed, { channel: raw.topic });
-    const handler = this.#handlerOf(typeof pattern === 'string' ? pattern : this.normalizePattern(pattern));
-    const context = new SendonceContext(parsed, raw, messageContext, metadataOf(raw.headers));
-    const thrown = collectExceptions(context);
-    const rejected = await new Promise<unknown[]>((resolve) => {
+    const route = typeof pattern === 'string' ? pattern : this.normalizePattern(pattern);
+    const handler = this.#handlerOf(route);
+    if (handler === null) {
+      throw new UnprocessableError(
+        `No @${onValue ? 'Message' : 'Event'}Pattern handler matches ${JSON.stringify(route)}. Add one, then replay the message.`,
+      );
+    }
+    const context = new SendonceContext(parsed, raw, own, metadataOf(raw.headers));
+    // Recovering would commit the half of an effect that preceded the throw, and record the event as done.
+    const canRecover = this.#options.dedup === undefined && this.#options.transactions === undefined;
+    const run = await new Promise<HandlerRun>((resolve) => {
       this.onProcessingStartHook(this.transportId, context, () =>
-        rejectionsOfChain(handler, pattern, data, context).then(resolve),
+        runHandlers(handler, { pattern, data, context, canRecover, onValue }).then(resolve),
       );
     });
     this.onProcessingEndHook?.(this.transportId, context);
-    // Recovering would commit the half of an effect that preceded the throw, and record the event as done.
-    const canRecover = this.#options.dedup === undefined && this.#options.transactions === undefined;
-    const failure = failureOf(thrown, rejected, canRecover);
-    if (failure !== null) throw failure.error;
+    return run;
   }
 
   #parse(raw: object): ParsedMessage {
@@ -195,42 +237,13 @@ export class SendonceStrategy extends Server implements CustomTransportStrategy 
     }
   }
 
-  #handlerOf(pattern: string): MessageHandler {
+  #handlerOf(pattern: string): MessageHandler | null {
     const [key = pattern] = [...this.#expressions].find(([, expression]) => pattern.search(expression) >= 0) ?? [];
-    const handler = this.getHandlerByPattern(pattern) ?? this.getHandlerByPattern(key);
-    if (handler) return handler;
-    throw new UnprocessableError(
-      `No @EventPattern handler matches ${JSON.stringify(pattern)}. Add one, then replay the message.`,
-    );
+    return this.getHandlerByPattern(pattern) ?? this.getHandlerByPattern(key);
   }
 }
 
-/** Runs all handlers of a pattern to their end. Nest 11 would stop waiting as soon as one fails or completes without a value. */
-async function rejectionsOfChain(
-  first: MessageHandler,
-  pattern: string,
-  data: unknown,
-  context: SendonceContext,
-): Promise<unknown[]> {
-  if (first.next === undefined) return rejectionsOf(() => first(data, context));
-  // As the first argument, it gives request-scoped controllers one scope.
-  const args = [RequestContextHost.create(pattern, data, context), data, context];
-  const running: Promise<unknown[]>[] = [];
-  for (let next: MessageHandler | undefined = first; next !== undefined; next = next.next) {
-    const handler = next;
-    running.push(rejectionsOf(() => Reflect.apply(handler, undefined, args)));
-  }
-  return (await Promise.all(running)).flat();
-}
-
-/** Waits for the handler and for the end of an Observable that it returns. The list has its error, if any. */
-async function rejectionsOf(callHandler: () => unknown): Promise<unknown[]> {
-  try {
-    let result = await callHandler();
-    // A filter's Observable arrives as the last value of the handler's.
-    while (isObservable(result)) result = await lastValueFrom(result, { defaultValue: undefined });
-    return [];
-  } catch (error) {
-    return [error];
-  }
+/** A handler of requests must not be given its own replies. */
+function withoutReplies({ source, flags }: RegExp): RegExp {
+  return new RegExp(`^(?!.*\\.reply$).*?(?:${source})`, flags);
 }

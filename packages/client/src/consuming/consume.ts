@@ -1,6 +1,7 @@
 import {
   type Consumer,
   type ConsumerMessage,
+  type ConsumerOptions,
   combineConsumerHooks,
   createConsumer,
   type FailurePolicy,
@@ -34,6 +35,8 @@ export interface ConsumeParts {
   readonly store: DedupStore | null;
   readonly log: Log;
   ensureTopics(topics: Topics): Promise<void>;
+  /** Lets `@sendonce/nestjs` wrap the deduplicator and the failure policy, to reply once an outcome is known. */
+  adapt<Options extends Pick<ConsumerOptions, 'transport'>>(options: Options): Options;
 }
 
 export interface RunningConsumer {
@@ -72,17 +75,19 @@ export async function startConsumer(options: ConsumeOptions, parts: ConsumeParts
     });
     if (retryTopics.length > 0) await parts.ensureTopics(topicsFor(retryTopics));
     if ((rest.waitForBrokersMs ?? waitForBrokersMs) === undefined) ignoreOutageAtStart(transport);
-    const consumer = await createConsumer({
-      ...rest,
-      logger: rest.logger ?? logger,
-      waitForBrokersMs: rest.waitForBrokersMs ?? waitForBrokersMs,
-      hooks: telemetry === undefined ? hooks : combineConsumerHooks(telemetry.consumerHooks, hooks),
-      transport,
-      dedup,
-      onFailure,
-      handle: withPublish(handle),
-      handleBatch: withPublish(handleBatch),
-    });
+    const consumer = await createConsumer(
+      parts.adapt({
+        ...rest,
+        logger: rest.logger ?? logger,
+        waitForBrokersMs: rest.waitForBrokersMs ?? waitForBrokersMs,
+        hooks: telemetry === undefined ? hooks : combineConsumerHooks(telemetry.consumerHooks, hooks),
+        transport,
+        dedup,
+        onFailure,
+        handle: withPublish(handle),
+        handleBatch: withPublish(handleBatch),
+      }),
+    );
     if (options.onFailure === undefined)
       void warnOfUnreadRetryTopic(transport, options.groupId, retryTopics.length, log);
     return { consumer, dedup };

@@ -1,0 +1,55 @@
+import type { ConsumerDeserializer, Serializer } from '@nestjs/microservices';
+import type { ConsumerOptions, FailureAction, OffsetTransaction, Verdict } from '@sendonce/consumer';
+import type { Producer } from '@sendonce/producer-core';
+
+export type AnyConsumerOptions<Action extends FailureAction = FailureAction> = ConsumerOptions<
+  unknown,
+  unknown,
+  OffsetTransaction,
+  unknown,
+  Action
+>;
+
+/** The result of `createClient`. It is described here, so that `@sendonce/client` need not be installed. */
+export interface SendonceClient {
+  readonly producer: Producer;
+  consume(options: never): Promise<unknown>;
+  close(options: { readonly timeoutMs?: number | undefined }): Promise<void>;
+}
+
+/** The options of `createConsumer`, without the topics and the handler, which the controllers give. The logger defaults to Nest's. */
+export interface SendonceStrategyOptions<Action extends FailureAction = Verdict>
+  extends Omit<
+    ConsumerOptions<unknown, unknown, OffsetTransaction, unknown, Action>,
+    'topics' | 'handle' | 'handleBatch'
+  > {
+  /**
+   * As in Nest's Kafka transport: with `keepBinary`, payloads stay bytes.
+   * @defaultValue payloads are text, or parsed if they are JSON objects or arrays
+   */
+  readonly parser?: { readonly keepBinary?: boolean; readonly maxMessageSize?: number } | undefined;
+  /**
+   * As in Nest's Kafka transport: turns a parsed message into a pattern and a payload.
+   * @defaultValue the topic and the value
+   */
+  readonly deserializer?: ConsumerDeserializer | undefined;
+  /**
+   * As in Nest's Kafka transport: turns a response into a key, a value and headers.
+   * @defaultValue Nest's
+   */
+  readonly serializer?: Serializer | undefined;
+  /**
+   * Sends the replies of `@MessagePattern` handlers.
+   * @defaultValue that of `client`
+   */
+  readonly producer?: Pick<Producer, 'send'> | undefined;
+}
+
+/** A client and the options of its `consume`, without the topics and the handler. */
+export type SendonceStrategyClientOptions<Client extends SendonceClient> = { readonly client: Client } & Pick<
+  SendonceStrategyOptions,
+  'parser' | 'deserializer' | 'serializer' | 'producer'
+> &
+  (Client extends { consume(options: infer Plain): unknown; consume(options: infer WithStore): unknown }
+    ? Omit<Plain, 'topics' | 'handle' | 'handleBatch'> | Omit<WithStore, 'topics' | 'handle' | 'handleBatch'>
+    : never);

@@ -1,0 +1,55 @@
+import type { MessageHandler } from '@nestjs/microservices';
+import { RequestContextHost } from '@nestjs/microservices/context/request-context-host.js';
+import { isObservable, lastValueFrom, tap } from 'rxjs';
+import type { SendonceContext } from './context.ts';
+import { collectExceptions, failureOf } from './exceptions.ts';
+
+/** Gets each value that a handler returns or emits, or that an exception filter gives in its place. */
+export type ValueListener = (value: unknown, isFromFilter: boolean) => void;
+
+export interface HandlerRun {
+  /** What went into the exception filters. */
+  readonly thrown: readonly unknown[];
+  /** What came out of them. */
+  readonly rejected: readonly unknown[];
+  readonly failure: { readonly error: unknown } | null;
+}
+
+interface HandlerCall {
+  readonly pattern: string;
+  readonly data: unknown;
+  readonly context: SendonceContext;
+  readonly canRecover: boolean;
+  readonly onValue: ValueListener | undefined;
+}
+
+/** Runs all handlers of a pattern to their end. Nest 11 would stop waiting as soon as one fails or completes without a value. */
+export async function runHandlers(first: MessageHandler, call: HandlerCall): Promise<HandlerRun> {
+  const { pattern, data, context, canRecover, onValue } = call;
+  const thrown = collectExceptions(context);
+  // As the first argument, it gives request-scoped controllers one scope. Only event handlers accept it.
+  const scope = first.next === undefined ? [] : [RequestContextHost.create(pattern, data, context)];
+  const running: Promise<unknown[]>[] = [];
+  for (let next: MessageHandler | undefined = first; next !== undefined; next = next.next) {
+    const handler = next;
+    const callHandler = (): unknown =>
+      Reflect.apply(handler, undefined, [...(handler.isEventHandler ? scope : []), data, context]);
+    running.push(rejectionsOf(callHandler, (value) => handler === first && onValue?.(value, thrown.length > 0)));
+  }
+  const rejected = (await Promise.all(running)).flat();
+  return { thrown, rejected, failure: failureOf(thrown, rejected, canRecover) };
+}
+
+/** Waits for the handler and for the end of an Observable that it returns. The list has its error, if any. */
+async function rejectionsOf(callHandler: () => unknown, onValue: (value: unknown) => void): Promise<unknown[]> {
+  const emit = (value: unknown): unknown => isObservable(value) || onValue(value);
+  try {
+    let result = await callHandler();
+    emit(result);
+    // A filter's Observable arrives as the last value of the handler's.
+    while (isObservable(result)) result = await lastValueFrom(result.pipe(tap(emit)), { defaultValue: undefined });
+    return [];
+  } catch (error) {
+    return [error];
+  }
+}
