@@ -11,16 +11,8 @@ import { Coordinator } from './group/coordinator.ts';
 import type { GroupMember } from './group/group-member.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
-import { HandlerTrace, withHandlerTrace } from './middleware/handler-trace.ts';
-import { withAttemptHooks } from './middleware/with-attempt-hooks.ts';
-import { withCallCount } from './middleware/with-call-count.ts';
-import { withCopies } from './middleware/with-copies.ts';
-import { withDecoding } from './middleware/with-decoding.ts';
-import { withDedup } from './middleware/with-dedup.ts';
-import { withDelays } from './middleware/with-delays.ts';
-import { withMarks } from './middleware/with-marks.ts';
-import { withTransactions } from './middleware/with-transactions.ts';
-import { withoutOwnDeadLetters } from './middleware/without-own-dead-letters.ts';
+import { HandlerTrace } from './middleware/handler-trace.ts';
+import { createPipeline } from './middleware/pipeline.ts';
 import type { FailureAction } from './model/failure-policy.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
@@ -167,26 +159,29 @@ export class Consumer implements AsyncDisposable {
       options,
       partitions,
     );
-    const traced = withHandlerTrace(options, this.#trace);
     this.#storeWatch = new StoreWatch(options, this.#starts, partitions, this.#errors);
-    const deduplicated = withDedup(withCallCount(traced, partitions, 'handler'), cluster, this.#storeWatch);
-    // Another group's message is refused before it can claim a key.
-    const layered = withAttemptHooks(
-      withDecoding(withTransactions(withDelays(withCallCount(deduplicated, partitions, 'dedup')))),
-    );
+    const pipeline = createPipeline({
+      options,
+      observer,
+      cluster,
+      subscription,
+      storeWatch: this.#storeWatch,
+      trace: this.#trace,
+    });
     this.#committer = new Committer(
       coordinator,
       groupId,
       this.#member,
       commits ? options.commitIntervalMs : null,
-      layered.transactions,
+      pipeline.transactionQueue,
       runtime,
       this.#errors,
       partitions,
       cluster,
     );
     const work = createWork({
-      options: withoutOwnDeadLetters(layered, subscription),
+      options,
+      pipeline,
       observer,
       errors: this.#errors,
       unhandled: this.#unhandled,
@@ -443,6 +438,6 @@ export async function createConsumer<Claim, BatchClaim, Transaction extends Offs
     void missingTopicWarnings(transport, resolved.onFailure).then((warnings) => {
       for (const { topic, warning } of warnings) observer.warn(warning, 'SENDONCE_MISSING_TOPIC', { topic });
     });
-    return new Consumer(withMarks(withCopies(resolved)));
+    return new Consumer(resolved);
   });
 }

@@ -38,10 +38,8 @@ import {
   type Verdict,
 } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
-import type { MarkedOffsets } from './model/marked-offsets.ts';
 import { type RetryTopic, retryTopics } from './model/retry-topic.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
-import type { AttemptPreview } from './model/watch.ts';
 import type { ConsumerLogger } from './observe/events.ts';
 import type { StartPosition } from './partition/start-offsets.ts';
 
@@ -262,10 +260,6 @@ export type InTransaction<Transaction> = [Transaction] extends [never] ? unknown
 /** Options with every default filled in. */
 export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> {
   readonly hooks: HookCaller;
-  /** Set by a middleware whose handler calls are not all attempts of all their messages. */
-  readonly previewAttempt?: AttemptPreview;
-  /** Set if marks can make a part of a batch committable. */
-  readonly marked?: MarkedOffsets;
   /** The topics that are subscribed to by name. */
   readonly topics: readonly string[];
   readonly patterns: readonly RegExp[];

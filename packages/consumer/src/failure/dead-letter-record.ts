@@ -118,7 +118,7 @@ export function originOf(message: ConsumerMessage): Origin | null {
  * The origin of a message in a retry topic. Its headers have no topic ID, so `topicIdOf` supplies
  * the current one.
  */
-export function delayedFrom(
+export function positionBeforeRetryTopic(
   message: ConsumerMessage,
   topicIdOf: (topic: string) => string | undefined,
 ): LogPosition | null {

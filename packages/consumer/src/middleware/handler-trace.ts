@@ -1,4 +1,4 @@
-import type { ResolvedOptions } from '../options.ts';
+import type { MiddlewareParts, Step } from './delivery.ts';
 
 let tracesCreated = 0;
 
@@ -29,13 +29,7 @@ export class HandlerTrace {
 }
 
 /** A trace normally reaches the partition's worker, at no cost per message. With these options it may end earlier, so each call is traced. */
-export function withHandlerTrace(options: ResolvedOptions, trace: HandlerTrace): ResolvedOptions {
-  const { handle, handleBatch, onFailure, concurrency, dedup, transactions } = options;
-  if (concurrency === 1 && dedup === undefined && transactions === undefined) return options;
-  return {
-    ...options,
-    handle: handle && ((message, context) => trace.around(handle(message, context))),
-    handleBatch: handleBatch && ((messages, context) => trace.around(handleBatch(messages, context))),
-    onFailure: (failure) => trace.around(onFailure(failure)),
-  };
+export function handlerTrace(next: Step, { options, trace }: MiddlewareParts & { trace: HandlerTrace }): Step {
+  if (options.concurrency === 1 && options.dedup === undefined && options.transactions === undefined) return next;
+  return (delivery) => trace.around(next(delivery));
 }

@@ -58,8 +58,9 @@ export class OffsetGuard {
   }
 }
 
-function isDone({ status }: DedupOutcome): boolean {
-  return status === 'processed' || status === 'duplicate';
+/** Whether the message's effect was done, now or before. */
+export function isDone(outcome: DedupOutcome): outcome is Extract<DedupOutcome, { status: 'processed' | 'duplicate' }> {
+  return outcome.status === 'processed' || outcome.status === 'duplicate';
 }
 
 function isOutage(outcome: DedupOutcome): boolean {

@@ -1,4 +1,3 @@
-import type { MessageContext } from './handler.ts';
 import type { ConsumerMessage } from './message.ts';
 import type { MovedRecord } from './moved-record.ts';
 import type { RetryTopic } from './retry-topic.ts';
@@ -25,8 +24,6 @@ export interface Failure {
   readonly move?: ((record: MovedRecord) => Promise<void>) | undefined;
   /** Aborted when the partition is revoked or the consumer closes. Pass it to a write that may wait, such as `producer.send`. */
   readonly signal?: AbortSignal | undefined;
-  /** @internal The context of the failed attempt, for middleware. Policies do not get it. */
-  readonly context?: MessageContext | undefined;
 }
 
 /** Exponential backoff between a message's attempts, as in the producer. */

@@ -45,7 +45,7 @@ export interface ConsumerMessage<Value = Buffer | null> {
   readonly headers: MessageHeaders;
 }
 
-/** With the `decode` option, the layers between the decoder and the handler see the value in both forms. */
+/** With the `decode` option, the steps between the decoder and the handler see the value in both forms. */
 export interface DecodedMessage extends ConsumerMessage {
   decodedValue?: unknown;
 }
@@ -61,16 +61,16 @@ class Message<Value> implements ConsumerMessage<Value> {
   declare readonly value: Value;
   declare readonly headers: MessageHeaders;
 
-  constructor(message: ConsumerMessage, value: Value) {
+  constructor(message: ConsumerMessage, key: Buffer | null, value: Value, headers: MessageHeaders) {
     // Spelled out, since a spread is slower and this runs for each record.
     this.topic = message.topic;
     this.partition = message.partition;
     this.offset = message.offset;
     this.leaderEpoch = message.leaderEpoch;
     this.timestamp = message.timestamp;
-    this.key = message.key;
+    this.key = key;
     this.value = value;
-    this.headers = message.headers;
+    this.headers = headers;
   }
 
   /** JSON has no bigint, so the offset and any in a decoded value become strings. Buffers keep their own JSON form, which loses nothing. */
@@ -85,7 +85,7 @@ class Message<Value> implements ConsumerMessage<Value> {
 
 /** Shares headers and bytes with the original. */
 export function shallowCopyOf(message: ConsumerMessage): ConsumerMessage {
-  return new Message(message, message.value);
+  return new Message(message, message.key, message.value, message.headers);
 }
 
 /** As {@link shallowCopyOf}, with the decoded value if there is one. */
@@ -100,12 +100,17 @@ export function deepCopyOf(message: ConsumerMessage): ConsumerMessage {
   return deepCopyWith(message, copied(message.value));
 }
 
-/** As {@link deepCopyOf}, with another value. */
-export function deepCopyWith<Value>(message: ConsumerMessage, value: Value): ConsumerMessage<Value> {
+/** As {@link deepCopyOf}, with the decoded value as its value. It is typed for bytes; `ConsumerOptions` pairs the handler with its decoder. */
+export function decodedCopyOf(message: DecodedMessage): ConsumerMessage {
+  return deepCopyWith(message, message.decodedValue) as ConsumerMessage;
+}
+
+function deepCopyWith<Value>(message: ConsumerMessage, value: Value): ConsumerMessage<Value> {
   const headers = new MessageHeaders();
   for (const [name, bytes] of message.headers) headers.push([name, copied(bytes)]);
-  const copy = new Message({ ...message, key: copied(message.key), headers }, value);
-  for (const name in message) if (!Object.hasOwn(copy, name)) Reflect.set(copy, name, Reflect.get(message, name));
+  const copy = new Message(message, copied(message.key), value, headers);
+  for (const name in message)
+    if (!Object.hasOwn(copy, name) && name !== 'decodedValue') Reflect.set(copy, name, Reflect.get(message, name));
   return copy;
 }
 

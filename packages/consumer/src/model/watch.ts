@@ -19,12 +19,3 @@ export interface AttemptWatch {
   /** After a failed attempt, wraps each call of the failure policy for one of its messages, and so the write to a retry or dead-letter topic. */
   runPolicy?(work: () => void, message: ConsumerMessage): void;
 }
-
-/**
- * What a handler call will attempt, where a layer leaves out finished messages or does not count waits. `null` if the call only repeats a
- * known result, as while a failed batch is bisected.
- */
-export type AttemptPreview = (
-  messages: readonly ConsumerMessage[],
-  attempt: number,
-) => Omit<AttemptInfo, 'isBatch'> | null;

@@ -171,8 +171,8 @@ class Replay {
   readonly #stopped = Promise.withResolvers<never>();
   readonly #abort = new AbortController();
   #isDeadLetterTopic: boolean | undefined;
-  /** Messages that have no room for another header. */
-  readonly #tooLarge = new WeakSet<ConsumerMessage>();
+  /** The positions of messages that have no room for another header. */
+  readonly #tooLarge = new Set<string>();
   /** Partitions run concurrently, but the producer has one transaction at a time. */
   #last: Promise<unknown> = Promise.resolve();
   #counts: ReturnedCounts = { returned: 0, left: 0, withoutOrigin: 0 };
@@ -241,7 +241,7 @@ class Replay {
 
   /** The consumer bisects a failed batch to isolate the failing message. */
   #decide({ message, error, attempt }: Failure): FailureAction {
-    if (isTooLarge(error)) this.#tooLarge.add(message);
+    if (isTooLarge(error)) this.#tooLarge.add(positionOf(message));
     const isTransient = error instanceof SendonceError && error.retriable;
     if (isTransient || attempt < attempts) return { outcome: 'retry' };
     const what = `Cannot replay the message at offset ${message.offset} of ${nameOf(message)}: ${textOf(error)}`;
@@ -317,7 +317,7 @@ class Replay {
         counts[isWanted ? 'withoutOrigin' : 'left']++;
         const { topic, partition, key, value, headers } = message;
         // One that stays must not block the others.
-        if (this.#tooLarge.has(message)) records.push({ topic, partition, key, value, headers });
+        if (this.#tooLarge.has(positionOf(message))) records.push({ topic, partition, key, value, headers });
         else records.push(recordAgain(message, topics.get(topic)?.topicId));
       }
     }
@@ -345,6 +345,7 @@ class Replay {
   }
 }
 
+const positionOf = ({ partition, offset }: ConsumerMessage): string => `${partition}:${offset}`;
 const hasOrigin = (message: ConsumerMessage): boolean => originOf(message) !== null;
 
 /** Only a transaction's own errors have an `outcome`, and they concern no particular message. */

@@ -1,7 +1,5 @@
-import type { MessageContext, MessageHandler } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Pass } from '../partition/pass.ts';
-import { contextOf } from './context.ts';
 import { type Handling, type HandlingParts, messagesPerPiece } from './handling.ts';
 
 /** A message that has started, or is queued behind an earlier one with its key. */
@@ -26,13 +24,6 @@ const aheadPerHandler = 32;
 /** The limit for unfinished messages while memory is tight, since they cannot be evicted. */
 const unfinishedPerHandler = 2;
 
-interface ByKeyParts extends HandlingParts {
-  readonly handle: MessageHandler;
-  readonly concurrency: number;
-  readonly maxMemoryBytes: number;
-  readonly onInternalError: (error: unknown) => void;
-}
-
 /**
  * Handles a partition's messages concurrently, keeping each key in order (rule H2). The committed
  * offset stops at the oldest unfinished message; if that one takes too long, the others wait.
@@ -41,8 +32,7 @@ export class ByKey implements Handling {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = false;
-  readonly #parts: ByKeyParts;
-  readonly #firstAttempt: MessageContext;
+  readonly #parts: HandlingParts;
   /** Messages that are not committable yet, in log order. */
   #open: InFlightMessage[] = [];
   #openBytes = 0;
@@ -55,9 +45,8 @@ export class ByKey implements Handling {
   /** The offset after the furthest message that has started. */
   #startedTo = -1;
 
-  constructor(parts: ByKeyParts) {
+  constructor(parts: HandlingParts) {
     this.#parts = parts;
-    this.#firstAttempt = contextOf(parts.partition, parts.partition.triesBefore + 1);
   }
 
   get hasStartedMessages(): boolean {
@@ -65,7 +54,7 @@ export class ByKey implements Handling {
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void> {
-    const { partition } = this.#parts;
+    const { partition, options, advanceTo } = this.#parts;
     const { pass } = partition;
     if (this.#open.length > 0 && this.#open[0]!.pass !== pass) await this.end();
     // A seek may have moved back.
@@ -95,15 +84,11 @@ export class ByKey implements Handling {
     }
     // Transaction markers or compaction may leave a gap after the last message.
     const last = this.#open.at(-1);
-    if (last === undefined) {
-      partition.handling.handled(nextOffset);
-      this.#parts.onHandled();
-      return;
-    }
+    if (last === undefined) return advanceTo(nextOffset);
     last.nextOffset = nextOffset;
     last.memoryBytes += memoryBytes;
     this.#openBytes += memoryBytes;
-    while (!pass.isCancelled && this.#openBytes > this.#parts.maxMemoryBytes) await partition.wait();
+    while (!pass.isCancelled && this.#openBytes > options.maxDecompressedBytes) await partition.wait();
   }
 
   async end(): Promise<void> {
@@ -118,15 +103,13 @@ export class ByKey implements Handling {
   }
 
   get #isFull(): boolean {
-    if (this.#open.length >= this.#parts.concurrency * aheadPerHandler) return true;
-    return (
-      this.#unfinishedCount >= this.#parts.concurrency * unfinishedPerHandler &&
-      this.#parts.partition.buffer.budget.isTight
-    );
+    const { concurrency } = this.#parts.options;
+    if (this.#open.length >= concurrency * aheadPerHandler) return true;
+    return this.#unfinishedCount >= concurrency * unfinishedPerHandler && this.#parts.partition.buffer.budget.isTight;
   }
 
   #runReady(): void {
-    while (this.#running < this.#parts.concurrency && this.#ready.length > 0) {
+    while (this.#running < this.#parts.options.concurrency && this.#ready.length > 0) {
       this.#running++;
       this.#run(this.#ready.shift()!).catch(this.#parts.onInternalError);
     }
@@ -135,25 +118,20 @@ export class ByKey implements Handling {
   async #run(inFlight: InFlightMessage): Promise<void> {
     const { key, pass } = inFlight;
     const message = inFlight.message!;
-    const { handle, partition } = this.#parts;
+    const { partition, pipeline, firstAttempt, slicer, failureHandler, onInternalError } = this.#parts;
     // Checked again after each wait: all slots of all partitions wake at once.
     for (;;) {
       if (partition.isPaused && !pass.isCancelled) await partition.wait();
-      else if (this.#parts.slicer.isOver()) await this.#parts.slicer.next();
+      else if (slicer.isOver()) await slicer.next();
       else break;
     }
     if (this.#isWanted(inFlight)) {
       this.#startedTo = Math.max(this.#startedTo, inFlight.nextOffset);
       try {
-        await handle(message, this.#firstAttempt);
+        await pipeline.runOne(message, firstAttempt);
         inFlight.isDone = true;
-      } catch (error) {
-        inFlight.isDone = await this.#parts.failureHandler
-          .settle(message, error, pass, (context) => handle(message, context))
-          .catch((internal: unknown) => {
-            this.#parts.onInternalError(internal);
-            return false;
-          });
+      } catch (thrown) {
+        inFlight.isDone = (await failureHandler.settle(message, thrown, pass).catch(onInternalError)) === true;
       }
     }
     this.#running--;
@@ -189,8 +167,7 @@ export class ByKey implements Handling {
     let done = 0;
     while (this.#open[done]?.isDone) done++;
     if (done === 0) return;
-    this.#parts.partition.handling.handled(this.#open[done - 1]!.nextOffset);
+    this.#parts.advanceTo(this.#open[done - 1]!.nextOffset);
     for (const { memoryBytes } of this.#open.splice(0, done)) this.#openBytes -= memoryBytes;
-    this.#parts.onHandled();
   }
 }

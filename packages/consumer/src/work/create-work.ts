@@ -1,24 +1,16 @@
-import type { Observer } from '../observe/observer.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
-import type { ResolvedOptions } from '../options.ts';
+import { HandlerContext } from '../middleware/context.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { Partition } from '../partition/partition.ts';
 import { TimeSlicer } from '../time/time-slicer.ts';
 import { BatchReader } from './batch-reader.ts';
 import { ByKey } from './by-key.ts';
-import { FailureHandler } from './failure-handler.ts';
-import { HandlerLimit } from './handler-limit.ts';
-import type { Handling } from './handling.ts';
+import { FailureHandler, type FailureHandlerParts } from './failure-handler.ts';
+import type { Handling, HandlingParts } from './handling.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
 import { Worker } from './worker.ts';
 
-interface WorkParts {
-  readonly options: ResolvedOptions;
-  readonly observer: Observer;
-  readonly errors: OngoingErrors;
-  readonly unhandled: UnhandledMessages;
+interface WorkParts extends FailureHandlerParts {
   readonly committer: Committer;
   /** Called when buffer space is freed. */
   readonly onRoom: () => void;
@@ -27,38 +19,25 @@ interface WorkParts {
 
 /** Builds the function that works on a partition until it is revoked and its handlers have finished. It never rejects. */
 export function createWork(parts: WorkParts): (partition: Partition) => Promise<void> {
-  const { options, observer, errors, unhandled, committer, onRoom, onInternalError } = parts;
-  const { codecs, delays, groupId, onFailure, runtime, handle, handleBatch, concurrency, maxBatchMessages } = options;
-  const runsTransactions = options.transactions !== undefined;
-  const onHandled = (): void => committer.schedule();
-  const reader = new BatchReader(codecs, options.maxDecompressedBytes);
-  const slicer = new TimeSlicer(runtime);
-  const limit = new HandlerLimit(options.maxConcurrentHandlers);
-  const strategyOf = (partition: Partition, failureHandler: FailureHandler): Handling => {
-    const common = { partition, failureHandler, slicer, onHandled };
-    if (handle === undefined) {
-      const limited = limit.around(partition, handleBatch!);
-      return new InBatches({ ...common, handle: limited, maxMessages: maxBatchMessages, marked: options.marked });
-    }
-    const limited = { ...common, handle: limit.around(partition, handle) };
-    if (concurrency <= 1) return new InOrder(limited);
-    return new ByKey({ ...limited, concurrency, maxMemoryBytes: options.maxDecompressedBytes, onInternalError });
-  };
+  const { options, committer, onRoom, onInternalError } = parts;
+  const reader = new BatchReader(options.codecs, options.maxDecompressedBytes);
+  const slicer = new TimeSlicer(options.runtime);
   const work = async (partition: Partition): Promise<void> => {
-    if (runsTransactions) partition.commits.useTransactions();
-    const failureHandler = new FailureHandler(partition, {
-      groupId,
-      delays,
-      onFailure,
-      redact: options.redact,
-      runsTransactions,
-      runtime,
-      observer,
-      errors,
-      unhandled,
-    });
-    const strategy = strategyOf(partition, failureHandler);
+    if (options.transactions !== undefined) partition.commits.useTransactions();
+    const context = new HandlerContext(partition, partition.triesBefore + 1);
+    const firstAttempt = { partition, messages: [], context, done: new Set<bigint>(), following: undefined };
+    const failureHandler = new FailureHandler(firstAttempt, parts);
+    const advanceTo = (offset: number): void => {
+      partition.handling.handled(offset);
+      committer.schedule();
+    };
+    const strategy = strategyOf({ ...parts, partition, firstAttempt, failureHandler, slicer, advanceTo });
     await new Worker({ partition, reader, strategy, failureHandler, committer, onRoom }).run();
   };
   return (partition) => work(partition).catch(onInternalError);
+}
+
+function strategyOf(parts: HandlingParts): Handling {
+  if (parts.options.handle === undefined) return new InBatches(parts);
+  return parts.options.concurrency > 1 ? new ByKey(parts) : new InOrder(parts);
 }

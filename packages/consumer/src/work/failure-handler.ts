@@ -1,37 +1,34 @@
-import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/producer-core/transport';
 import { readAction } from '../failure/read-action.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
-import type { Failure, FailureAction, FailurePolicy, Redactor } from '../model/failure-policy.ts';
-import type { MessageContext } from '../model/handler.ts';
+import { HandlerContext } from '../middleware/context.ts';
+import { AttemptFailure, type Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { RetryTopic } from '../model/retry-topic.ts';
 import { printed } from '../model/thrown.ts';
 import { sourceOf } from '../observe/error-sources.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { UnhandledMessages } from '../observe/unhandled-messages.ts';
+import type { ResolvedOptions } from '../options.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Pass } from '../partition/pass.ts';
 import { backoffMs, retryBackoff } from '../time/backoff.ts';
-import { contextOf } from './context.ts';
 
-export interface FailureHandlerDependencies {
-  readonly groupId: string;
-  readonly delays: readonly RetryTopic[];
-  readonly onFailure: FailurePolicy<FailureAction>;
-  readonly redact: Redactor | undefined;
-  /** Whether the option `transactions` is set. */
-  readonly runsTransactions: boolean;
-  readonly runtime: Runtime;
+export interface FailureHandlerParts {
+  readonly options: ResolvedOptions;
+  readonly pipeline: Pipeline;
   readonly observer: Observer;
   readonly errors: OngoingErrors;
   readonly unhandled: UnhandledMessages;
 }
 
 /** A failure policy that takes longer is reported. */
-const slowVerdictMs = 5_000;
+const slowPolicyMs = 5_000;
+/** Short, so that consumption resumes soon after an outage. */
+const longestWaitMs = 5_000;
 
 /**
  * Applies the failure policy to a failed message until it has an outcome, and reports it meanwhile
@@ -39,34 +36,30 @@ const slowVerdictMs = 5_000;
  */
 export class FailureHandler {
   readonly #partition: Partition;
-  readonly #dependencies: FailureHandlerDependencies;
+  readonly #firstAttempt: Delivery;
+  readonly #parts: FailureHandlerParts;
   /** The number of messages that are currently failing. */
   #failingCount = 0;
 
-  constructor(partition: Partition, dependencies: FailureHandlerDependencies) {
-    this.#partition = partition;
-    this.#dependencies = dependencies;
+  constructor(firstAttempt: Delivery, parts: FailureHandlerParts) {
+    this.#partition = firstAttempt.partition;
+    this.#firstAttempt = firstAttempt;
+    this.#parts = parts;
   }
 
   /**
-   * Retries a message until it has an outcome. `firstError` is from the first attempt, and
-   * `pass` is the one in which the message was read. Resolves with false if a seek or
-   * revocation made the outcome irrelevant.
+   * Retries a message until it has an outcome. `thrown` is from its first attempt, and `pass` is the one in which it was read. Resolves with
+   * false if a seek or revocation made the outcome irrelevant.
    */
-  async settle(
-    message: ConsumerMessage,
-    firstError: unknown,
-    pass: Pass,
-    retry: (context: MessageContext) => unknown,
-  ): Promise<boolean> {
-    const partition = this.#partition;
+  async settle(message: ConsumerMessage, thrown: unknown, pass: Pass): Promise<boolean> {
+    const failure = AttemptFailure.of(thrown);
     // An error after a revocation or seek is not a failure: the handler was signalled to stop.
-    if (this.#isInterrupted(pass, firstError)) return false;
+    if (this.#isInterrupted(pass, failure.error)) return false;
     this.#failingCount++;
-    const isSettled = await this.#settle(message, firstError, pass, retry);
+    const isSettled = await this.#settle(message, failure, pass);
     // A seek resolves the error. A revocation does not: it passes to the next owner.
-    const isOver = isSettled || partition.isWorkedOn;
-    if (--this.#failingCount === 0 && isOver) this.#dependencies.errors.ended(sourceOf(partition));
+    const isOver = isSettled || this.#partition.isWorkedOn;
+    if (--this.#failingCount === 0 && isOver) this.recovered();
     return isSettled;
   }
 
@@ -81,75 +74,76 @@ export class FailureHandler {
   ): Promise<boolean> {
     if (pass.isCancelled) return false;
     this.#failed(what, code, cause, offset);
-    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#dependencies.runtime), pass);
+    return this.#pause(backoffMs(failures, retryBackoff.longestMs, this.#parts.options.runtime), pass);
   }
 
   /** Whether a transaction may have committed this partition's offset. A transaction that has none of its offsets is the handler's own matter. */
   isOutcomeUnknown(error: unknown): boolean {
-    if (this.#dependencies.runsTransactions) return isUnknownCommitOfConsumer(error);
+    if (this.#parts.options.transactions !== undefined) return isUnknownCommitOfConsumer(error);
     return this.#partition.commits.isInTransactions === true && isUnknownCommit(error);
   }
 
   recovered(): void {
-    this.#dependencies.errors.ended(sourceOf(this.#partition));
+    this.#parts.errors.ended(sourceOf(this.#partition));
   }
 
-  async #settle(
-    message: ConsumerMessage,
-    firstError: unknown,
-    pass: Pass,
-    retry: (context: MessageContext) => unknown,
-  ): Promise<boolean> {
-    const { delays, groupId, observer, unhandled, runtime, redact } = this.#dependencies;
+  async #settle(message: ConsumerMessage, first: AttemptFailure, pass: Pass): Promise<boolean> {
+    const { options, pipeline, observer, unhandled } = this.#parts;
     const { topic, partition, offset } = message;
-    const { triesBefore, topicId } = this.#partition;
-    let error = firstError;
-    for (let failures = 1; ; failures++) {
-      const attempt = triesBefore + failures;
+    const deliveryAt = (attempt: number): Delivery => ({
+      ...this.#firstAttempt,
+      messages: [message],
+      context: new HandlerContext(this.#partition, attempt),
+    });
+    let failure = first;
+    for (let failures = 1, waits = 0; ; failures++) {
+      const { error, isOutage } = failure;
+      // Events count waits too. The handler and the policy do not.
+      const attempt = this.#partition.triesBefore + failures;
       if (this.isOutcomeUnknown(error)) {
         // A retry could duplicate the effect. The group's offset shows whether the transaction
         // committed.
         this.#partition.resetToCommitted();
         return false;
       }
-      const reason = await loggedReasonOf(error, redact);
+      const reason = await loggedReasonOf(error, options.redact);
       if (pass.isCancelled) return false;
-      const context = contextOf(this.#partition, attempt);
-      const failure = { message, error, attempt, groupId, topicId, delays, context, signal: context.signal };
-      const result = await this.#runPolicy(failure, reason, pass);
+      const result = isOutage
+        ? { returned: { outcome: 'retry', afterMs: backoffMs(++waits, longestWaitMs, options.runtime) } }
+        : await this.#runPolicy(deliveryAt(attempt - waits), failure, reason, pass);
       if (result === null) return false;
       const valid = readAction(result.returned);
-      const verdict = valid ?? { outcome: 'retry' };
-      if (verdict.outcome !== 'retry') {
+      const action = valid ?? { outcome: 'retry' };
+      if (action.outcome !== 'retry') {
         // A message that was moved during a revocation still counts, and need not be moved again.
         if (!pass.isCounted) return false;
-        if (verdict.outcome === 'delayed') {
-          const retryInMs = verdict.afterMs;
+        if (action.outcome === 'delayed') {
+          const retryInMs = action.afterMs;
           observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
           return true;
         }
-        const type = verdict.outcome === 'dead-lettered' ? 'message-parked' : 'message-skipped';
-        const action = verdict.outcome === 'dead-lettered' ? 'dead-lettered' : 'skipped';
+        const isSkipped = action.outcome === 'skipped';
+        const type = isSkipped ? 'message-skipped' : 'message-parked';
         observer.event({ type, topic, partition, offset, attempts: attempt, error });
-        unhandled.report(message, action, error, reason);
+        unhandled.report(message, isSkipped ? 'skipped' : 'dead-lettered', error, reason);
         return true;
       }
       if (pass.isCancelled) return false;
-      const { retryBackoffMs, retryBackoffMaxMs = retryBackoff.longestMs } = verdict;
-      const retryInMs = verdict.afterMs ?? backoffMs(failures, retryBackoffMaxMs, runtime, retryBackoffMs);
+      const { retryBackoffMs, retryBackoffMaxMs = retryBackoff.longestMs } = action;
+      const retryInMs = action.afterMs ?? backoffMs(failures, retryBackoffMaxMs, options.runtime, retryBackoffMs);
       observer.event({ type: 'message-failed', topic, partition, offset, attempt, retryInMs, error });
       const what = `The message at offset ${offset} failed: ${reason}`;
       if (valid !== null) this.#failed(what, 'MESSAGE_FAILED', error, offset);
-      else this.#failed(`${what}. ${invalidVerdictText(result.returned)}`, 'INVALID_VERDICT', error, offset);
+      else this.#failed(`${what}. ${invalidActionText(result.returned)}`, 'INVALID_VERDICT', error, offset);
       // Without a timer, a handler that keeps failing would starve the event loop.
       if (!(await this.#pause(retryInMs || 1, pass))) return false;
       try {
-        await retry(contextOf(this.#partition, attempt + 1));
+        await pipeline.run(deliveryAt(attempt - waits + 1));
         return true;
-      } catch (again) {
-        error = again;
+      } catch (thrown) {
+        failure = AttemptFailure.of(thrown);
       }
-      if (this.#isInterrupted(pass, error)) return false;
+      if (this.#isInterrupted(pass, failure.error)) return false;
     }
   }
 
@@ -167,51 +161,48 @@ export class FailureHandler {
    * Calls the policy until it returns, since a dead-letter topic may be missing for a while. `null`
    * if the partition was interrupted first.
    */
-  async #runPolicy(failure: Failure, reason: string, pass: Pass): Promise<{ readonly returned: unknown } | null> {
-    for (let failures = 1; ; failures++) {
-      try {
-        const verdict = this.#dependencies.onFailure(failure);
-        // On later calls the cause has already been reported.
-        return { returned: await (failures === 1 ? this.#reportIfSlow(verdict, failure, reason) : verdict) };
-      } catch (error) {
-        if (this.isOutcomeUnknown(error)) {
-          // The message may have been moved. The group's offset shows whether it was.
-          if (!this.#isInterrupted(pass, error)) this.#partition.resetToCommitted();
-          return null;
-        }
-        const what = `The message at offset ${failure.message.offset} failed (${reason}), and onFailure also failed: ${await loggedReasonOf(error, this.#dependencies.redact)}`;
-        if (!(await this.block(what, 'NOT_PARKED', error, failures, pass, failure.message.offset))) return null;
-      }
-    }
-  }
-
-  /** A producer retries for a minute or two before it reports a missing or unavailable topic. */
-  async #reportIfSlow(
-    verdict: FailureAction | Promise<FailureAction>,
-    { message, error }: Failure,
+  async #runPolicy(
+    delivery: Delivery,
+    failure: AttemptFailure,
     reason: string,
-  ): Promise<FailureAction> {
-    const { runtime } = this.#dependencies;
-    const timer = runtime.schedule(slowVerdictMs, () => {
+    pass: Pass,
+  ): Promise<{ readonly returned: unknown } | null> {
+    const { options, pipeline } = this.#parts;
+    const { offset } = delivery.messages[0]!;
+    const failed = `The message at offset ${offset} failed (${reason})`;
+    // A producer retries for a minute or two before it reports a missing or unavailable topic.
+    const slowCall = options.runtime.schedule(slowPolicyMs, () => {
+      const what = `${failed} and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
       // A revoked partition's errors are left to its next owner.
-      if (!this.#partition.isWorkedOn) return;
-      const what = `The message at offset ${message.offset} failed (${reason}) and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
-      this.#failed(what, 'NOT_PARKED', error, message.offset);
+      if (this.#partition.isWorkedOn) this.#failed(what, 'NOT_PARKED', failure.error, offset);
     });
-    try {
-      return await verdict;
-    } finally {
-      runtime.cancel(timer);
+    for (let failures = 1; ; failures++) {
+      let error: unknown;
+      try {
+        return { returned: await pipeline.callPolicy(delivery, failure) };
+      } catch (thrown) {
+        error = thrown;
+      } finally {
+        // On later calls the cause has already been reported.
+        if (failures === 1) options.runtime.cancel(slowCall);
+      }
+      if (this.isOutcomeUnknown(error)) {
+        // The message may have been moved. The group's offset shows whether it was.
+        if (!this.#isInterrupted(pass, error)) this.#partition.resetToCommitted();
+        return null;
+      }
+      const what = `${failed}, and onFailure also failed: ${await loggedReasonOf(error, options.redact)}`;
+      if (!(await this.block(what, 'NOT_PARKED', error, failures, pass, offset))) return null;
     }
   }
 
   #failed(what: string, code: string, cause: unknown, offset: bigint | undefined): void {
-    this.#dependencies.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
+    this.#parts.errors.failed(sourceOf(this.#partition), new SendonceError(what, { code, cause }), 0, offset);
   }
 
   /** False if the partition was interrupted meanwhile. */
   async #pause(ms: number, pass: Pass): Promise<boolean> {
-    const { runtime } = this.#dependencies;
+    const { runtime } = this.#parts.options;
     const endMs = runtime.monotonicMs() + ms;
     for (let leftMs = ms; leftMs > 0 || this.#partition.isPaused; leftMs = endMs - runtime.monotonicMs()) {
       await this.#partition.wait(leftMs > 0 ? leftMs : undefined);
@@ -221,6 +212,6 @@ export class FailureHandler {
   }
 }
 
-function invalidVerdictText(returned: unknown): string {
+function invalidActionText(returned: unknown): string {
   return `It is retried, because onFailure returned ${textOf(printed(returned))}, which is not a valid FailureAction. Return { outcome: 'retry' }, optionally with afterMs as a number, or { outcome: 'dead-lettered' } or { outcome: 'skipped' }.`;
 }

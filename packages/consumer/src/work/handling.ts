@@ -1,4 +1,8 @@
+import type { Delivery } from '../middleware/delivery.ts';
+import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Committer } from '../partition/committer.ts';
 import type { PartitionWorker } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
@@ -11,10 +15,17 @@ import type { FailureHandler } from './failure-handler.ts';
 export const messagesPerPiece = 16;
 
 export interface HandlingParts {
+  readonly options: ResolvedOptions;
+  readonly pipeline: Pipeline;
   readonly partition: Partition;
+  /** What the first attempts of the partition's messages share. */
+  readonly firstAttempt: Delivery;
   readonly failureHandler: FailureHandler;
   readonly slicer: TimeSlicer;
-  readonly onHandled: () => void;
+  readonly committer: Committer;
+  /** Records that every message before `offset` has an outcome, and has that committed. */
+  readonly advanceTo: (offset: number) => void;
+  readonly onInternalError: (error: unknown) => void;
 }
 
 /** A strategy for delivering a partition's messages to the handler. */

@@ -1,31 +1,21 @@
-import type { BatchHandler, MessageContext } from '../model/handler.ts';
-import type { MarkedOffsets } from '../model/marked-offsets.ts';
+import { AttemptFailure } from '../middleware/delivery.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { Pass } from '../partition/pass.ts';
-import { contextOf } from './context.ts';
 import type { Handling, HandlingParts } from './handling.ts';
-
-interface InBatchesParts extends HandlingParts {
-  readonly handle: BatchHandler;
-  readonly maxMessages: number;
-  readonly marked: MarkedOffsets | undefined;
-}
 
 /** Delivers messages in batches, in log order. */
 export class InBatches implements Handling {
   readonly wanted: number;
   readonly needed: number;
   readonly isInOrder = true;
-  readonly #parts: InBatchesParts;
-  readonly #firstAttempt: MessageContext;
+  readonly #parts: HandlingParts;
   /** The batch that is being handled, with the pass in which it was read. */
   #current: { readonly messages: readonly ConsumerMessage[]; readonly pass: Pass } | null = null;
 
-  constructor(parts: InBatchesParts) {
-    this.wanted = parts.maxMessages;
-    this.needed = parts.maxMessages;
+  constructor(parts: HandlingParts) {
+    this.wanted = parts.options.maxBatchMessages;
+    this.needed = parts.options.maxBatchMessages;
     this.#parts = parts;
-    this.#firstAttempt = contextOf(parts.partition, parts.partition.triesBefore + 1);
   }
 
   get hasStartedMessages(): boolean {
@@ -33,64 +23,66 @@ export class InBatches implements Handling {
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
-    const { partition, slicer } = this.#parts;
+    const { partition, firstAttempt, slicer, advanceTo } = this.#parts;
     const { pass } = partition;
     this.#current = { messages, pass };
-    const isDone = messages.length === 0 || (await this.#work(messages, pass));
+    const isDone = messages.length === 0 || (await this.#work(messages, pass, null));
     if (!isDone) this.countMarked();
     this.#current = null;
-    this.#parts.marked?.forget(partition);
+    firstAttempt.done.clear();
     if (!isDone) return;
     if (slicer.isOver()) await slicer.next();
-    if (pass.isCancelled) return;
-    partition.handling.handled(nextOffset);
-    this.#parts.onHandled();
+    if (!pass.isCancelled) advanceTo(nextOffset);
   }
 
   /**
    * Bisects a failed batch, so that the other messages succeed and the failing one is retried or
    * dead-lettered alone. If the batch may have been committed, the group's offset decides instead.
+   * `ofWhole` is the failure of the batch of which `part` is a half.
    */
-  async #work(messages: readonly ConsumerMessage[], pass: Pass): Promise<boolean> {
-    const { partition, handle, failureHandler, slicer } = this.#parts;
+  async #work(part: readonly ConsumerMessage[], pass: Pass, ofWhole: AttemptFailure | null): Promise<boolean> {
+    const { partition, failureHandler, slicer } = this.#parts;
     while (partition.isPaused && !pass.isCancelled) await partition.wait();
     if (pass.isCancelled) return false;
-    try {
-      await handle(messages, this.#firstAttempt);
-    } catch (error) {
+    const failure = ofWhole?.message && part.includes(ofWhole.message) ? ofWhole : await this.#attempt(part);
+    if (failure !== null) {
       this.countMarked();
-      const isWanted = !pass.isCancelled;
-      if (isWanted && messages.length > 1 && !failureHandler.isOutcomeUnknown(error)) {
+      if (!pass.isCancelled && part.length > 1 && !failureHandler.isOutcomeUnknown(failure.error)) {
         if (slicer.isOver()) await slicer.next();
-        const half = messages.length >> 1;
-        return (await this.#work(messages.slice(0, half), pass)) && (await this.#work(messages.slice(half), pass));
+        const half = part.length >> 1;
+        const isFirstDone = await this.#work(part.slice(0, half), pass, failure);
+        return isFirstDone && (await this.#work(part.slice(half), pass, failure));
       }
-      const retry = (context: MessageContext) => handle(messages, context);
-      if (!(await failureHandler.settle(messages[0]!, error, pass, retry))) return false;
+      if (!(await failureHandler.settle(part[0]!, failure, pass))) return false;
     }
     // Marks may have moved the position past this part of a bisected batch.
-    const nextOffset = Math.max(Number(messages.at(-1)!.offset) + 1, partition.handling.handledTo);
+    const nextOffset = Math.max(Number(part.at(-1)!.offset) + 1, partition.handling.handledTo);
     if (pass.isCounted) partition.handling.handled(nextOffset);
     return !pass.isCancelled;
   }
 
-  /** Moves the position past the marked messages that follow it, also during a revocation, so that the next owner does not repeat them. */
+  async #attempt(part: readonly ConsumerMessage[]): Promise<AttemptFailure | null> {
+    const { pipeline, firstAttempt } = this.#parts;
+    const { done } = firstAttempt;
+    const messages = done.size === 0 ? part : part.filter(({ offset }) => !done.has(offset));
+    try {
+      if (messages.length > 0) await pipeline.run({ ...firstAttempt, messages });
+      return null;
+    } catch (thrown) {
+      return AttemptFailure.of(thrown);
+    }
+  }
+
+  /** Moves the position past the finished messages that follow it, also during a revocation, so that the next owner does not repeat them. */
   countMarked(): void {
-    const { partition } = this.#parts;
+    const { partition, firstAttempt, advanceTo } = this.#parts;
     const { handledTo } = partition.handling;
+    const { done } = firstAttempt;
+    if (!this.#current?.pass.isCounted || done.size === 0 || handledTo < 0) return;
     // The handler's own Kafka transaction rolls back what it has marked.
-    if (
-      this.#current === null ||
-      this.#parts.marked === undefined ||
-      partition.commits.isInTransactions ||
-      handledTo < 0
-    )
-      return;
-    const { messages, pass } = this.#current;
-    const marked = this.#parts.marked.of(partition);
-    if (marked.size === 0 || !pass.isCounted) return;
-    const next = messages.find(({ offset }) => offset >= handledTo && !marked.has(offset));
-    partition.handling.handled(Number(next?.offset ?? messages.at(-1)!.offset + 1n));
-    this.#parts.onHandled();
+    if (partition.commits.isInTransactions) return;
+    const { messages } = this.#current;
+    const next = messages.find(({ offset }) => offset >= handledTo && !done.has(offset));
+    advanceTo(Number(next?.offset ?? messages.at(-1)!.offset + 1n));
   }
 }

@@ -1,24 +1,16 @@
-import type { MessageContext, MessageHandler } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import { contextOf } from './context.ts';
 import { type Handling, type HandlingParts, messagesPerPiece } from './handling.ts';
-
-interface InOrderParts extends HandlingParts {
-  readonly handle: MessageHandler;
-}
 
 /** Delivers one message at a time, in log order (rule H2). */
 export class InOrder implements Handling {
   readonly wanted = messagesPerPiece;
   readonly needed = 1;
   readonly isInOrder = true;
-  readonly #parts: InOrderParts;
-  readonly #firstAttempt: MessageContext;
+  readonly #parts: HandlingParts;
   #isWaitingForResume = false;
 
-  constructor(parts: InOrderParts) {
+  constructor(parts: HandlingParts) {
     this.#parts = parts;
-    this.#firstAttempt = contextOf(parts.partition, parts.partition.triesBefore + 1);
   }
 
   get hasStartedMessages(): boolean {
@@ -26,7 +18,7 @@ export class InOrder implements Handling {
   }
 
   async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
-    const { partition, handle, slicer, failureHandler, onHandled } = this.#parts;
+    const { partition, pipeline, firstAttempt, slicer, failureHandler, committer, advanceTo } = this.#parts;
     const { pass } = partition;
     let { changes } = partition;
     // No iterator or closure here: across an await each is an allocation per message, together a
@@ -41,19 +33,16 @@ export class InOrder implements Handling {
         changes = partition.changes;
       }
       try {
-        const handling = handle(message, this.#firstAttempt);
+        const handling = pipeline.runOne(message, firstAttempt, messages[index + 1]);
         if (handling !== undefined) await handling;
-      } catch (error) {
-        const isSettled = await failureHandler.settle(message, error, pass, handle.bind(undefined, message));
-        if (!isSettled) return;
+      } catch (thrown) {
+        if (!(await failureHandler.settle(message, thrown, pass))) return;
       }
       // A message that finished during a revocation still counts, and need not be redelivered.
       if (pass.isCounted) partition.handling.handledMessage(message);
-      onHandled();
+      committer.schedule();
       if (slicer.isOver()) await slicer.next();
     }
-    if (pass.isCancelled) return;
-    partition.handling.handled(nextOffset);
-    onHandled();
+    if (!pass.isCancelled) advanceTo(nextOffset);
   }
 }

@@ -42,10 +42,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: '        const handling = handle(message, this.#firstAttempt);',
-        replace: `        partition.handling.handledMessage(message);
-        onHandled();
-        const handling = handle(message, this.#firstAttempt);`,
+        find: 'const handling = pipeline.runOne(',
+        replace: 'partition.handling.handledMessage(message); committer.schedule(); const handling = pipeline.runOne(',
       },
     ],
   },
@@ -70,8 +68,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inOrder,
-        find: 'const isSettled = await failureHandler',
-        replace: 'const isSettled = true; void failureHandler',
+        find: 'if (!(await failureHandler.settle(message, thrown, pass))) return;',
+        replace: 'void failureHandler.settle(message, thrown, pass);',
       },
     ],
   },
@@ -197,7 +195,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: inBatches,
-        find: 'if (!(await failureHandler.settle(messages[0]!, error, pass, retry))) return false;',
+        find: 'if (!(await failureHandler.settle(part[0]!, failure, pass))) return false;',
         replace: '',
       },
     ],
@@ -256,7 +254,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...operations,
     patches: [
       {
-        file: 'consumer/src/middleware/with-dedup.ts',
+        file: 'consumer/src/middleware/dedup-calls.ts',
         find: 'const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);',
         replace: 'const expectedOffset = undefined;',
       },
@@ -332,10 +330,10 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     rule: 'X7',
     ...operations,
     patches: [
-      { file: 'consumer/src/consumer.ts', find: '      layered.transactions,\n', replace: '      undefined,\n' },
+      { file: 'consumer/src/consumer.ts', find: 'pipeline.transactionQueue', replace: 'undefined' },
       {
-        file: 'consumer/src/middleware/with-transactions.ts',
-        find: 'partitionOf(context)?.commits.committed(Number(last.offset) + 1);',
+        file: 'consumer/src/middleware/transaction-queue.ts',
+        find: 'partition.commits.committed(Number(messages.at(-1)!.offset) + 1);',
         replace: '',
       },
       { file: committer, find: 'this.#unacknowledgedIn = generation;', replace: '' },

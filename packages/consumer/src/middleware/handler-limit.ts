@@ -1,8 +1,12 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
-import type { MessageContext } from '../model/handler.ts';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Partition } from '../partition/partition.ts';
+import type { MiddlewareParts, Step } from './delivery.ts';
 
-type Handler<Input> = (input: Input, context: MessageContext) => unknown;
+/** An attempt holds a slot of `maxConcurrentHandlers` while it runs, and not during the backoff before a retry. */
+export function handlerLimit(next: Step, { options, limit }: MiddlewareParts & { limit: HandlerLimit }): Step {
+  if (options.maxConcurrentHandlers === Number.POSITIVE_INFINITY) return next;
+  return (delivery) => limit.run(delivery.partition, () => next(delivery));
+}
 
 interface Waiter {
   readonly partition: Partition;
@@ -18,19 +22,15 @@ export class HandlerLimit {
     this.#free = slots;
   }
 
-  /** A call holds its slot while it runs, and not during the backoff before a retry. */
-  around<Input>(partition: Partition, handle: Handler<Input>): Handler<Input> {
-    if (this.#free === Number.POSITIVE_INFINITY) return handle;
-    return async (input, context) => {
-      await this.#acquire(partition);
-      partition.handling.enter('holdingSlot');
-      try {
-        await handle(input, context);
-      } finally {
-        partition.handling.leave('holdingSlot');
-        this.#release();
-      }
-    };
+  async run<T>(partition: Partition, work: () => T): Promise<Awaited<T>> {
+    await this.#acquire(partition);
+    partition.handling.enter('holdingSlot');
+    try {
+      return await work();
+    } finally {
+      partition.handling.leave('holdingSlot');
+      this.#release();
+    }
   }
 
   /** @throws after a seek or a revocation. What an interrupted partition's handler throws is no failure. */

@@ -1,0 +1,76 @@
+// The boundary to application code, which gets its own records and arrays. What it assigns, sorts or removes changes neither the offset that
+// is committed nor the record that is retried or dead-lettered.
+
+import { allEnded, ConfigError, runWrapped } from '@sendonce/kafka-protocol/common';
+import { type Failure, type FailureAction, retryForever } from '../model/failure-policy.ts';
+import type { BatchMarks, MessageContext } from '../model/handler.ts';
+import { type ConsumerMessage, decodedCopyOf, deepCopyOf, shallowCopyOf } from '../model/message.ts';
+import type { MovedRecord } from '../model/moved-record.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { withContext } from './context.ts';
+import type { AttemptFailure, Delivery, MiddlewareParts, Step } from './delivery.ts';
+import type { HandlerTrace } from './handler-trace.ts';
+import type { TransactionQueue } from './transaction-queue.ts';
+
+function copierOf({ decode, onFailure, dedup, transactions }: ResolvedOptions): typeof deepCopyOf {
+  if (decode !== undefined) return decodedCopyOf;
+  // Copying the bytes halves the rate of an empty handler, so it is left out where only the handler ever reads them.
+  return onFailure === retryForever && dedup === undefined && transactions === undefined ? shallowCopyOf : deepCopyOf;
+}
+
+export function callDirectly(options: ResolvedOptions): (message: ConsumerMessage, template: Delivery) => unknown {
+  const { handle } = options;
+  const copyOf = copierOf(options);
+  return (message, { context }) => handle!(copyOf(message), context);
+}
+
+/** The last step. */
+export function callHandler(options: ResolvedOptions): Step {
+  const { handle, handleBatch } = options;
+  const copyOf = copierOf(options);
+  if (handle !== undefined) return ({ messages, context }) => handle(copyOf(messages[0]!), context);
+  return async (delivery) => {
+    const { messages, context } = delivery;
+    const copies = messages.map(copyOf);
+    // The handler marks its copies, and the other steps know only the originals.
+    let originals: ReadonlyMap<ConsumerMessage<unknown>, ConsumerMessage> | undefined;
+    const markDone: BatchMarks['markDone'] = (copy) => {
+      originals ??= new Map(copies.map((each, index) => [each, messages[index]!]));
+      const original = originals.get(copy);
+      if (original !== undefined) return (context as MessageContext & BatchMarks).markDone(original);
+      throw new ConfigError('markDone takes one of the message objects that the handler was given.', ['markDone']);
+    };
+    const returned = await handleBatch!([...copies], withContext(delivery, { markDone }).context);
+    // `messages.map(async …)` without `Promise.all` would otherwise be committed, or retried, while it runs.
+    if (Array.isArray(returned)) await allEnded(returned);
+  };
+}
+
+/** Calls `onFailure` for the failed attempt of one message. */
+export type PolicyCall = (delivery: Delivery, failure: AttemptFailure) => Promise<FailureAction>;
+
+interface PolicyParts extends MiddlewareParts {
+  readonly trace: HandlerTrace;
+  readonly transactionQueue: TransactionQueue | undefined;
+}
+
+export function callPolicy({ options, trace, transactionQueue }: PolicyParts): PolicyCall {
+  const { onFailure, groupId, delays } = options;
+  return (delivery, { error, watch }) => {
+    const message = delivery.messages[0]!;
+    const failure: Failure = {
+      message: deepCopyOf(message),
+      error,
+      attempt: delivery.context.attempt,
+      groupId,
+      topicId: delivery.partition.topicId,
+      delays: delays.map((delay) => ({ ...delay })),
+      signal: delivery.context.signal,
+      ...(transactionQueue && { move: (record: MovedRecord) => transactionQueue.move(delivery, record) }),
+    };
+    return runWrapped(
+      (start) => watch?.runPolicy?.(start, message),
+      () => trace.around(onFailure(failure)),
+    );
+  };
+}

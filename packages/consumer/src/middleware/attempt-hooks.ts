@@ -1,0 +1,29 @@
+import { guarded, runWrapped } from '@sendonce/kafka-protocol/common';
+import type { AttemptWatch } from '../model/watch.ts';
+import { AttemptFailure, type MiddlewareParts, type Step } from './delivery.ts';
+
+/** Reports each attempt to `onAttempt`, and runs it inside the returned watch. */
+export function attemptHooks(next: Step, { options: { hooks, handleBatch } }: MiddlewareParts): Step {
+  if (!hooks.mayWatch) return next;
+  const isBatch = handleBatch !== undefined;
+  return (delivery) => {
+    const watch = hooks.attemptStarted({
+      messages: [...delivery.messages],
+      attempt: delivery.context.attempt,
+      isBatch,
+    });
+    return watch === undefined ? next(delivery) : runWatched(watch, () => next(delivery));
+  };
+}
+
+async function runWatched(watch: AttemptWatch, work: () => unknown): Promise<void> {
+  try {
+    await runWrapped((start) => watch.run?.(start), work);
+  } catch (thrown) {
+    const failure = AttemptFailure.of(thrown);
+    failure.watch = watch;
+    guarded(() => watch.onEnded?.({ error: failure.error }));
+    throw failure;
+  }
+  guarded(() => watch.onEnded?.(null));
+}

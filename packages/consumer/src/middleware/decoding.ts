@@ -1,0 +1,47 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { invalidValueError } from '../decode/decode-function.ts';
+import { isOutage } from '../decode/outage.ts';
+import { originalPositionOf } from '../failure/dead-letter-record.ts';
+import { type DecodedMessage, deepCopyOf } from '../model/message.ts';
+import { textOf } from '../observe/error-text.ts';
+import type { ResolvedOptions } from '../options.ts';
+import { AttemptFailure, type MiddlewareParts, type Step } from './delivery.ts';
+
+/** Decodes the values for each attempt. An invalid value is a poison message; during an outage the message waits. */
+export function decoding(next: Step, { options }: MiddlewareParts): Step {
+  if (options.decode === undefined) return next;
+  return async (delivery) => {
+    for (const message of delivery.messages) {
+      try {
+        await decodeValue(message, options);
+      } catch (cause) {
+        if (!isOutage(cause)) throw invalidValueError(cause);
+        const what = `Waiting for a service that decode needs, such as a schema registry: ${textOf(cause)}`;
+        const error = new SendonceError(what, { code: 'DECODER_UNAVAILABLE', retriable: true, cause });
+        throw AttemptFailure.outage(error, message);
+      }
+    }
+    // The partition may have been revoked meanwhile.
+    delivery.context.signal.throwIfAborted();
+    await next(delivery);
+  };
+}
+
+/** A deduplicator may retry a transaction or a failed batch within one attempt. The handler may have changed the values by then. */
+export function renewedValues(next: Step, { options }: MiddlewareParts): Step {
+  if (options.decode === undefined || options.dedup === undefined) return next;
+  const delivered = new WeakSet<DecodedMessage>();
+  return async (delivery) => {
+    for (const message of delivery.messages) {
+      if (delivered.has(message)) await decodeValue(message, options);
+      delivered.add(message);
+    }
+    await next(delivery);
+  };
+}
+
+/** The decoder gets a copy, so that a dead-letter record has the original bytes whatever it does. */
+async function decodeValue(message: DecodedMessage, { decode, delays }: ResolvedOptions): Promise<void> {
+  const { key, value, headers } = deepCopyOf(message);
+  message.decodedValue = await decode!(value, { topic: originalPositionOf(message, delays).topic, key, headers });
+}

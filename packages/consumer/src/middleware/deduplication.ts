@@ -1,0 +1,114 @@
+import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts';
+import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
+import { fieldOf, messageOf } from '../model/thrown.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
+import { withContext, withEither } from './context.ts';
+import { DedupCalls, type DedupParts } from './dedup-calls.ts';
+import { AttemptFailure, type Delivery, type Step } from './delivery.ts';
+import { isDone } from './offset-guard.ts';
+
+type Refused = Exclude<DedupOutcome, { readonly status: 'processed' | 'duplicate' }>;
+
+/**
+ * Runs the handler in a deduplicator (rules H1, H4). A duplicate is skipped and reported. A
+ * message with a conflicting or missing key is a poison message: the failure policy dead-letters
+ * it, or it blocks its partition. While the store is unavailable or another consumer holds the key,
+ * the message waits.
+ *
+ * The deduplicator gets shallow copies, since the application's key functions may assign to them.
+ */
+export function deduplication(next: Step, parts: DedupParts): Step {
+  const { dedup, handle } = parts.options;
+  if (dedup === undefined) return next;
+  return (handle === undefined ? ofBatches : ofMessages)(next, dedup, parts);
+}
+
+function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, parts: DedupParts): Step {
+  const calls = new DedupCalls(dedup, parts);
+  return async (delivery) => {
+    const message = delivery.messages[0]!;
+    const copy = copyWithDecodedValue(message);
+    const handler = (_: unknown, claim: object): Promise<void> => runClaimed(next, delivery, [copy], claim);
+    const outcome = (await calls.run(delivery, async (at) => [await dedup.process(copy, handler, at)]))[0]!;
+    reportIfDuplicate(message, outcome, parts);
+    if (!isDone(outcome)) throw failureOf(outcome, message);
+  };
+}
+
+function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, parts: DedupParts): Step {
+  const calls = new DedupCalls(dedup, parts);
+  /** Finished messages of failed batches. If they are submitted again, they are not reported as duplicates. */
+  const finished = new WeakSet<ConsumerMessage>();
+  return async (delivery) => {
+    const { messages, done } = delivery;
+    const copies = messages.map(copyWithDecodedValue);
+    let lastCall: readonly ConsumerMessage[] = [];
+    const handler = (fresh: readonly ConsumerMessage[], claim: object): Promise<void> => {
+      lastCall = fresh;
+      return runClaimed(next, delivery, fresh, claim);
+    };
+    const outcomes = await calls.run(delivery, (at) => dedup.processBatch(copies, handler, { at }));
+    for (const [index, message] of messages.entries())
+      if (!finished.has(message)) reportIfDuplicate(message, outcomes[index]!, parts);
+    const refused = outcomes.find((outcome) => !isDone(outcome));
+    if (refused === undefined) return;
+    for (const message of messages.filter((_, index) => isDone(outcomes[index]!))) {
+      finished.add(message);
+      // A stored offset stops at a rejected message, and advances past later ones only if they are submitted again.
+      if (!dedup.commitsOffsets) done.add(message.offset);
+    }
+    // A handler call for one message is that message's first attempt: bisecting its batch does not run the handler again.
+    const known = outcomes.findIndex(
+      (outcome, index) =>
+        mustWait(outcome) || (isHandlerFailure(outcome) && lastCall.length === 1 && lastCall[0] === copies[index]),
+    );
+    throw known < 0 ? errorOf(refused) : failureOf(outcomes[known] as Refused, messages[known]!);
+  };
+}
+
+/** Adds the claim to the handler's context. The signal aborts when the partition is revoked or the claim is lost. */
+async function runClaimed(next: Step, given: Delivery, messages: Delivery['messages'], claim: object): Promise<void> {
+  const delivery = { ...given, messages };
+  const { partition, context } = delivery;
+  const { signal: claimSignal } = claim as { readonly signal?: AbortSignal };
+  // The partition may have been revoked while the call waited for a connection, a lease or earlier messages. Under leases, refusing several
+  // messages would be reported as repeated effects.
+  if (claimSignal === undefined || messages.length === 1) context.signal.throwIfAborted();
+  partition.handling.enter('handler');
+  try {
+    if (claimSignal === undefined) await next(withContext(delivery, claim));
+    else await withEither(context.signal, claimSignal, (signal) => next(withContext(delivery, { ...claim, signal })));
+  } finally {
+    partition.handling.leave('handler');
+  }
+}
+
+function reportIfDuplicate(message: ConsumerMessage, outcome: DedupOutcome, parts: DedupParts): void {
+  if (outcome.status !== 'duplicate') return;
+  const { topic, partition, offset } = message;
+  parts.observer.event({ type: 'message-duplicate', topic, partition, offset, first: outcome.first.source });
+  parts.storeWatch.namespace.skipped();
+}
+
+function isHandlerFailure(outcome: DedupOutcome): boolean {
+  return outcome.status === 'failed' && outcome.reason === 'handler';
+}
+
+function mustWait(outcome: DedupOutcome): boolean {
+  if (outcome.status === 'failed') return outcome.reason === 'store' || outcome.reason === 'config';
+  return outcome.status === 'in-progress';
+}
+
+function failureOf(outcome: Refused, message: ConsumerMessage): AttemptFailure {
+  return new AttemptFailure(errorOf(outcome), message, mustWait(outcome));
+}
+
+/** What the failure policy gets: the handler's own error, unchanged, where the handler failed (rule D7). */
+function errorOf(outcome: Refused): unknown {
+  const { error } = outcome;
+  const isUnprocessable =
+    outcome.status === 'conflict' || (outcome.status === 'failed' && outcome.reason === 'message');
+  if (!isUnprocessable) return error;
+  const code = fieldOf(error, 'code');
+  return new UnprocessableError(messageOf(error), { code: typeof code === 'string' ? code : undefined, cause: error });
+}

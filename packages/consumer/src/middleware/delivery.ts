@@ -1,0 +1,57 @@
+import type { MessageContext } from '../model/handler.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import type { AttemptWatch } from '../model/watch.ts';
+import type { Observer } from '../observe/observer.ts';
+import type { ResolvedOptions } from '../options.ts';
+import type { Partition } from '../partition/partition.ts';
+
+/** One attempt on its way to the handler. A middleware that changes it passes on a copy. */
+export interface Delivery {
+  readonly partition: Partition;
+  /** In log order, and never empty. For `handle`, a batch of one. */
+  readonly messages: readonly ConsumerMessage[];
+  readonly context: MessageContext;
+  /** The offsets of the current batch whose effects are complete even if this attempt fails. Later attempts leave them out. */
+  readonly done: Set<bigint>;
+  /** The fetched message that is expected to be delivered right after this one. */
+  readonly following: ConsumerMessage | undefined;
+}
+
+/** Returns, or resolves, once the messages are handled. */
+export type Step = (delivery: Delivery) => unknown;
+
+/** What every middleware can use. */
+export interface MiddlewareParts {
+  readonly options: ResolvedOptions;
+  readonly observer: Observer;
+}
+
+/** Thrown by a step that knows more about a failure than its error. It never reaches application code. */
+export class AttemptFailure {
+  readonly #error: unknown;
+  /** The message that failed, if that is certain. Its batch is bisected without attempting it again. */
+  readonly message: ConsumerMessage | null;
+  /** A service is unavailable. The message waits, which is not an attempt and does not reach the failure policy. */
+  readonly isOutage: boolean;
+  /** The watch of the attempt, inside which the failure policy runs. */
+  watch: AttemptWatch | undefined;
+
+  constructor(error: unknown, message: ConsumerMessage | null = null, isOutage = false) {
+    this.#error = error;
+    this.message = message;
+    this.isOutage = isOutage;
+  }
+
+  static outage(error: unknown, message: ConsumerMessage): AttemptFailure {
+    return new AttemptFailure(error, message, true);
+  }
+
+  /** For whatever a step has thrown. `instanceof` would itself throw for some proxies. */
+  static of(thrown: unknown): AttemptFailure {
+    return typeof thrown === 'object' && thrown !== null && #error in thrown ? thrown : new AttemptFailure(thrown);
+  }
+
+  get error(): unknown {
+    return this.#error;
+  }
+}

@@ -1,0 +1,74 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { loggedReasonOf } from '../failure/reason.ts';
+import type { BatchMarks } from '../model/handler.ts';
+import { withContext } from './context.ts';
+import type { MiddlewareParts, Step } from './delivery.ts';
+
+const ignored: BatchMarks['markDone'] = () => Promise.resolve();
+
+const unsupported: BatchMarks['markDone'] = () => {
+  throw new ConfigError('markDone needs a deduplicator that supports it, such as one from createDeduplicator.', [
+    'dedup',
+  ]);
+};
+
+/** Gives `handleBatch` its `markDone`. With a deduplicator the marks are kept in its store; without one, in memory. */
+export function marks(next: Step, parts: MiddlewareParts): Step {
+  const { handleBatch, dedup, transactions } = parts.options;
+  if (handleBatch === undefined) return next;
+  if (transactions !== undefined) return (delivery) => next(withContext(delivery, { markDone: ignored }));
+  return dedup === undefined ? marksInMemory(next, parts) : marksInStore(next, parts);
+}
+
+function marksInStore(next: Step, { observer }: MiddlewareParts): Step {
+  return async (delivery) => {
+    const { messages, context, done } = delivery;
+    const { markDone: markInStore = unsupported } = context as Partial<BatchMarks>;
+    // Fencing tokens come with leases, under which nothing is rolled back.
+    const isLeased = 'fences' in context;
+    let hasMarked = false;
+    let isRunning = true;
+    const markDone: BatchMarks['markDone'] = (message) => {
+      const stored = markInStore(message);
+      hasMarked = true;
+      // The next owner may not see the store's mark, as with a store in memory.
+      if (isLeased && isRunning) done.add(message.offset);
+      return stored;
+    };
+    try {
+      await next(withContext(delivery, { markDone }));
+    } catch (error) {
+      if (!hasMarked && messages.length > 1 && isLeased) {
+        const { topic, partition, offset: from } = messages[0]!;
+        const to = messages.at(-1)!.offset;
+        observer.event({ type: 'batch-repeated', topic, partition, from, to, count: messages.length, error });
+      }
+      throw error;
+    } finally {
+      isRunning = false;
+    }
+  };
+}
+
+function marksInMemory(next: Step, { observer, options }: MiddlewareParts): Step {
+  return async (delivery) => {
+    const { messages, done } = delivery;
+    let isRunning = true;
+    const markDone: BatchMarks['markDone'] = ({ offset }) => {
+      if (isRunning) done.add(offset);
+      return Promise.resolve();
+    };
+    try {
+      await next(withContext(delivery, { markDone }));
+    } catch (error) {
+      // The handler's own Kafka transaction has rolled back what it marked.
+      if (delivery.partition.commits.isInTransactions) done.clear();
+      if (messages.some(({ offset }) => !done.has(offset))) throw error;
+      const what = `handleBatch threw after it had marked all its messages as done, so they count as handled: ${await loggedReasonOf(error, options.redact)}`;
+      const { topic, partition, offset } = messages[0]!;
+      observer.warn(what, 'SENDONCE_FAILED_AFTER_DONE', { topic, partition, offset, err: error });
+    } finally {
+      isRunning = false;
+    }
+  };
+}

@@ -1,0 +1,54 @@
+import { once } from 'node:events';
+import { deadLetterPrefix, retryPrefix } from '../failure/dead-letter-record.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { UnprocessableError } from '../model/unprocessable-error.ts';
+import type { Delivery, MiddlewareParts, Step } from './delivery.ts';
+
+/**
+ * Rejects messages that another group wrote to this group's retry topic: they failed there, and
+ * this group may have handled them long ago. They are dead-lettered with the reason.
+ */
+export function retryTopicCheck(next: Step, { options: { delays, groupId } }: MiddlewareParts): Step {
+  if (delays.length === 0) return next;
+  const topics = new Set(delays.map(({ topic }) => topic));
+  return (delivery) => {
+    if (!topics.has(delivery.partition.topic)) return next(delivery);
+    for (const { topic, headers } of delivery.messages) {
+      const writer = headers.get(`${retryPrefix}group`)?.toString();
+      if (writer === groupId) continue;
+      const who = writer === undefined ? 'an unknown group' : `group "${writer}"`;
+      throw new UnprocessableError(
+        `The message was written by ${who}, but "${topic}" is a retry topic of group "${groupId}". Give each group its own retry topics.`,
+        { code: 'OTHER_GROUP' },
+      );
+    }
+    return next(delivery);
+  };
+}
+
+export interface PatternMatches {
+  isMatched(topic: string): boolean;
+  exclude(topic: string): void;
+}
+
+/**
+ * A pattern may match a dead-letter topic that the failure policy does not declare, as when it wraps another. Its messages would fail and be
+ * dead-lettered again, for ever. The first one ends the subscription to that topic, and stays uncommitted.
+ */
+export function ownDeadLetterCheck(next: Step, parts: MiddlewareParts & { subscription: PatternMatches }): Step {
+  const { patterns, mayHideDeadLetters, groupId } = parts.options;
+  // Any producer can write these headers, so they are trusted only if the policy names no such topic.
+  if (patterns.length === 0 || !mayHideDeadLetters) return next;
+  const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
+    headers.length > 0 &&
+    headers.get(`${deadLetterPrefix}group`)?.toString() === groupId &&
+    // It may have been copied back to its origin, with all its headers.
+    headers.get(`${deadLetterPrefix}topic`)?.toString() !== topic &&
+    parts.subscription.isMatched(topic);
+  const refuse = async ({ partition: { topic, signal } }: Delivery): Promise<void> => {
+    parts.subscription.exclude(topic);
+    if (!signal.aborted) await once(signal, 'abort');
+    throw signal.reason;
+  };
+  return (delivery) => (delivery.messages.some(isOwn) ? refuse(delivery) : next(delivery));
+}

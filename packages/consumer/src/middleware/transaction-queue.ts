@@ -1,0 +1,104 @@
+import { forwarded, type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
+import { ClusterView } from '../cluster/cluster-view.ts';
+import { noteCommitFailure } from '../failure/unknown-commit.ts';
+import type { MovedRecord } from '../model/moved-record.ts';
+import { fieldOf } from '../model/thrown.ts';
+import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
+import type { RunningTransaction } from '../partition/handling-state.ts';
+import type { Delivery } from './delivery.ts';
+
+type Work = (tx: OffsetTransaction) => Promise<unknown>;
+
+/** The option `transactions`. Partitions run concurrently, but a single producer has one transaction at a time, so they queue for it. */
+export class TransactionQueue implements TransactionRunner {
+  readonly #runner: TransactionRunner;
+  readonly #transport: ProtocolTransport;
+  #tail: Promise<unknown> = Promise.resolve();
+
+  constructor(runner: TransactionRunner, transport: ProtocolTransport) {
+    this.#runner = runner;
+    this.#transport = transport;
+  }
+
+  /** For the consumer's own commits. */
+  transaction(work: Work): Promise<unknown> {
+    return this.#enqueue(work, { background: true });
+  }
+
+  /** Commits `work` atomically with the offsets of the delivery. */
+  async commitWith({ partition, messages, context }: Delivery, work: Work): Promise<void> {
+    // Shown on the partition, so that health can tell a wait for Kafka from one for the handler.
+    const running: RunningTransaction = { phase: 'queued', producerError: () => producerErrorOf(this.#runner) };
+    partition.handling.beginTransaction(running);
+    const withOffsets: Work = async (tx) => {
+      running.phase = 'open';
+      try {
+        // The partition may have been revoked while this was queued.
+        context.signal.throwIfAborted();
+        await work(tx);
+        tx.consumed(context.group, messages);
+      } finally {
+        running.phase = 'ending';
+      }
+    };
+    try {
+      await this.#enqueue(withOffsets, undefined, () => {
+        running.phase = 'beginning';
+      });
+    } finally {
+      partition.handling.endTransaction(running);
+    }
+    // The consumer need not commit that offset again.
+    partition.commits.committed(Number(messages.at(-1)!.offset) + 1);
+  }
+
+  /** Writes a failed message to another topic and commits its offset atomically, so that a crash cannot duplicate or lose it. */
+  async move(delivery: Delivery, record: MovedRecord): Promise<void> {
+    // Checked first: a transaction that waits for a missing topic blocks the other partitions.
+    const cluster = new ClusterView(this.#transport, [record.topic]);
+    await cluster.refresh();
+    const fault = cluster.faultOf(record.topic);
+    if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN', retriable: true });
+    await this.commitWith(delivery, (tx) => tx.send(forwarded(record)));
+  }
+
+  /** `onTurn` is called when it leaves the queue of a single producer. A pool does not show that. */
+  #enqueue(work: Work, options?: { readonly background?: boolean }, onTurn?: () => void): Promise<unknown> {
+    const isSingle = this.#runner.begin !== undefined;
+    const transact = async (): Promise<void> => {
+      if (isSingle) onTurn?.();
+      let isCommitting = false;
+      try {
+        await this.#runner.transaction(
+          async (tx) => {
+            await work(tx);
+            isCommitting = true;
+          },
+          isSingle ? options : undefined,
+        );
+      } catch (error) {
+        if (isCommitting) noteCommitFailure(error);
+        throw error;
+      }
+    };
+    if (!isSingle) return transact();
+    const run = this.#tail.then(transact);
+    this.#tail = run.catch(() => {});
+    return run;
+  }
+}
+
+/** Why a producer, or one of a pool, cannot write its pending records. An application's own runner may have no `health`, or another kind. */
+function producerErrorOf(runner: TransactionRunner): string | undefined {
+  const read = fieldOf(runner, 'health');
+  if (typeof read !== 'function') return;
+  try {
+    const health: object = read.call(runner);
+    const producers: readonly unknown[] = runner.begin === undefined ? Object.values(health) : [health];
+    const [first]: readonly unknown[] = producers.flatMap((each) => fieldOf(each, 'blocked') ?? []);
+    const reason = fieldOf(first, 'reason');
+    return typeof reason === 'string' ? `${fieldOf(first, 'name')}: ${reason}` : undefined;
+  } catch {
+    return;
+  }
+}

@@ -1,0 +1,105 @@
+import { within } from '@sendonce/kafka-protocol/common';
+import { isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import { fieldOf } from '../model/thrown.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import type { OffsetTransaction } from '../model/transaction-runner.ts';
+import { withContext, withEither } from './context.ts';
+import { AttemptFailure, type Delivery, type MiddlewareParts, type Step } from './delivery.ts';
+import type { TransactionQueue } from './transaction-queue.ts';
+
+/** After an abort, a handler that observes its signal or only awaits its sends ends within this time. */
+const abortGraceMs = 1_000;
+
+/** A handler's call in a transaction. Until the handler ends, it counts as late. */
+interface Run {
+  readonly tx: OffsetTransaction;
+  /** What the handler threw. */
+  failure: { readonly error: unknown } | null;
+  /** Its transaction had been aborted before it ended. */
+  isLate: boolean;
+}
+
+/** Runs the handler in a transaction that also commits the consumed offsets (rule X7). */
+export function transactions(
+  next: Step,
+  parts: MiddlewareParts & { transactionQueue: TransactionQueue | undefined },
+): Step {
+  const { transactionQueue, options } = parts;
+  if (transactionQueue === undefined) return next;
+  /** Handlers that have outlived their transactions and still run, by the first message of the call. */
+  const outliving = new WeakMap<ConsumerMessage, Promise<void>>();
+  return async (delivery) => {
+    const first = delivery.messages[0]!;
+    let ended = outliving.get(first);
+    outliving.delete(first);
+    if (ended !== undefined) await awaitEarlier(ended, delivery, parts);
+    let run: Run | undefined;
+    try {
+      await transactionQueue.commitWith(delivery, async (tx) => {
+        run = { tx, failure: null, isLate: true };
+        ended = runIn(run, delivery, next);
+        await ended;
+        if (run.failure !== null) throw run.failure.error;
+      });
+    } catch (error) {
+      // A handler that ignores the abort does not hold up the failure policy: it can no longer write to Kafka or commit.
+      if (run !== undefined && !(await within(abortGraceMs, ended!, options.runtime))) outliving.set(first, ended!);
+      const isOutage = !isUnknownCommitOfConsumer(error) && (run === undefined || !isOfMessage(run));
+      throw isOutage ? AttemptFailure.outage(error, first) : error;
+    }
+  };
+}
+
+/** Never rejects. */
+async function runIn(run: Run, delivery: Delivery, next: Step): Promise<void> {
+  const { tx } = run;
+  try {
+    await withEither(delivery.context.signal, tx.signal, (signal) => next(withContext(delivery, { signal, tx })));
+  } catch (error) {
+    run.failure = { error };
+  }
+  run.isLate = tx.signal.aborted;
+}
+
+/** Keeps a retry from overlapping the previous attempt, unless that seems to hang for ever. */
+async function awaitEarlier(earlier: Promise<void>, delivery: Delivery, parts: MiddlewareParts): Promise<void> {
+  const { drainTimeoutMs, runtime } = parts.options;
+  const revoked = delivery.context.signal;
+  revoked.throwIfAborted();
+  const ended = Promise.withResolvers<unknown>();
+  earlier.then(ended.resolve, ended.reject);
+  revoked.addEventListener('abort', ended.resolve);
+  const isOver = await within(drainTimeoutMs, ended.promise, runtime);
+  revoked.removeEventListener('abort', ended.resolve);
+  revoked.throwIfAborted();
+  if (isOver) return;
+  const { topic, partition, offset } = delivery.messages[0]!;
+  parts.observer.warn(
+    `The handler of offset ${offset} of ${nameOf(delivery.partition)} still runs ${drainTimeoutMs} ms after its transaction was aborted. The message is retried beside it. Make the handler observe context.signal.`,
+    'SENDONCE_HANDLER_ABANDONED',
+    { topic, partition, offset },
+  );
+}
+
+/** Send errors that the record itself causes, so that retries cannot help. */
+const recordCodes: readonly unknown[] = ['CONFIG', 'RECORD_TOO_LARGE', 'UNKNOWN_PARTITION'];
+/** The non-retriable broker errors that concern a batch's records. */
+const recordErrorNames: readonly unknown[] = ['INVALID_RECORD', 'INVALID_TIMESTAMP'];
+
+/**
+ * Whether the message caused the transaction's failure, so that the failure policy decides. Other
+ * errors are Kafka's, and are transient or need an operator: a policy would dead-letter or skip one
+ * good message after another.
+ */
+function isOfMessage({ tx, failure, isLate }: Run): boolean {
+  if (failure !== null && !isLate) return true;
+  const reason: unknown = tx.signal.reason;
+  const lostBy = fieldOf(reason, 'code');
+  // A handler that was only awaiting its sends was not slow itself: they fail with this code when
+  // the transaction times out.
+  const wasSlow = isLate && fieldOf(failure?.error, 'code') !== 'TRANSACTION_ABORTED';
+  const errorName = fieldOf(fieldOf(reason, 'cause'), 'errorName');
+  const isRefused = recordCodes.includes(lostBy) || (lostBy === 'REFUSED' && recordErrorNames.includes(errorName));
+  return isRefused || (lostBy === 'TRANSACTION_TIMEOUT' && wasSlow);
+}
