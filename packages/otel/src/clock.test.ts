@@ -4,7 +4,7 @@ import { Clock } from './clock.ts';
 const msOf = ([seconds, nanoseconds]: [number, number]): number => seconds * 1_000 + nanoseconds / 1e6;
 
 describe('Clock', () => {
-  test('tells whole microseconds, in step with the system’s clock', () => {
+  test('returns whole microseconds, in step with the system’s clock', () => {
     const clock = new Clock();
     for (let look = 0; look < 1_000; look++) {
       const [beforeMs, now, afterMs] = [Date.now(), clock.now(), Date.now()];

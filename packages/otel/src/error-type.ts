@@ -4,7 +4,7 @@ const lowCardinality = /^[A-Z][A-Z0-9_]{1,63}$/;
 export const otherError = '_OTHER';
 
 /** Codes that wrap a broker error, whose Kafka name is more specific. */
-const answeredByBroker: ReadonlySet<string> = new Set([
+const brokerErrorCodes: ReadonlySet<string> = new Set([
   'REFUSED',
   'UNKNOWN_TOPIC',
   'AUTHORIZATION',
@@ -16,12 +16,12 @@ const answeredByBroker: ReadonlySet<string> = new Set([
  * `error.type`: the Kafka error name for a broker error, else our error's `code`, else the class name. Never the message, whose
  * cardinality is unbounded.
  */
-export function errorTypeOf(error: unknown, answer: string | null = null): string {
+export function errorTypeOf(error: unknown, response: string | null = null): string {
   if (typeof error !== 'object' || error === null) return otherError;
   const { code, errorName, name } = namesOf(error);
   if (typeof errorName === 'string' && lowCardinality.test(errorName)) return errorName;
   if (typeof code === 'string' && lowCardinality.test(code)) {
-    return answer !== null && answeredByBroker.has(code) ? answer : code;
+    return response !== null && brokerErrorCodes.has(code) ? response : code;
   }
   return typeof name === 'string' && /^[A-Za-z][A-Za-z0-9]{0,63}$/.test(name) ? name : otherError;
 }

@@ -117,7 +117,7 @@ describe('telemetry that is switched off and on', () => {
 describe('what is kept out', () => {
   test('keys are off by default; values and header values are never shown', async () => {
     const { producer, runtime, spans, cluster, tracerProvider } = await bench();
-    cluster.faults.answerWith(87, {});
+    cluster.faults.injectError(87, {});
     const headers = { authorization: 'Bearer secret-token' };
     watch(inSpan(tracerProvider, 'POST /pay', () => producer.send({ ...payment, headers })));
     watch(inSpan(tracerProvider, 'POST /pay', () => producer.send({ ...payment, value: 'x'.repeat(2_000_000) })));

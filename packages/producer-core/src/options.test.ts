@@ -181,10 +181,10 @@ describe('guarantees', () => {
   });
 
   test('C19: a broker that may forget the producer while it resends is a weaker promise', () => {
-    const told = (producerIdExpirationMs: number) =>
+    const reported = (producerIdExpirationMs: number) =>
       guaranteesOf(resolveOptions({ transport, producerIdExpirationMs, deliveryTimeoutMs: 60_000 }));
-    expect(told(60_001).exactlyOncePerSession).toBe(true);
-    const weak = told(60_000);
+    expect(reported(60_001).exactlyOncePerSession).toBe(true);
+    const weak = reported(60_000);
     expect(weak.exactlyOncePerSession).toBe(false);
     expect(weak.promises.join(' ')).not.toMatch(/exactly once|at most once/);
     expect(weak.limits[0]).toMatch(/producerIdExpirationMs.*deliveryTimeoutMs.*twice.*Raise/);

@@ -4,9 +4,9 @@ import { expect, onTestFinished, test } from 'vitest';
 import { createKafkaTransport } from './kafka-transport.ts';
 import type { KafkaTransportOptions } from './options.ts';
 import {
-  answerBytes,
   metadataReply,
   produceReply,
+  responseBytes,
   type ScriptedBroker,
   startScriptedBroker,
 } from './testkit/scripted-broker.testkit.ts';
@@ -33,7 +33,9 @@ test.each([
   await using broker = await startScriptedBroker();
   const refusal = { errorCode: protocolErrorCodes.SASL_AUTHENTICATION_FAILED, errorMessage };
   broker.onRequest = ({ apiKey, reply }) =>
-    reply(apiKey === saslHandshake.key ? answerBytes(saslHandshake, 1, {}) : answerBytes(saslAuthenticate, 1, refusal));
+    reply(
+      apiKey === saslHandshake.key ? responseBytes(saslHandshake, 1, {}) : responseBytes(saslAuthenticate, 1, refusal),
+    );
   const sasl = { mechanism: 'oauthbearer', oauthBearerProvider: async () => ({ value: 'made-up' }) } as const;
   await expect(transportTo(broker, { sasl, unencryptedCredentialsTo: [broker.host] }).connect()).rejects.toMatchObject({
     ...expected,
@@ -46,7 +48,7 @@ test('a batch is not sent to another cluster that took over the broker’s addre
   let clusterId = 'first';
   const brokers = [{ nodeId: 1, host: broker.host, port: broker.port }];
   broker.onRequest = ({ apiKey, reply }) =>
-    reply(apiKey === produce.key ? produceReply('payments') : answerBytes(metadata, 12, { clusterId, brokers }));
+    reply(apiKey === produce.key ? produceReply('payments') : responseBytes(metadata, 12, { clusterId, brokers }));
   const transport = transportTo(broker);
   const partitions = [{ topic: 'payments', partition: 0, batch: Buffer.from('batch') }];
   const send = (clusterId: string) => transport.produce(1, { acks: 'all', timeoutMs: 20_000, partitions, clusterId });

@@ -11,7 +11,7 @@ const ssl = {
   checkServerIdentity: () => undefined,
 };
 
-async function answerBy(socketFactory: ISocketFactory): Promise<string> {
+async function responseVia(socketFactory: ISocketFactory): Promise<string> {
   const server = createServer({ pskCallback: () => sharedKey, ciphers: 'PSK', maxVersion: 'TLSv1.2' }, (socket) => {
     socket.on('error', () => {});
     socket.write('hello');
@@ -21,20 +21,20 @@ async function answerBy(socketFactory: ISocketFactory): Promise<string> {
   try {
     const options = { ssl, socketFactory, connectionTimeoutMs: 5_000 };
     const { socket, onData } = await dial(address, options, new AbortController().signal);
-    const answer = await new Promise<string>((resolve) => onData((chunk) => resolve(chunk.toString())));
+    const response = await new Promise<string>((resolve) => onData((chunk) => resolve(chunk.toString())));
     socket.destroy();
-    return answer;
+    return response;
   } finally {
     server.close();
   }
 }
 
 test('TLS is added to the TCP socket of a factory that ignores ssl', async () => {
-  expect(await answerBy(({ host, port, onConnect }) => connect({ host, port }, onConnect))).toBe('hello');
+  expect(await responseVia(({ host, port, onConnect }) => connect({ host, port }, onConnect))).toBe('hello');
 });
 
 test('a factory that returns nothing is not bypassed', async () => {
-  await expect(answerBy((() => {}) as unknown as ISocketFactory)).rejects.toThrow('must return a socket');
+  await expect(responseVia((() => {}) as unknown as ISocketFactory)).rejects.toThrow('must return a socket');
 });
 
 test.each<[string, ISocketFactory]>([
@@ -45,5 +45,5 @@ test.each<[string, ISocketFactory]>([
     ({ host, port, ssl: { ciphers }, onConnect }) => connectTls({ host, port, ...ssl, ciphers }, onConnect),
   ],
 ])('a socket factory that always makes a TLS socket from %s is used as it is', async (_, factory) => {
-  expect(await answerBy(factory)).toBe('hello');
+  expect(await responseVia(factory)).toBe('hello');
 });

@@ -142,12 +142,12 @@ describe('createKafkaTransport', () => {
 
   test('after a Metadata request times out, the next one goes to another address', async () => {
     await using silent = await startScriptedBroker();
-    await using answering = await startScriptedBroker();
-    answering.onRequest = ({ reply }) => reply(metadataReply(answering));
-    const transport = transportTo([addressOf(silent), addressOf(answering)], 100);
+    await using responding = await startScriptedBroker();
+    responding.onRequest = ({ reply }) => reply(metadataReply(responding));
+    const transport = transportTo([addressOf(silent), addressOf(responding)], 100);
     await expect(transport.metadata([])).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT', sent: 'maybe' });
     expect((await transport.metadata([])).brokers).toEqual([
-      { brokerId: 1, host: answering.host, port: answering.port },
+      { brokerId: 1, host: responding.host, port: responding.port },
     ]);
     await transport.close();
   });
@@ -338,10 +338,12 @@ describe('brokers that accept connections and never respond', () => {
     const coordinatorLoadInProgress = 14;
     const identity = (errorCode: number) =>
       Buffer.concat([int8(0), int32(0), int16(errorCode), int64(errorCode === 0 ? 7n : -1n), int16(0), int8(0)]);
-    for (let asked = 0; asked < 4; asked++) {
-      const answer = transport.initProducerId().catch((error: unknown) => error);
-      (await broker.request(asked)).reply(identity(asked < 3 ? coordinatorLoadInProgress : 0));
-      expect(await answer).toMatchObject(asked < 3 ? { errorCode: coordinatorLoadInProgress } : { producerId: 7n });
+    for (let requested = 0; requested < 4; requested++) {
+      const response = transport.initProducerId().catch((error: unknown) => error);
+      (await broker.request(requested)).reply(identity(requested < 3 ? coordinatorLoadInProgress : 0));
+      expect(await response).toMatchObject(
+        requested < 3 ? { errorCode: coordinatorLoadInProgress } : { producerId: 7n },
+      );
     }
     // All once, then one other each time.
     expect(seen.headStarts).toBe(9 + 3 * 2);

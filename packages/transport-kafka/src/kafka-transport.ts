@@ -161,7 +161,7 @@ export class KafkaTransport implements ProtocolTransport {
     this.#controlLinks.forgetAll(error);
   }
 
-  /** Listeners answer ApiVersions before authentication, so only another request proves that a broker is usable. */
+  /** Listeners serve ApiVersions before authentication, so only another request proves that a broker is usable. */
   async #findServingBroker(signal?: AbortSignal): Promise<void> {
     for (let others = (await this.#options.bootstrap()).length - 1; ; others--) {
       try {

@@ -3,7 +3,7 @@ import { platformRuntime, type Runtime } from '@sendonce/producer-core/transport
 import { expect, onTestFinished, test } from 'vitest';
 import { createKafkaTransport } from './kafka-transport.ts';
 import {
-  answerBytes,
+  responseBytes,
   type ScriptedBroker,
   type SeenRequest,
   startScriptedBroker,
@@ -25,8 +25,12 @@ function transportTo(broker: ScriptedBroker, runtime = platformRuntime) {
   return transport;
 }
 
-function answer<R extends Fields>({ version, reply }: SeenRequest, api: Api<Fields, R>, body: Given<ValueOf<R>>): void {
-  reply(answerBytes(api, version, body));
+function respond<R extends Fields>(
+  { version, reply }: SeenRequest,
+  api: Api<Fields, R>,
+  body: Given<ValueOf<R>>,
+): void {
+  reply(responseBytes(api, version, body));
 }
 
 test('T4: a request that the broker holds back is not taken for one on a dead connection', async () => {
@@ -35,7 +39,7 @@ test('T4: a request that the broker holds back is not taken for one on a dead co
   const fetched = transport.request(null, fetch, { maxWaitMs: 15_000 }, options);
   const request = await broker.request(0);
   await new Promise((resolve) => setTimeout(resolve, 15_000 / speed));
-  answer(request, fetch, { sessionId: 7 });
+  respond(request, fetch, { sessionId: 7 });
   expect((await fetched).body.sessionId).toBe(7);
   expect(broker.connections).toBe(1);
 });
@@ -45,13 +49,13 @@ test('a coordinator is reachable once a response gave its address, unless the ad
   await using coordinator = await startScriptedBroker();
   const transport = transportTo(broker);
   broker.onRequest = (request) =>
-    answer(request, findCoordinator, {
+    respond(request, findCoordinator, {
       coordinators: [
         { key: 'ledger', nodeId: 5, host: coordinator.host, port: coordinator.port },
         { key: 'other', nodeId: 6, host: 'no host\n', port: 1 },
       ],
     });
-  coordinator.onRequest = (request) => answer(request, fetch, { sessionId: 5 });
+  coordinator.onRequest = (request) => respond(request, fetch, { sessionId: 5 });
   await transport.request(null, findCoordinator, { coordinatorKeys: ['ledger', 'other'] }, options);
   expect((await transport.request(5, fetch, {}, options)).body.sessionId).toBe(5);
   await expect(transport.request(6, fetch, {}, options)).rejects.toMatchObject({ code: 'UNKNOWN_BROKER', sent: 'no' });
@@ -60,10 +64,10 @@ test('a coordinator is reachable once a response gave its address, unless the ad
 test('decoded records are not overwritten by the next response', async () => {
   await using broker = await startScriptedBroker();
   const transport = transportTo(broker);
-  let answered = 0;
+  let responded = 0;
   broker.onRequest = (request) => {
-    const records = [Buffer.alloc(100, ++answered)];
-    answer(request, fetch, { responses: [{ topic: 't', partitions: [{ records }] }] });
+    const records = [Buffer.alloc(100, ++responded)];
+    respond(request, fetch, { responses: [{ topic: 't', partitions: [{ records }] }] });
   };
   const read = async () =>
     (await transport.request(null, fetch, {}, options)).body.responses[0]!.partitions[0]!.records;
@@ -75,7 +79,7 @@ test('decoded records are not overwritten by the next response', async () => {
 test('a body that can’t be encoded rejects, and the requests beside it are served', async () => {
   await using broker = await startScriptedBroker();
   const transport = transportTo(broker);
-  broker.onRequest = (request) => answer(request, fetch, {});
+  broker.onRequest = (request) => respond(request, fetch, {});
   const wrong = transport.request(null, fetch, { rackId: null as never }, options);
   const right = transport.request(null, fetch, {}, options);
   await expect(wrong).rejects.toThrow('rackId must not be null');

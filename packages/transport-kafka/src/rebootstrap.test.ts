@@ -2,10 +2,11 @@ import { fetch, metadata } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, onTestFinished, test } from 'vitest';
 import { createKafkaTransport } from './kafka-transport.ts';
-import { answerBytes, type ScriptedBroker, startScriptedBroker } from './testkit/scripted-broker.testkit.ts';
+import { responseBytes, type ScriptedBroker, startScriptedBroker } from './testkit/scripted-broker.testkit.ts';
 
-const rebootstrap = answerBytes(metadata, 13, { errorCode: protocolErrorCodes.REBOOTSTRAP_REQUIRED });
-const naming = ({ host, port }: ScriptedBroker) => answerBytes(metadata, 13, { brokers: [{ nodeId: 1, host, port }] });
+const rebootstrap = responseBytes(metadata, 13, { errorCode: protocolErrorCodes.REBOOTSTRAP_REQUIRED });
+const naming = ({ host, port }: ScriptedBroker) =>
+  responseBytes(metadata, 13, { brokers: [{ nodeId: 1, host, port }] });
 const options = { timeoutMs: 60_000, connection: 'fetch' };
 
 test.each(['metadata', 'request'])(
@@ -17,7 +18,7 @@ test.each(['metadata', 'request'])(
     old.onRequest = ({ apiKey, reply }) => {
       if (apiKey === metadata.key) reply(bootstrap === old ? naming(old) : rebootstrap);
     };
-    next.onRequest = ({ apiKey, reply }) => reply(apiKey === fetch.key ? answerBytes(fetch, 12, {}) : naming(next));
+    next.onRequest = ({ apiKey, reply }) => reply(apiKey === fetch.key ? responseBytes(fetch, 12, {}) : naming(next));
     const transport = createKafkaTransport({ brokers: () => [`${bootstrap.host}:${bootstrap.port}`] });
     onTestFinished(() => transport.close());
     await transport.connect();

@@ -2,6 +2,7 @@ import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { type Fact, Unknown } from '../model/facts.ts';
 import { counted, reasonOf } from '../model/text.ts';
 import {
+  type Assessment,
   type Finding,
   failed,
   findingOf,
@@ -9,7 +10,6 @@ import {
   notConnected,
   ok,
   skipped,
-  type Verdict,
   warning,
 } from './finding.ts';
 
@@ -42,7 +42,7 @@ export function judgeConnection({ options, limits, brokers }: ConnectionFacts): 
   ];
 }
 
-function judgeTls({ brokers, ssl }: ConnectionFacts['options'], limits: readonly string[]): Verdict {
+function judgeTls({ brokers, ssl }: ConnectionFacts['options'], limits: readonly string[]): Assessment {
   const remedy = 'Use a TLS listener with KAFKA_SSL=true, and KAFKA_SSL_CA for a private authority.';
   if (limits.length > 0) return warning(limits.join(' '), remedy);
   if (ssl || /(ssl|kafkas|tls):\/\//i.test(String(brokers))) return ok('Certificates and host names are verified.');

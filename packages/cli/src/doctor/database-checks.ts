@@ -1,6 +1,7 @@
 import { type Fact, type PostgresFacts, type RedisNodeFacts, type SchemaFacts, Unknown } from '../model/facts.ts';
 import { counted, listed } from '../model/text.ts';
 import {
+  type Assessment,
   type Finding,
   failed,
   findingOf,
@@ -8,7 +9,6 @@ import {
   notConnected,
   ok,
   unknown,
-  type Verdict,
   warning,
 } from './finding.ts';
 
@@ -30,7 +30,7 @@ export function judgePostgres(facts: Fact<PostgresFacts>): Finding[] {
   ];
 }
 
-function judgeDurability({ fsync, synchronousCommit }: PostgresFacts): Verdict {
+function judgeDurability({ fsync, synchronousCommit }: PostgresFacts): Assessment {
   if (fsync !== 'on')
     return failed('fsync is off: a power failure can lose commits, with their keys and events.', 'Set fsync = on.');
   if (synchronousCommit !== 'off') return ok('Commits wait for the disk.');
@@ -46,7 +46,7 @@ function judgeReplicas({ replicas, synchronousCommit, isStandby }: PostgresFacts
   if (isStandby) return notConnected('the primary', [check]);
   if (replicas instanceof Unknown) return [findingOf(check, unknown(replicas, grant))];
   const waitsForReplicas = synchronousCommit !== 'off' && synchronousCommit !== 'local';
-  const judge = ({ syncState }: (typeof replicas)[number]): Verdict | null => {
+  const judge = ({ syncState }: (typeof replicas)[number]): Assessment | null => {
     if (syncState === null) return unknown(new Unknown('this role may not see whether it is synchronous'), grant);
     if (waitsForReplicas && (syncState === 'sync' || syncState === 'quorum')) return null;
     return warning(
@@ -66,7 +66,7 @@ function judgeMigrations({ schemas }: PostgresFacts): Finding[] {
   const elsewhere = `${remedy} For other names, pass --outbox-table or --keys-table.`;
   // A service may use only the outbox, or only deduplication.
   const hasNone = schemas.every(({ schema }) => !(schema instanceof Unknown) && isAbsent(schema));
-  const judge = (schema: SchemaFacts): Verdict | null => {
+  const judge = (schema: SchemaFacts): Assessment | null => {
     const { version, requiredVersion, latestVersion, missing } = schema;
     if (isAbsent(schema)) return (hasNone ? failed : warning)('No migration has been applied.', elsewhere);
     if (missing.length > 0) return failed(`Dropped: ${listed(missing)}.`, remedy);
@@ -88,8 +88,8 @@ export function judgeRedis(nodes: Fact<readonly RedisNodeFacts[]>): Finding[] {
       ...notConnected('Redis', ['redis.eviction', 'redis.persistence']),
     ];
   }
-  const expect = (field: string, wanted: string, otherwise: (value: string) => Verdict) => {
-    return ({ info }: RedisNodeFacts): Verdict | null => {
+  const expect = (field: string, wanted: string, otherwise: (value: string) => Assessment) => {
+    return ({ info }: RedisNodeFacts): Assessment | null => {
       if (info instanceof Unknown) return unknown(info, 'Allow INFO, and on a cluster CLUSTER NODES, for this user.');
       const value = info.get(field);
       if (value === undefined) return unknown(new Unknown(`INFO does not report ${field}`), 'Ask your provider.');

@@ -15,39 +15,39 @@ export interface Finding {
 }
 
 /** What a check says about one subject. */
-export type Verdict = Pick<Finding, 'status' | 'message' | 'remedy'>;
+export type Assessment = Pick<Finding, 'status' | 'message' | 'remedy'>;
 
-const verdict =
+const assessment =
   (status: Status) =>
-  (message: string, remedy: string): Verdict => ({ status, message, remedy });
-export const failed = verdict('failed');
-export const warning = verdict('warning');
-export const skipped = verdict('skipped');
-export const ok = (message: string): Verdict => ({ status: 'ok', message, remedy: null });
-export const unknown = ({ reason }: Unknown, remedy: string): Verdict =>
-  verdict('unknown')(`Could not be checked: ${reason}.`, remedy);
+  (message: string, remedy: string): Assessment => ({ status, message, remedy });
+export const failed = assessment('failed');
+export const warning = assessment('warning');
+export const skipped = assessment('skipped');
+export const ok = (message: string): Assessment => ({ status: 'ok', message, remedy: null });
+export const unknown = ({ reason }: Unknown, remedy: string): Assessment =>
+  assessment('unknown')(`Could not be checked: ${reason}.`, remedy);
 
-export const findingOf = (check: string, verdict: Verdict): Finding => ({ check, ...verdict, subjects: [] });
+export const findingOf = (check: string, assessment: Assessment): Finding => ({ check, ...assessment, subjects: [] });
 
 /** For checks that depend on a connection that failed. */
 export function notConnected(server: string, checks: readonly string[]): Finding[] {
-  const verdict = unknown(new Unknown(`there is no connection to ${server}`), 'Fix the connection first.');
-  return checks.map((check) => findingOf(check, verdict));
+  const assessment = unknown(new Unknown(`there is no connection to ${server}`), 'Fix the connection first.');
+  return checks.map((check) => findingOf(check, assessment));
 }
 
-/** One finding for each distinct verdict, or `sound` if `judge` has none. */
+/** One finding for each distinct assessment, or `sound` if `judge` has none. */
 export function judgeEach<T extends { readonly name: string }>(
   check: string,
   subjects: readonly T[],
-  judge: (subject: T) => Verdict | readonly Verdict[] | null,
-  sound: Verdict,
+  judge: (subject: T) => Assessment | readonly Assessment[] | null,
+  sound: Assessment,
 ): Finding[] {
-  const verdicts = subjects.flatMap((subject) =>
-    [judge(subject) ?? []].flat().map((verdict) => ({ verdict, name: subject.name })),
+  const assessments = subjects.flatMap((subject) =>
+    [judge(subject) ?? []].flat().map((assessment) => ({ assessment, name: subject.name })),
   );
-  if (verdicts.length === 0) return [findingOf(check, sound)];
-  return Array.from(Map.groupBy(verdicts, ({ verdict }) => JSON.stringify(verdict)).values(), (same) => {
-    const { status, message, remedy } = same[0]!.verdict;
+  if (assessments.length === 0) return [findingOf(check, sound)];
+  return Array.from(Map.groupBy(assessments, ({ assessment }) => JSON.stringify(assessment)).values(), (same) => {
+    const { status, message, remedy } = same[0]!.assessment;
     const names = same.map(({ name }) => name);
     return { check, status, message: `${listed(names)}: ${message}`, remedy, subjects: names };
   });

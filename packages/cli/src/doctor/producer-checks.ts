@@ -1,6 +1,6 @@
 import { type OpenTransaction, type ProducerFacts, Unknown } from '../model/facts.ts';
 import { counted } from '../model/text.ts';
-import { type Finding, failed, judgeEach, ok, unknown, type Verdict, warning } from './finding.ts';
+import { type Assessment, type Finding, failed, judgeEach, ok, unknown, warning } from './finding.ts';
 import { noTopics } from './topic-checks.ts';
 
 export const producerChecks = ['kafka.hanging-transactions', 'kafka.producer-churn'] as const;
@@ -33,7 +33,7 @@ export function judgeProducers(partitions: readonly ProducerFacts[]): Finding[] 
   ];
 }
 
-function judgeTransaction({ producerId, startOffset, idleMs, coordinator }: OpenTransaction): Verdict[] {
+function judgeTransaction({ producerId, startOffset, idleMs, coordinator }: OpenTransaction): Assessment[] {
   if (coordinator === 'tracks') return [];
   if (coordinator instanceof Unknown) return [unknown(coordinator, grant)];
   const transaction = `producer ${producerId} has an open transaction at offset ${startOffset}`;
@@ -49,7 +49,7 @@ function judgeTransaction({ producerId, startOffset, idleMs, coordinator }: Open
   ];
 }
 
-function judgeChurn(lastSequences: readonly number[]): Verdict | null {
+function judgeChurn(lastSequences: readonly number[]): Assessment | null {
   const shortLived = lastSequences.filter((sequence) => sequence < shortLivedRecords).length;
   const problem =
     shortLived >= manyShortLived

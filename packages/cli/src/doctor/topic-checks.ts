@@ -1,6 +1,16 @@
 import { type Fact, type PartitionLayout, type TopicFacts, Unknown } from '../model/facts.ts';
 import { counted, durationText } from '../model/text.ts';
-import { type Finding, failed, findingOf, judgeEach, ok, skipped, unknown, type Verdict, warning } from './finding.ts';
+import {
+  type Assessment,
+  type Finding,
+  failed,
+  findingOf,
+  judgeEach,
+  ok,
+  skipped,
+  unknown,
+  warning,
+} from './finding.ts';
 
 export const topicChecks = [
   'kafka.replication-factor',
@@ -29,7 +39,7 @@ export function judgeTopics(topics: readonly TopicFacts[], expected: TopicExpect
   const failureTopics = topics.filter((topic) => isRetry(topic) || isDeadLetter(topic));
   const existing = topics.filter(({ partitions }) => partitions !== null);
   const absent = topics.filter((topic) => topic.partitions === null && !failureTopics.includes(topic));
-  const forEach = (check: string, judge: (topic: TopicFacts) => Verdict | null, sound: string): Finding[] =>
+  const forEach = (check: string, judge: (topic: TopicFacts) => Assessment | null, sound: string): Finding[] =>
     judgeEach(
       check,
       existing,
@@ -61,27 +71,31 @@ export function judgeTopics(topics: readonly TopicFacts[], expected: TopicExpect
   ];
 }
 
-export const noTopics: Verdict = unknown(
+export const noTopics: Assessment = unknown(
   new Unknown('there is no topic that this user may describe'),
   'Create the topics, or grant DESCRIBE on them.',
 );
 
 function withPartitions(
   { partitions }: TopicFacts,
-  judge: (fewest: (field: 'replicas' | 'inSyncReplicas') => number) => Verdict | null,
-): Verdict | null {
+  judge: (fewest: (field: 'replicas' | 'inSyncReplicas') => number) => Assessment | null,
+): Assessment | null {
   if (partitions instanceof Unknown) return unknown(partitions, grant);
   const layout: readonly PartitionLayout[] = partitions ?? [];
   return judge((field) => layout.reduce((least, each) => Math.min(least, each[field]), Number.POSITIVE_INFINITY));
 }
 
-function withConfig({ configs }: TopicFacts, name: string, judge: (value: string) => Verdict | null): Verdict | null {
+function withConfig(
+  { configs }: TopicFacts,
+  name: string,
+  judge: (value: string) => Assessment | null,
+): Assessment | null {
   if (configs instanceof Unknown) return unknown(configs, grant);
   const value = configs.get(name);
   return value ? judge(value) : unknown(new Unknown(`the broker does not report ${name}`), 'Ask your provider.');
 }
 
-function judgeReplicationFactor(topic: TopicFacts): Verdict | null {
+function judgeReplicationFactor(topic: TopicFacts): Assessment | null {
   const remedy = 'In production, use 3 brokers and 3 replicas. kafka-reassign-partitions.sh adds replicas.';
   return withPartitions(topic, (fewest) => {
     if (fewest('replicas') < 2)
@@ -92,7 +106,7 @@ function judgeReplicationFactor(topic: TopicFacts): Verdict | null {
   });
 }
 
-function judgeMinInSync(topic: TopicFacts): Verdict | null {
+function judgeMinInSync(topic: TopicFacts): Assessment | null {
   const remedy = 'Set min.insync.replicas=2, with replication factor 3.';
   return withConfig(topic, 'min.insync.replicas', (value) =>
     withPartitions(topic, (fewest) => {
@@ -110,7 +124,7 @@ function judgeMinInSync(topic: TopicFacts): Verdict | null {
   );
 }
 
-function judgeUncleanElections(topic: TopicFacts): Verdict | null {
+function judgeUncleanElections(topic: TopicFacts): Assessment | null {
   return withConfig(topic, 'unclean.leader.election.enable', (value) =>
     value.toLowerCase() === 'false'
       ? null
@@ -121,7 +135,7 @@ function judgeUncleanElections(topic: TopicFacts): Verdict | null {
   );
 }
 
-function judgeFailureTopic(topic: TopicFacts): Verdict | null {
+function judgeFailureTopic(topic: TopicFacts): Assessment | null {
   if (topic.partitions === null) return missing;
   return withConfig(topic, 'cleanup.policy', (policy) =>
     policy.includes('compact')
@@ -139,7 +153,7 @@ function judgeRetention(topics: readonly TopicFacts[], keyRetentionMs: Fact<numb
   if (keyRetentionMs instanceof Unknown) return [findingOf(check, unknown(keyRetentionMs, howToSet))];
   if (keyRetentionMs === null) return [findingOf(check, skipped('No deduplication store is in use.', howToSet))];
   const keys = durationText(keyRetentionMs);
-  const judge = (topic: TopicFacts): Verdict | null =>
+  const judge = (topic: TopicFacts): Assessment | null =>
     withConfig(topic, 'cleanup.policy', (policy) =>
       withConfig(topic, 'retention.ms', (value) => {
         const retentionMs = policy.includes('delete') && Number(value) >= 0 ? Number(value) : Number.POSITIVE_INFINITY;

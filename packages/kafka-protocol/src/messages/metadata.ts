@@ -2,7 +2,7 @@ import { Api } from '../wire/api.ts';
 import { bool, int16, int32, list, listOf, string, uuid } from '../wire/fields.ts';
 
 /** Kafka's sentinel for authorized operations that were not requested. */
-const notAsked = -2_147_483_648;
+const notRequested = -2_147_483_648;
 
 export const metadata = new Api('Metadata', 3, '0-13', '9+', {
   request: {
@@ -42,9 +42,9 @@ export const metadata = new Api('Metadata', 3, '0-13', '9+', {
         isrNodes: listOf('0+', 'int32'),
         offlineReplicas: listOf('5+', 'int32'),
       }),
-      topicAuthorizedOperations: int32('8+', { default: notAsked }),
+      topicAuthorizedOperations: int32('8+', { default: notRequested }),
     }),
-    clusterAuthorizedOperations: int32('8-10', { default: notAsked }),
+    clusterAuthorizedOperations: int32('8-10', { default: notRequested }),
     errorCode: int16('13+'),
   },
 });

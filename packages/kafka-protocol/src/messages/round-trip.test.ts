@@ -37,15 +37,15 @@ const unsupportedVersion = 35;
 const withoutSize = (pieces: readonly Uint8Array[]): Buffer => Buffer.concat(pieces).subarray(4);
 
 describe.each(apis)('$name', (api) => {
-  it.each(versionsOf(api))('version %i comes back as it was sent, request and answer', (version) => {
+  it.each(versionsOf(api))('version %i comes back as it was sent, request and response', (version) => {
     fc.assert(
       fc.property(anyValue(api.request, version), anyValue(api.response, version), (request, response) => {
         const header = { correlationId: 7, clientId: 'client' };
         const sent = withoutSize(api.encodeRequest(version, header, request));
         expect(api.decodeRequest(version, sent)).toMatchObject({ header, body: request });
         fc.pre(api !== apiVersions || response.errorCode !== unsupportedVersion);
-        const answered = withoutSize(api.encodeResponse(version, 7, response));
-        expect(api.decodeResponse(version, answered)).toMatchObject({ header: { correlationId: 7 }, body: response });
+        const responded = withoutSize(api.encodeResponse(version, 7, response));
+        expect(api.decodeResponse(version, responded)).toMatchObject({ header: { correlationId: 7 }, body: response });
       }),
       { numRuns: 20 },
     );

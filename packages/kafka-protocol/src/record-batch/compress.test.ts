@@ -40,9 +40,9 @@ describe.each(codecs)('$name', (codec) => {
     const batch = writer.finish();
     stampBatch(batch, batch.length, numbers);
     const before = Buffer.from(batch);
-    const answer = compressBatch(batch, codec);
-    expect(answer).toBeInstanceOf(Promise);
-    const compressed = await answer;
+    const response = compressBatch(batch, codec);
+    expect(response).toBeInstanceOf(Promise);
+    const compressed = await response;
     expect(batch.equals(before)).toBe(true);
     expect(decodeRecordBatch(compressed, { codecs }).records).toEqual(decodeRecordBatch(batch).records);
   });

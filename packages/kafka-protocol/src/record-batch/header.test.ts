@@ -28,7 +28,7 @@ describe('readBatchHeader', () => {
       expect(lastSequence(header.baseSequence, header.recordCount)).toBe(vector.lastSequence);
   });
 
-  test('reads each attribute bit and negative times, at any place in a larger buffer', () => {
+  test('reads each attribute bit and negative times, at any position in a larger buffer', () => {
     const batch = Buffer.concat([Buffer.alloc(5, 0xff), javaBatches[0]!.bytes]);
     batch.writeInt16BE(0b11_1100, 5 + 21);
     batch.writeBigInt64BE(-5n, 5 + 27);

@@ -247,7 +247,7 @@ describe('several batches', () => {
     expect(seen).toEqual(plain.slice(0, -1).map(({ recordCount }) => recordCount));
   });
 
-  test('of which one can be checked alone, at its place', () => {
+  test('of which one can be checked alone, at its position', () => {
     expect(checkBatch(log, plain[0]!.bytes.length)).toMatchObject({ crc: plain[1]!.crc });
   });
 });
@@ -257,7 +257,7 @@ describe('what a real broker stored or refused', () => {
     readFileSync(new URL('../../vectors/hostile-batches-kafka-4.1.json', import.meta.url), 'utf8'),
   ) as { cases: { name: string; bytes: string; error: number; storedRecords: number }[] };
 
-  /** How each of our codes is answered; `null`: a sound batch, which brokers may refuse for what its header asks for. */
+  /** The broker's error for each of our codes; `null`: a sound batch, which brokers may refuse for what its header asks for. */
   const errorsByCode: Readonly<Record<string, readonly number[]>> = {
     sound: [0, 53, 87],
     TRUNCATED: [87],

@@ -140,7 +140,7 @@ export class ProcessSpans {
   }
 
   #attributes({ key, value }: ConsumedMessage, { topic, partition, offset }: MessageSource): Attributes {
-    const place = offsetShown(offset);
+    const position = offsetShown(offset);
     const shown = keyShown(key, this.#ports.options.keyAttribute);
     return {
       [conventional.systemName]: kafka,
@@ -148,7 +148,7 @@ export class ProcessSpans {
       [conventional.operationType]: 'process',
       ...(topic === null ? {} : { [conventional.destinationName]: topic }),
       ...(partition === null ? {} : { [conventional.partitionId]: String(partition) }),
-      ...(place === undefined ? {} : { [conventional.offset]: place }),
+      ...(position === undefined ? {} : { [conventional.offset]: position }),
       ...(shown === undefined ? {} : { [conventional.messageKey]: shown }),
       ...(value === null ? { [conventional.tombstone]: true } : {}),
     };

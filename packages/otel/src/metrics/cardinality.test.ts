@@ -14,7 +14,7 @@ describe('bounded labels', () => {
     expect(['a', 'b', 'c', 'a', 'd'].map((topic) => topics.of(topic))).toEqual(['a', 'b', '_other', 'a', '_other']);
   });
 
-  test('a limit of 0 tells no topics apart', () => {
+  test('a limit of 0 distinguishes no topics', () => {
     expect(new BoundedLabel(0).of('a')).toBe('_other');
   });
 

@@ -40,11 +40,11 @@ export class Tally {
 
   #open(key: string, values: readonly LabelValue[]): Series {
     const isFull = this.#series.size >= seriesMax;
-    const placeKey = isFull ? '\0overflow' : key;
-    let series = this.#series.get(placeKey);
+    const seriesKey = isFull ? '\0overflow' : key;
+    let series = this.#series.get(seriesKey);
     if (series === undefined) {
       series = { attributes: isFull ? overflow : this.#attributesOf(this.#named(values)), value: 0 };
-      this.#series.set(placeKey, series);
+      this.#series.set(seriesKey, series);
     }
     return series;
   }

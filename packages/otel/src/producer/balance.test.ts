@@ -7,8 +7,8 @@ import { inSpan, isChildOf, observed } from '../testkit/observed.testkit.ts';
 
 const records = 400;
 
-/** A storm of every fault, with leaders that die and a close in the middle of it. */
-async function storm(seed: number) {
+/** Chaos with every fault, with leaders that die and a close in the middle of it. */
+async function runChaos(seed: number) {
   const all = observed({ attemptSpans: seed % 2 === 0 ? 'always' : 'on-retry' });
   const runtime = createSimulatedRuntime({ seed });
   const cluster = createMemoryCluster({
@@ -29,7 +29,7 @@ async function storm(seed: number) {
   });
   await runtime.advance(1_000);
   const producer = await creating;
-  // Known before the storm: all would wait for it, and nothing be sent, where the first question is lost.
+  // Known before the faults start: all would wait for it, and nothing be sent, where the first metadata request is lost.
   const known = producer.partitionFor({ topic: 'payments', value: '' });
   await runtime.advance(100);
   await known;
@@ -52,7 +52,7 @@ async function storm(seed: number) {
     });
     accepted += index % 3 === 2 ? 2 : 1;
     if (index % 50 === 25) cluster.broker(1 + Math.floor(runtime.random() * 3)).restart();
-    if (index % 100 === 60) cluster.faults.answerWith(runtime.random() < 0.5 ? 10 : 45);
+    if (index % 100 === 60) cluster.faults.injectError(runtime.random() < 0.5 ? 10 : 45);
     await runtime.advance(runtime.random() * 20);
   }
   const closing = producer.close({ timeoutMs: seed % 5 === 0 ? 50 : 10_000 });
@@ -68,7 +68,7 @@ describe('what telemetry says adds up', () => {
   test.each(Array.from({ length: 12 }, (_, seed) => seed))(
     'seed %i: through a storm, every span that starts ends, and every record is counted once',
     async (seed) => {
-      const { spans, telemetry, registry, producer, collect, accepted, refused } = await storm(seed);
+      const { spans, telemetry, registry, producer, collect, accepted, refused } = await runChaos(seed);
       const stats = producer.stats();
       expect(stats.hookFailures).toBe(0);
       expect(spans.ended).toHaveLength(spans.started);

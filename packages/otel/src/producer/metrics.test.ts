@@ -59,7 +59,7 @@ describe('what is counted of sends', () => {
     expect(points('sendonce.producer.batch.attempt_count')[0]!.value).toMatchObject({ count: 1, sum: 1 });
   });
 
-  test('records that fail are sent messages with an error, and errors with their fate', async () => {
+  test('records that fail are sent messages with an error, and errors with their delivery status', async () => {
     const { producer, runtime, cluster, collect } = await bench({ producer: { deliveryTimeoutMs: 2_500 } });
     cluster.faults.loseRequest({ times: Number.POSITIVE_INFINITY });
     watch(producer.send(payment));
@@ -104,7 +104,7 @@ describe('what is counted of sends', () => {
     const { producer, runtime, cluster, collect } = await bench();
     watch(producer.send(payment));
     await runtime.advance(100);
-    cluster.faults.answerWith(45, { times: 2 });
+    cluster.faults.injectError(45, { times: 2 });
     watch(producer.send(payment));
     await runtime.advance(5_000);
     const { sum } = await collect();
@@ -134,7 +134,7 @@ describe('what is counted of sends', () => {
     expect(sum('sendonce.producer.epoch.bumps')).toBe(0);
   });
 
-  test('a repeat answered with an earlier offset than a later batch’s is a confirmed duplicate', async () => {
+  test('a retry acknowledged with an earlier offset than a later batch’s is a confirmed duplicate', async () => {
     const { producer, runtime, cluster, collect } = await bench({ producer: { batchSize: 512 } });
     watch(producer.send(payment));
     await runtime.advance(100);
@@ -152,7 +152,7 @@ describe('what is counted of sends', () => {
 
   test('a repeat of what the same leader appended without its replicas is a confirmed duplicate', async () => {
     const { producer, runtime, cluster, collect } = await bench();
-    cluster.faults.answerWith(20, {}, { when: 'after' }); // NOT_ENOUGH_REPLICAS_AFTER_APPEND
+    cluster.faults.injectError(20, {}, { when: 'after' }); // NOT_ENOUGH_REPLICAS_AFTER_APPEND
     watch(producer.send(payment));
     await runtime.advance(5_000);
     const { sum } = await collect();
@@ -162,7 +162,7 @@ describe('what is counted of sends', () => {
 
   test('a first attempt that is stored is no duplicate, and neither is a retry after a certain refusal', async () => {
     const { producer, runtime, cluster, collect } = await bench();
-    cluster.faults.answerWith(19, {}); // NOT_ENOUGH_REPLICAS
+    cluster.faults.injectError(19, {}); // NOT_ENOUGH_REPLICAS
     watch(producer.send(payment));
     await runtime.advance(5_000);
     const { sum } = await collect();

@@ -59,8 +59,8 @@ export function createProducerHooks({
     },
     onProducerIdRequested: whenEnabled((request) => spans.idRequested(request)),
     onProducerIdAnswered: whenEnabled((request, outcome) => {
-      spans.idAnswered(request, outcome);
-      metrics.idAnswered(request, outcome);
+      spans.idResponded(request, outcome);
+      metrics.idResponded(request, outcome);
     }),
     onRecordRefused: whenEnabled((topic, error) => metrics.recordRefused(topic, error)),
     onBatchDrained: whenEnabled((batch) => {

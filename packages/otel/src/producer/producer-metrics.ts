@@ -28,7 +28,7 @@ const sequenceErrors: ReadonlySet<string> = new Set([
   'PRODUCER_FENCED',
 ]);
 
-/** Client ids that are told apart. */
+/** Client ids that are distinguished. */
 const clientsMax = 100;
 
 type Readings = Record<keyof typeof noReadings, number>;
@@ -72,7 +72,7 @@ export class ProducerMetrics {
 
   /**
    * One series for each client id, whatever the number of producers that share it. One that has no producer any more is reported as 0: an SDK would
-   * go on to report the last value it heard.
+   * go on to report the last value it received.
    */
   readGauges(observe: (gauge: GaugeName, value: number, attributes: Attributes) => void): void {
     const sums = new Map<string, Readings>();
@@ -180,7 +180,7 @@ export class ProducerMetrics {
     this.#metrics.record('attemptCount', facts.attempts, { [conventional.destinationName]: topic });
   }
 
-  idAnswered({ reason }: ProducerIdRequest, { error }: ProducerIdOutcome): void {
+  idResponded({ reason }: ProducerIdRequest, { error }: ProducerIdOutcome): void {
     if (error === null) this.#metrics.count('idAssignments', 1, reason);
     else this.#metrics.count('idFailures', 1, errorTypeOf(error));
   }

@@ -151,7 +151,7 @@ export class ProducerSpans implements RecordWatchOwner {
     this.#forgetIfOver(facts, batchTrace);
   }
 
-  /** Tells the open batches of a partition what happened to it. */
+  /** Notifies the open batches of a partition what happened to it. */
   partitionEvent(
     event: ProducerEvent & { readonly topic: string; readonly partition: number },
     producer: ProducerInfo,
@@ -182,7 +182,7 @@ export class ProducerSpans implements RecordWatchOwner {
     this.#openRequests.set(request, span);
   }
 
-  idAnswered(request: ProducerIdRequest, { identity, error }: ProducerIdOutcome): void {
+  idResponded(request: ProducerIdRequest, { identity, error }: ProducerIdOutcome): void {
     const span = this.#openRequests.get(request);
     if (span === undefined) return;
     this.#openRequests.delete(request);
@@ -219,7 +219,7 @@ export class ProducerSpans implements RecordWatchOwner {
     isMeasured: boolean,
   ): RecordWatch | undefined {
     const supplied = this.#suppliedContext(record);
-    const { parent, links } = this.#ports.transactions.placeOf(producer, active);
+    const { parent, links } = this.#ports.transactions.parentOf(producer, active);
     const span = this.#ports.providers.tracer.startSpan(
       `send ${record.topic}`,
       {

@@ -56,7 +56,7 @@ describe('spans of a send', () => {
 
   test('every attempt is a span as soon as one has failed; the send that worked in the end has not failed', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
-    cluster.faults.answerWith(6, {}); // NOT_LEADER_OR_FOLLOWER
+    cluster.faults.injectError(6, {}); // NOT_LEADER_OR_FOLLOWER
     cluster.faults.loseReply({ nth: 2 });
     const sent = watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
     await runtime.advance(5_000);
@@ -155,7 +155,7 @@ describe('spans of a send', () => {
 
   test('a send that fails for good marks message, batch and attempts with the same error', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
-    cluster.faults.answerWith(87, {}); // INVALID_RECORD
+    cluster.faults.injectError(87, {}); // INVALID_RECORD
     const sent = watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
     await runtime.advance(5_000);
     expect(sent.error).toMatchObject({ code: 'REFUSED' });
@@ -269,7 +269,7 @@ describe('batches of several records', () => {
 
   test('C11: a batch that is split ends as its parts, which link to it', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
-    cluster.faults.answerWith(10, {}); // MESSAGE_TOO_LARGE
+    cluster.faults.injectError(10, {}); // MESSAGE_TOO_LARGE
     const sends = ['a', 'b', 'c'].map((value) =>
       watch(inSpan(tracerProvider, value, () => producer.send({ ...payment, value }))),
     );
@@ -291,7 +291,7 @@ describe('what a partition goes through', () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
     watch(producer.send(payment));
     await runtime.advance(100);
-    cluster.faults.answerWith(45, { times: 2 }); // OUT_OF_ORDER_SEQUENCE_NUMBER
+    cluster.faults.injectError(45, { times: 2 }); // OUT_OF_ORDER_SEQUENCE_NUMBER
     watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
     await runtime.advance(5_000);
     const batch = spans.named('produce payments').at(-1)!;
@@ -313,7 +313,7 @@ describe('what a partition goes through', () => {
   test('a repeat that the broker recognised is confirmed, as an event and as an attribute', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
     cluster.faults.loseReply();
-    cluster.faults.answerWith(46, { nth: 2 }, { when: 'after' }); // DUPLICATE_SEQUENCE_NUMBER
+    cluster.faults.injectError(46, { nth: 2 }, { when: 'after' }); // DUPLICATE_SEQUENCE_NUMBER
     watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
     await runtime.advance(5_000);
     const batch = spans.one('produce payments');

@@ -24,7 +24,7 @@ interface OpenTransaction {
 }
 
 /** Where the span of a send belongs. */
-export interface SendPlace {
+export interface SendParent {
   readonly parent: Context;
   readonly links: readonly Link[];
 }
@@ -69,7 +69,7 @@ export class TransactionSpans {
    * A send is the child of its transaction, unless the caller has opened a span for it since: then it is that one's, with a link to the
    * transaction.
    */
-  placeOf(producer: ProducerInfo, active: Context): SendPlace {
+  parentOf(producer: ProducerInfo, active: Context): SendParent {
     const transaction = this.#open.get(producer);
     if (transaction === undefined) return { parent: active, links: [] };
     const { span, around } = transaction;

@@ -66,7 +66,7 @@ describe('spans of transactions', () => {
     expect(send.links[0]!.attributes).toEqual({ 'sendonce.link': 'transaction' });
   });
 
-  test('one that was begun apart holds what is sent later, outside any span', async () => {
+  test('one that was started with begin() holds what is sent later, outside any span', async () => {
     const { producer, runtime, spans, tracerProvider } = await bench();
     const tx = await inSpan(tracerProvider, 'POST /bill', () => producer.begin());
     await context.with(ROOT_CONTEXT, () => runtime.runUntilSettled(tx.send(payment)));
@@ -111,18 +111,18 @@ describe('spans of transactions', () => {
   });
 
   test('what the sampler leaves out, it leaves out whole', async () => {
-    const asked: string[] = [];
+    const requested: string[] = [];
     const off = new AlwaysOffSampler();
     const root = {
       shouldSample: (_context: unknown, _traceId: string, name: string) => {
-        asked.push(name);
+        requested.push(name);
         return off.shouldSample();
       },
       toString: () => 'noting',
     };
     const { run, spans } = await bench({}, new ParentBasedSampler({ root }));
     await run((tx) => tx.send(payment));
-    expect(asked.filter((name) => name !== 'init_producer_id')).toEqual(['transaction']);
+    expect(requested.filter((name) => name !== 'init_producer_id')).toEqual(['transaction']);
     expect(spans.ended).toEqual([]);
   });
 

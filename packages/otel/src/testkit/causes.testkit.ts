@@ -38,7 +38,7 @@ const always = { times: Number.POSITIVE_INFINITY };
 function onStage(setting: Setting, play: (stage: Stage) => Promise<unknown>): Cause {
   return async ({ producerHooks }) => {
     const runtime = createSimulatedRuntime({ seed: 5 });
-    // Older brokers answer with every error of newer ones, and with UNKNOWN_PRODUCER_ID besides.
+    // Older brokers respond with every error of newer ones, and with UNKNOWN_PRODUCER_ID besides.
     const cluster = createMemoryCluster({
       runtime,
       brokers: 3,
@@ -78,9 +78,9 @@ const afterOne =
     await play(stage);
   };
 
-const answered = (errorCode: number, when: 'before' | 'after' = 'before'): Cause =>
+const responded = (errorCode: number, when: 'before' | 'after' = 'before'): Cause =>
   onStage({}, async ({ cluster, send }) => {
-    cluster.faults.answerWith(errorCode, {}, { when });
+    cluster.faults.injectError(errorCode, {}, { when });
     await send();
   });
 
@@ -149,7 +149,7 @@ export const causes: Readonly<Record<string, Cause>> = {
       await sent;
     }),
   ),
-  'Replicas lag after the append': answered(20, 'after'),
+  'Replicas lag after the append': responded(20, 'after'),
   'Retry of an earlier batch': onStage(
     { producer: { batchSize: 512 } },
     afterOne(async ({ cluster, send }) => {
@@ -180,8 +180,8 @@ export const causes: Readonly<Record<string, Cause>> = {
     await send();
   }),
   'Missing topic': onStage({ producer: { maxBlockMs: 30_000 } }, ({ send }) => send({ topic: 'paymens' })),
-  'Missing topic ACL': answered(29),
-  'Invalid record': answered(87),
+  'Missing topic ACL': responded(29),
+  'Invalid record': responded(87),
   'Oversized record': onStage({ producer: { maxRequestSize: 1_000 } }, ({ send }) =>
     send({ value: 'x'.repeat(2_000) }),
   ),
@@ -200,7 +200,7 @@ export const causes: Readonly<Record<string, Cause>> = {
     await sent;
   }),
   'Unhandled failures': onStage({}, async ({ cluster, producer, wait }) => {
-    cluster.faults.answerWith(87);
+    cluster.faults.injectError(87);
     producer.enqueue(payment);
     await wait(100);
   }),
@@ -232,7 +232,7 @@ export const causes: Readonly<Record<string, Cause>> = {
   'Overtaken by a later batch': onStage(
     { cluster: { profile: 'kafka-4', latencyMs: 5 }, producer: { batchSize: 512 } },
     afterOne(async ({ cluster, send }) => {
-      cluster.faults.answerWith(45, { baseSequence: 1 });
+      cluster.faults.injectError(45, { baseSequence: 1 });
       cluster.partition(topic, 0).forgetProducers();
       await Promise.all([0, 1].map(() => send({ value: 'x'.repeat(400) })));
     }),

@@ -36,7 +36,7 @@ export function readSelector(text: string): Selector | null {
   return { text, metric: metric!, labels: new Map(pairs), above: Number(above) };
 }
 
-/** What Prometheus would answer to the selector, summed. */
+/** What Prometheus would return for the selector, summed. */
 export function evaluate({ metric, labels }: Selector, collected: Collected): number {
   const name = metricsByPrometheusName.get(metric);
   if (name === undefined) throw new Error(`There is no metric ${metric}.`);

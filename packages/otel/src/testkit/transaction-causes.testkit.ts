@@ -93,7 +93,7 @@ export const transactionCauses = {
     ),
   ),
   'Missing group ACL': onStage(async ({ cluster, transact }) => {
-    cluster.faults.answerWith(30, { api: 'txnOffsetCommit' });
+    cluster.faults.injectError(30, { api: 'txnOffsetCommit' });
     await transact((tx) =>
       tx.consumed({ groupId: 'ledger', memberId: '', generationId: -1 }, [
         { topic: 'payments', partition: 0, offset: 7n },
@@ -101,11 +101,11 @@ export const transactionCauses = {
     );
   }),
   'Broker requires an abort': onStage(async ({ cluster, transact }) => {
-    cluster.faults.answerWith(120, { api: 'endTxn' });
+    cluster.faults.injectError(120, { api: 'endTxn' });
     await transact((tx) => tx.send(payment));
   }),
   'Transactional ID expired': onStage(async ({ cluster, transact }) => {
-    cluster.faults.answerWith(49, {});
+    cluster.faults.injectError(49, {});
     await transact((tx) => tx.send(payment));
   }),
   'Closed mid-transaction': onStage(async ({ producer }) => {
@@ -118,7 +118,7 @@ export const transactionCauses = {
     await tx.send(payment);
   }),
   'Missing transactional ID ACL': onStage(async ({ another, cluster }) => {
-    cluster.faults.answerWith(53, { api: 'initProducerId' });
+    cluster.faults.injectError(53, { api: 'initProducerId' });
     await another().catch(() => undefined);
   }),
   'Transaction aborted': onStage(({ transact }) =>

@@ -460,7 +460,7 @@ export class Accumulator {
       const { topic, record, settler, rejectOrIndex, flushGroup } = waiting;
       observer.recordRefused(topic.name, error);
       if (!notifyFailure(settler, rejectOrIndex, error, observer.callbackFailed)) {
-        observer.unheard(topic.name, record.partition ?? -1, 1, error);
+        observer.unhandled(topic.name, record.partition ?? -1, 1, error);
       }
       this.#flushes.pendingRecords--;
       this.#flushes.leave(flushGroup);

@@ -15,7 +15,7 @@ export function choosePartition(
   if (record.partition !== undefined) return record.partition;
   const { partitions } = topic;
   if (partitioner !== undefined && !isForwarded(record)) {
-    const partition = ask(partitioner, record, topic);
+    const partition = request(partitioner, record, topic);
     if (!Number.isInteger(partition) || (partition as number) < 0 || (partition as number) >= partitions.length) {
       throw new ConfigError(
         `Option partitioner returned ${typeof partition === 'number' ? partition : kindOf(partition)} for topic ${topic.name}; it must return an integer from 0 to ${partitions.length - 1}.`,
@@ -30,7 +30,7 @@ export function choosePartition(
   return topic.sticky.choose(partitions, approximateBytes(record));
 }
 
-function ask(partitioner: Partitioner, record: ProducerRecord, { name, partitions }: TopicState): unknown {
+function request(partitioner: Partitioner, record: ProducerRecord, { name, partitions }: TopicState): unknown {
   try {
     return partitioner(record, partitions.length);
   } catch (cause) {

@@ -20,7 +20,7 @@ describe('C20: a run', () => {
       const batchIndex = values.indexOf('bad');
       if (batchIndex >= 0) return request.refuse(error, isNamed ? { recordErrors: [{ batchIndex }] } : {});
       written.push(values.join(' '));
-      request.answer();
+      request.respond();
     };
     const outcomes = [['a1', 'a2'], ['b1', 'bad', 'b3', 'b4'], ['c1'], ['d1', 'd2', 'd3']].map((values) => {
       const run = new RecordRun();

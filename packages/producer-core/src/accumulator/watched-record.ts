@@ -54,9 +54,9 @@ export function takeWatched(
     return;
   }
   const headers = observer.headersOf(watch);
-  const hears = observer.hears(watch);
-  const watcher = hears ? new WatchedRecord(watch, settler, rejectOrIndex, observer) : settler;
-  const watcherIndex = hears ? 0 : rejectOrIndex;
+  const wantsResult = observer.wantsResult(watch);
+  const watcher = wantsResult ? new WatchedRecord(watch, settler, rejectOrIndex, observer) : settler;
+  const watcherIndex = wantsResult ? 0 : rejectOrIndex;
   try {
     if (headers === undefined) accumulator.take(record, watcher, watcherIndex, mode, signal, run);
     else {

@@ -56,7 +56,7 @@ describe('C15: options of a call that are wrong are refused by name, as a reject
 
   test('an option that is undefined is one that is absent', async () => {
     const { producer, transport, runtime } = await bench();
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const sent = watch(producer.send(record, { signal: undefined } as never));
     await runtime.advance(10);
     expect(sent.value).toBeDefined();
@@ -69,7 +69,7 @@ describe('C15: options of a call that are wrong are refused by name, as a reject
     const closed = watch(producer.close({ timeoutMs }));
     await runtime.advance(100);
     expect(producer.state).toBe('closing');
-    transport.only().answer();
+    transport.only().respond();
     await runtime.advance(10);
     expect(sent.value).toBeDefined();
     expect(closed).toHaveProperty('value');
@@ -125,7 +125,7 @@ describe('C13: a record that throws when it is read is a record that is wrong', 
     const { producer, transport, runtime } = await bench({
       hooks: { onRecordRefused: (topic) => void refused.push(topic) },
     });
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const wrong = make() as typeof record;
     const fromSend = await rejection(() => producer.send(wrong));
     expect(fromSend.fields).toEqual(['record']);

@@ -5,11 +5,11 @@ import { type CloseOptions, readTimeoutMs } from './call-options.ts';
 export class Closing {
   #closed: Promise<void> | null = null;
 
-  get hasBegun(): boolean {
+  get hasStarted(): boolean {
     return this.#closed !== null;
   }
 
-  /** Begins `close`, unless it has begun. Options that are wrong begin nothing. */
+  /** Starts `close`, unless it has started. Invalid options start nothing. */
   begin(options: CloseOptions | undefined, close: (timeoutMs: number | undefined) => Promise<void>): Promise<void> {
     let timeoutMs: number | undefined;
     try {
@@ -18,7 +18,7 @@ export class Closing {
       return Promise.reject(error);
     }
     if (this.#closed === null) {
-      // Before it begins: what leaves at once is told to hooks, and one of them may close, too.
+      // Set first: closing calls hooks synchronously, and one of them may close, too.
       const { promise, resolve } = Promise.withResolvers<void>();
       this.#closed = promise;
       resolve(outsideCallers(() => close(timeoutMs)));

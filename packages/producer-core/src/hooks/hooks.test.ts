@@ -22,20 +22,20 @@ const headersOf = (request: SentRequest) =>
     headers.map(([name, value]) => [String(name), String(value)]),
   );
 
-/** Hooks that note what they hear of each record, in order. */
+/** Hooks that note what they receive for each record, in order. */
 function noting() {
-  const heard = new Map<string, string[]>();
+  const reported = new Map<string, string[]>();
   const hooks: ProducerHooks = {
     onRecord({ value }) {
       const notes: string[] = [];
-      heard.set(String(value), notes);
+      reported.set(String(value), notes);
       return {
         onDrained: ({ epoch, baseSequence }) => notes.push(`drained ${epoch}/${baseSequence}`),
         onSettled: (error, metadata) => notes.push(error === null ? `stored ${metadata!.offset}` : error.name),
       };
     },
   };
-  return { hooks, heard };
+  return { hooks, reported };
 }
 
 describe('onRecord', () => {
@@ -52,7 +52,7 @@ describe('onRecord', () => {
         onBatchSettled: note('settled'),
       },
     });
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     watch(caller.run('a', () => producer.send(record('a'))));
     watch(caller.run('b', () => producer.sendBatch([record('b')])));
     caller.run('c', () => producer.enqueue(record('c')));
@@ -84,7 +84,7 @@ describe('onRecord', () => {
     expect(sent).toEqual({ topic: 'payments', value: 'a', headers: [['own', '1']] });
   });
 
-  test('a watch hears that its batch leaves, then how it ends, before its caller does', async () => {
+  test('a watch is notified that its batch is sent, then how it ends, before its caller does', async () => {
     const order: string[] = [];
     const batches: BatchInfo[] = [];
     const { producer, runtime, transport } = await bench({
@@ -110,7 +110,7 @@ describe('onRecord', () => {
     });
     producer.enqueue(record('a'), () => order.push('caller'));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 7n });
+    transport.only().respond({ baseOffset: 7n });
     await runtime.settle();
     expect(order).toEqual(['watch drained', 'batch drained', 'batch settled', 'watch settled', 'caller']);
     expect(new Set(batches).size).toBe(1);
@@ -119,8 +119,8 @@ describe('onRecord', () => {
     expect(batches[0]!.producer.clientId).toBe('sendonce');
   });
 
-  test('C13: whichever way a record was sent and however it ends, its watch hears it once', async () => {
-    const { hooks, heard } = noting();
+  test('C13: whichever way a record was sent and however it ends, its watch is notified once', async () => {
+    const { hooks, reported } = noting();
     const { producer, runtime, transport } = await bench({ hooks, deliveryTimeoutMs: 1_000, requestTimeoutMs: 500 });
     const send = watch(producer.send(record('send')));
     const call = watch(producer.sendBatch([record('batch-1'), record('batch-2')]));
@@ -128,9 +128,9 @@ describe('onRecord', () => {
     producer.enqueue(record('callback'), (error, metadata) => callback.push(error, metadata?.offset));
     producer.enqueue(record('nobody'));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 40n });
+    transport.only().respond({ baseOffset: 40n });
     await runtime.settle();
-    expect([...heard.values()].map((notes) => notes.at(-1))).toEqual([40, 41, 42, 43, 44].map((n) => `stored ${n}`));
+    expect([...reported.values()].map((notes) => notes.at(-1))).toEqual([40, 41, 42, 43, 44].map((n) => `stored ${n}`));
     expect(send.value!.offset).toBe(40n);
     expect(call.value!.map(({ offset }) => offset)).toEqual([41n, 42n]);
     expect(callback).toEqual([null, 43n]);
@@ -146,13 +146,13 @@ describe('onRecord', () => {
     expect(failedCall.error).toMatchObject({ code: 'SEND_BATCH' });
     expect(callback.at(-1)).toBe('DeliveryError');
     for (const value of ['send-fails', 'batch-fails', 'callback-fails', 'nobody-hears']) {
-      expect(heard.get(value), value).toEqual([expect.stringMatching(/^drained/), 'DeliveryError']);
+      expect(reported.get(value), value).toEqual([expect.stringMatching(/^drained/), 'DeliveryError']);
     }
     expect(producer.stats()).toMatchObject({ unheardFailures: 1, hookFailures: 0, pendingRecords: 0 });
   });
 
-  test('C13: a watch hears of a record that was never in a batch', async () => {
-    const { hooks, heard } = noting();
+  test('C13: a watch is notified of a record that was never in a batch', async () => {
+    const { hooks, reported } = noting();
     const transport = new ScriptedTransport({ payments: [1], later: [1] });
     transport.onMetadata = () => Promise.reject(new TransportError('No broker.', { sent: 'no' }));
     const { producer, runtime } = await bench(
@@ -169,7 +169,7 @@ describe('onRecord', () => {
     const closing = producer.close({ timeoutMs: 0 });
     await runtime.advance(1);
     await closing;
-    expect([...heard.values()]).toEqual([
+    expect([...reported.values()]).toEqual([
       ['DeliveryError'],
       ['AbortError'],
       ['RecordTooLargeError'],
@@ -177,12 +177,12 @@ describe('onRecord', () => {
     ]);
   });
 
-  test('C9: a watch is told again when its batch gets new numbers', async () => {
-    const { hooks, heard } = noting();
+  test('C9: a watch is notified again when its batch gets new sequence numbers', async () => {
+    const { hooks, reported } = noting();
     const { producer, runtime, transport } = await bench({ hooks });
     watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     watch(producer.send(record('b')));
     await runtime.settle();
     for (let round = 0; round < 3; round++) {
@@ -190,9 +190,9 @@ describe('onRecord', () => {
       await runtime.advance(2_000);
       if (transport.requests[0]?.batch.epoch === 1) break;
     }
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
-    expect(heard.get('b')).toEqual(['drained 0/1', 'drained 1/0', expect.stringMatching(/^stored/)]);
+    expect(reported.get('b')).toEqual(['drained 0/1', 'drained 1/0', expect.stringMatching(/^stored/)]);
   });
 
   test('headers that would make the record too large are left out, and the record is sent', async () => {
@@ -208,7 +208,7 @@ describe('onRecord', () => {
     await runtime.settle();
     const request = transport.only();
     expect(headersOf(request)).toEqual([[]]);
-    request.answer();
+    request.respond();
     await runtime.settle();
     expect(sent.value).toBeDefined();
     expect(settled).toEqual([null]);
@@ -222,7 +222,7 @@ describe('onRecord', () => {
     await runtime.settle();
     const request = transport.only();
     expect(headersOf(request)).toEqual([[['own', '1']]]);
-    request.answer();
+    request.respond();
     await runtime.settle();
     expect(settled).toEqual([null]);
     expect(producer.stats().hookFailures).toBe(1);
@@ -270,7 +270,7 @@ describe('onRecord', () => {
     const { producer, runtime, transport } = await bench({ hooks: { onRecord: onRecord as never } });
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(sent.value).toBeDefined();
     expect(producer.stats().hookFailures).toBe(failures);
@@ -278,7 +278,7 @@ describe('onRecord', () => {
 });
 
 describe('onRecordRefused', () => {
-  test('hears of every record that got into no batch, once', async () => {
+  test('is notified of every record that got into no batch, once', async () => {
     const refused: [string | null, string][] = [];
     const transport = new ScriptedTransport({ payments: [1] });
     const { producer, runtime } = await bench(
@@ -333,16 +333,16 @@ describe('attempts and batches', () => {
       },
     });
     watch(producer.send(record('a')));
-    const answers: ((request: SentRequest) => void)[] = [
+    const responses: ((request: SentRequest) => void)[] = [
       (request) => request.lose('no'),
       (request) => request.lose('maybe'),
       (request) => request.refuse('NOT_ENOUGH_REPLICAS'),
       (request) => request.refuse('REQUEST_TIMED_OUT'),
       (request) => request.refuse('DUPLICATE_SEQUENCE_NUMBER'),
     ];
-    for (const answer of answers) {
+    for (const respond of responses) {
       await runtime.advance(1_500);
-      answer(transport.only());
+      respond(transport.only());
     }
     await runtime.settle();
     expect(outcomes).toEqual([
@@ -354,7 +354,7 @@ describe('attempts and batches', () => {
     ]);
   });
 
-  test('C11: out of order behind an earlier batch is told from out of order of the oldest', async () => {
+  test('C11: out of order behind an earlier batch is distinguished from out of order of the oldest', async () => {
     const outcomes: [number, boolean][] = [];
     const { producer, runtime, transport } = await bench({
       batchSize: 512,
@@ -366,7 +366,7 @@ describe('attempts and batches', () => {
     });
     watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     watch(producer.send(record('b'.repeat(400))));
     watch(producer.send(record('c'.repeat(400))));
@@ -382,8 +382,8 @@ describe('attempts and batches', () => {
     ]);
   });
 
-  test('C11: a batch that is split is heard of as its parts, and its records’ watches with them', async () => {
-    const { hooks, heard } = noting();
+  test('C11: a batch that is split is reported as its parts, and its records’ watches with them', async () => {
+    const { hooks, reported } = noting();
     const splits: [BatchInfo, readonly BatchInfo[]][] = [];
     const settled: BatchInfo[] = [];
     const { producer, runtime, transport } = await bench({
@@ -396,7 +396,7 @@ describe('attempts and batches', () => {
     for (const value of ['a', 'b', 'c']) watch(producer.send(record(value)));
     await runtime.settle();
     transport.only().refuse('MESSAGE_TOO_LARGE');
-    transport.onProduce = (request) => request.answer({ baseOffset: BigInt(request.batch.baseSequence) });
+    transport.onProduce = (request) => request.respond({ baseOffset: BigInt(request.batch.baseSequence) });
     await runtime.advance(1_000);
     expect(splits).toHaveLength(1);
     const [whole, parts] = splits[0]!;
@@ -406,14 +406,14 @@ describe('attempts and batches', () => {
     ]);
     expect(settled).toEqual(parts);
     expect(settled).not.toContain(whole);
-    expect(heard.get('a')).toEqual(['drained 0/0', 'drained 0/0', 'stored 0']);
-    expect(heard.get('c')).toEqual(['drained 0/0', 'drained 0/2', 'stored 2']);
+    expect(reported.get('a')).toEqual(['drained 0/0', 'drained 0/0', 'stored 0']);
+    expect(reported.get('c')).toEqual(['drained 0/0', 'drained 0/2', 'stored 2']);
   });
 });
 
 describe('producers', () => {
-  test('C10: each request for a producer id is told, with why and how it ended', async () => {
-    const heard: unknown[] = [];
+  test('C10: each request for a producer id is reported, with why and how it ended', async () => {
+    const reported: unknown[] = [];
     const order: string[] = [];
     const transport = new ScriptedTransport();
     let failures = 1;
@@ -427,17 +427,17 @@ describe('producers', () => {
       runtime,
       logger: { info: () => {}, warn: () => {} },
       hooks: {
-        onProducerIdRequested: ({ reason, producer }) => heard.push([reason, producer.clientId]),
-        onProducerIdAnswered: (_request, { identity, error }) => heard.push(identity?.producerId ?? error?.name),
+        onProducerIdRequested: ({ reason, producer }) => reported.push([reason, producer.clientId]),
+        onProducerIdAnswered: (_request, { identity, error }) => reported.push(identity?.producerId ?? error?.name),
         onProducerStarted: ({ stats }) => order.push(`started ${stats().state}`),
         onProducerClosed: () => order.push('closed'),
       },
     });
     await runtime.settle();
-    expect(heard).toEqual([['start', 'sendonce'], 'TransportError']);
+    expect(reported).toEqual([['start', 'sendonce'], 'TransportError']);
     await runtime.advance(1_000);
     const producer = await creating;
-    expect(heard.slice(2)).toEqual([['start', 'sendonce'], 9n]);
+    expect(reported.slice(2)).toEqual([['start', 'sendonce'], 9n]);
     expect(order).toEqual(['started ready']);
     await producer.close();
     await producer.close();
@@ -462,15 +462,15 @@ describe('headers of a hook', () => {
 });
 
 describe('combineHooks', () => {
-  test('each set hears everything, also when another throws; headers add up', async () => {
-    const heard: string[] = [];
+  test('each set is called for everything, also when another throws; headers add up', async () => {
+    const reported: string[] = [];
     const add = (name: string): ProducerHooks => ({
       onRecord: ({ headers = [] }) => ({
         headers: [...(headers as [string, string][]), [name, '1']],
-        onDrained: () => heard.push(`${name} drained`),
-        onSettled: () => heard.push(`${name} settled`),
+        onDrained: () => reported.push(`${name} drained`),
+        onSettled: () => reported.push(`${name} settled`),
       }),
-      onBatchSettled: () => heard.push(`${name} batch`),
+      onBatchSettled: () => reported.push(`${name} batch`),
     });
     const boom = (): never => {
       throw new Error('boom');
@@ -486,9 +486,9 @@ describe('combineHooks', () => {
         ['second', '1'],
       ],
     ]);
-    request.answer();
+    request.respond();
     await runtime.settle();
-    expect(heard).toEqual([
+    expect(reported).toEqual([
       'first drained',
       'second drained',
       'first batch',
@@ -522,7 +522,7 @@ describe('combineHooks', () => {
 
 describe('channelHooks', () => {
   test('publishes each hook, and a subscriber may follow a record', async () => {
-    const heard: string[] = [];
+    const reported: string[] = [];
     const names = [
       'started',
       'id-requested',
@@ -535,13 +535,13 @@ describe('channelHooks', () => {
       'closed',
     ];
     const subscriptions = names.map((name) => {
-      const on = (): number => heard.push(name);
+      const on = (): number => reported.push(name);
       channel(`sendonce:producer:${name}`).subscribe(on);
       return () => channel(`sendonce:producer:${name}`).unsubscribe(on);
     });
     const follow = (message: unknown): void => {
       const { watches, record: sent } = message as RecordMessage;
-      watches.push({ headers: [['from', String(sent.value)]], onSettled: () => heard.push('followed') });
+      watches.push({ headers: [['from', String(sent.value)]], onSettled: () => reported.push('followed') });
     };
     channel('sendonce:producer:record').subscribe(follow);
     const { producer, runtime, transport } = await bench({ hooks: channelHooks() });
@@ -549,12 +549,12 @@ describe('channelHooks', () => {
     await runtime.settle();
     const request = transport.only();
     expect(headersOf(request)).toEqual([[['from', 'a']]]);
-    request.answer();
+    request.respond();
     await runtime.settle();
     await producer.close();
     channel('sendonce:producer:record').unsubscribe(follow);
     for (const end of subscriptions) end();
-    expect(heard).toEqual([
+    expect(reported).toEqual([
       'id-requested',
       'id-answered',
       'started',
@@ -574,7 +574,7 @@ describe('channelHooks', () => {
     await runtime.settle();
     const request = transport.only();
     expect(headersOf(request)).toEqual([[]]);
-    request.answer({ errorCode: protocolErrorCodes.NONE });
+    request.respond({ errorCode: protocolErrorCodes.NONE });
     await runtime.settle();
     expect(sent.value).toBeDefined();
   });

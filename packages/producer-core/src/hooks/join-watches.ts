@@ -14,7 +14,7 @@ export function callAll(calls: Iterable<() => unknown>): void {
   if (failures.length > 0) throw failures[0];
 }
 
-/** One watch that tells several. `headers` is what they came to together. */
+/** One watch that notifies several. `headers` is their combined result. */
 export function joinWatches(
   watches: readonly RecordWatch[],
   headers: RecordHeaders | undefined,

@@ -29,13 +29,13 @@ export class MetadataRefresher {
   readonly #wanted = new Map<string, number>();
   /** Consecutive unusable responses per topic, so that one missing topic does not delay the others. */
   readonly #troubles = new Map<string, number>();
-  readonly #next = new CallbackDeadline(() => this.#ask());
-  #asked: readonly string[] = [];
+  readonly #next = new CallbackDeadline(() => this.#request());
+  #requested: readonly string[] = [];
   #closed = false;
   /** Requests in a row that failed altogether. */
   #failures = 0;
   #pausedUntilMs = Number.NEGATIVE_INFINITY;
-  #lastAskedAtMs = Number.NEGATIVE_INFINITY;
+  #lastRequestedAtMs = Number.NEGATIVE_INFINITY;
   #refreshedAllAtMs: number;
 
   constructor(transport: Transport, runtime: Runtime, deadlines: DeadlineQueue, options: MetadataRefresherOptions) {
@@ -55,9 +55,9 @@ export class MetadataRefresher {
    * Requests a topic's metadata: immediately the first time, later with a backoff so that leader errors do not flood the cluster.
    */
   want(topic: string, isFirst = false): void {
-    if (this.#closed || this.#wanted.has(topic) || (isFirst && this.#asked.includes(topic))) return;
+    if (this.#closed || this.#wanted.has(topic) || (isFirst && this.#requested.includes(topic))) return;
     const isNew = isFirst && !this.#troubles.has(topic);
-    const atMs = isNew ? this.#runtime.monotonicMs() : this.#lastAskedAtMs + this.#options.retryBackoffMs;
+    const atMs = isNew ? this.#runtime.monotonicMs() : this.#lastRequestedAtMs + this.#options.retryBackoffMs;
     this.#wanted.set(topic, atMs);
     this.#schedule(atMs);
   }
@@ -86,15 +86,15 @@ export class MetadataRefresher {
   }
 
   #schedule(wantedAtMs: number): void {
-    if (this.#asked.length > 0) return;
+    if (this.#requested.length > 0) return;
     const atMs = Math.max(wantedAtMs, this.#pausedUntilMs);
     if (this.#next.isSet && this.#next.atMs <= atMs) return;
-    if (atMs <= this.#runtime.monotonicMs()) this.#ask();
+    if (atMs <= this.#runtime.monotonicMs()) this.#request();
     else this.#deadlines.set(this.#next, atMs);
   }
 
-  #ask(): void {
-    if (this.#asked.length > 0 || this.#closed) return;
+  #request(): void {
+    if (this.#requested.length > 0 || this.#closed) return;
     this.#deadlines.remove(this.#next);
     const nowMs = this.#runtime.monotonicMs();
     const due = [...this.#wanted].filter(([, atMs]) => atMs <= nowMs).map(([topic]) => topic);
@@ -107,19 +107,19 @@ export class MetadataRefresher {
       return;
     }
     for (const topic of topics) this.#wanted.delete(topic);
-    this.#asked = topics;
-    this.#lastAskedAtMs = nowMs;
+    this.#requested = topics;
+    this.#lastRequestedAtMs = nowMs;
     requestMetadata(
       this.#transport,
       topics,
       { allowAutoTopicCreation },
-      (metadata) => this.#onAnswer(topics, metadata),
+      (metadata) => this.#onResponse(topics, metadata),
       (error) => this.#onFailure(topics, error),
     );
   }
 
-  #onAnswer(topics: readonly string[], metadata: ClusterMetadata): void {
-    this.#asked = [];
+  #onResponse(topics: readonly string[], metadata: ClusterMetadata): void {
+    this.#requested = [];
     if (this.#closed) return;
     this.#failures = 0;
     const again = new Set(this.#listener!.onMetadata(metadata));
@@ -135,7 +135,7 @@ export class MetadataRefresher {
   }
 
   #onFailure(topics: readonly string[], error: Error): void {
-    this.#asked = [];
+    this.#requested = [];
     if (this.#closed) return;
     this.#pausedUntilMs = this.#runtime.monotonicMs() + this.#pauseMs(++this.#failures);
     this.#listener!.onMetadataFailed(error, topics);
@@ -163,7 +163,7 @@ export function requestMetadata(
   transport: Transport,
   topics: readonly string[],
   options: MetadataOptions | undefined,
-  onAnswer: (metadata: ClusterMetadata) => void,
+  onResponse: (metadata: ClusterMetadata) => void,
   onFailure: (error: Error) => void,
 ): void {
   let response: Promise<ClusterMetadata>;
@@ -172,5 +172,5 @@ export function requestMetadata(
   } catch (error) {
     response = Promise.reject(error);
   }
-  response.then(onAnswer, (reason: unknown) => onFailure(asError(reason)));
+  response.then(onResponse, (reason: unknown) => onFailure(asError(reason)));
 }

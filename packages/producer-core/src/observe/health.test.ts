@@ -19,7 +19,7 @@ async function working(
   const transport = new ScriptedTransport(topics);
   const logger = { info: (text: string) => log.push(text), warn: (text: string) => log.push(text) };
   const all = await bench({ logger, ...options }, transport);
-  transport.onProduce = (request) => request.answer();
+  transport.onProduce = (request) => request.respond();
   await Promise.all([all.producer.send(record('warm')), all.runtime.advance(100)]);
   log.length = 0;
   return { ...all, log };
@@ -32,7 +32,7 @@ describe('health()', () => {
     expect(JSON.parse(JSON.stringify(producer.health()))).toEqual(producer.health());
   });
 
-  test('says within seconds that no broker answers, since when, why and what waits; the log hears the beginning and the end, once each', async () => {
+  test('says within seconds that no broker responses, since when, why and what waits; the log gets the beginning and the end, once each', async () => {
     const { producer, runtime, transport, log, events } = await working();
     const lost = (): never => {
       throw new TransportError('The connection was refused.', { sent: 'no' });
@@ -54,7 +54,7 @@ describe('health()', () => {
     expect(log[0]).toContain('Unable to write');
 
     transport.onMetadata = null;
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     await runtime.advance(2_000);
     expect(sent.value).toBeDefined();
     expect(producer.health()).toMatchObject(healthy);
@@ -68,7 +68,7 @@ describe('health()', () => {
 
   test('names the partition that gets nothing through while others work', async () => {
     const { producer, runtime, transport, log } = await working();
-    transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.answer());
+    transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.respond());
     watch(producer.send(record('a', 1)));
     await runtime.advance(10_000);
     watch(producer.send(record('b', 0)));
@@ -82,7 +82,7 @@ describe('health()', () => {
 
   test('brokers that fail one after the other: it can’t send, since the last record was stored', async () => {
     const { producer, runtime, transport } = await working();
-    transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.answer());
+    transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.respond());
     watch(producer.send(record('a', 1)));
     await runtime.advance(2_000);
     const since = new Date(runtime.wallClockMs()).toISOString();
@@ -105,7 +105,7 @@ describe('health()', () => {
     expect(log.filter((text) => text.startsWith('Unable to write'))).toHaveLength(2);
   });
 
-  test('nothing is asked, and no process kept alive, once nobody waits for brokers that are down; their return is told of all the same', async () => {
+  test('nothing is requested, and no process kept alive, once nobody waits for brokers that are down; their return is reported all the same', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 30_000, requestTimeoutMs: 1_000 });
     transport.onMetadata = async () => {
       throw new TransportError('No broker could be reached.', { sent: 'no' });
@@ -114,13 +114,13 @@ describe('health()', () => {
     const lost = watch(producer.send(record('a')));
     await runtime.advance(60_000);
     expect(lost.error).toBeDefined();
-    transport.metadataQuestions = [];
+    transport.metadataRequests = [];
     await runtime.advance(60_000);
-    expect(transport.metadataQuestions).toEqual([]);
+    expect(transport.metadataRequests).toEqual([]);
     expect(producer.stats().deadlines).toBe(0);
 
     transport.onMetadata = null;
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     watch(producer.send(record('b', 1)));
     watch(producer.send(record('b', 0)));
     await runtime.advance(2_000);
@@ -128,18 +128,18 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject(healthy);
   });
 
-  test('an idle producer that is asked for its health asks its brokers, and tells when none answers', async () => {
+  test('health() of an idle producer probes its brokers, and reports when none responds', async () => {
     const { producer, runtime, transport } = await working();
-    transport.metadataQuestions = [];
+    transport.metadataRequests = [];
     producer.health();
-    expect(transport.metadataQuestions).toEqual([]);
+    expect(transport.metadataRequests).toEqual([]);
     transport.onMetadata = async () => {
       throw new TransportError('No broker could be reached.', { sent: 'no' });
     };
     await runtime.advance(10_000);
     producer.health();
     await runtime.advance(10_000);
-    expect(transport.metadataQuestions).toEqual([[], []]);
+    expect(transport.metadataRequests).toEqual([[], []]);
     expect(producer.health()).toMatchObject({ canSend: false, reason: 'the cluster: No broker could be reached.' });
     expect(producer.stats().deadlines).toBe(0);
     transport.onMetadata = null;
@@ -149,9 +149,9 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject(healthy);
   });
 
-  test('a broker that is frozen for twenty seconds is told of, although no request has timed out', async () => {
+  test('a broker that is frozen for twenty seconds is reported, although no request has timed out', async () => {
     const { producer, runtime, transport, log } = await working({ requestTimeoutMs: 30_000 });
-    transport.onProduce = (request) => void runtime.schedule(20_000, () => request.answer());
+    transport.onProduce = (request) => void runtime.schedule(20_000, () => request.respond());
     watch(producer.send(record('a')));
     await runtime.advance(4_900);
     expect(producer.health()).toMatchObject({ ...healthy, pendingRecords: 1 });
@@ -167,9 +167,9 @@ describe('health()', () => {
     expect(producer.stats().deadlines).toBe(0);
   });
 
-  test('a broker that always has a request, and answers each within three seconds, is no outage', async () => {
+  test('a broker that always has a request, and responds to each within three seconds, is no outage', async () => {
     const { producer, runtime, transport, log } = await working();
-    transport.onProduce = (request) => void runtime.schedule(3_000, () => request.answer());
+    transport.onProduce = (request) => void runtime.schedule(3_000, () => request.respond());
     for (let second = 0; second < 30; second++) {
       watch(producer.send(record('a')));
       await runtime.advance(1_000);
@@ -177,19 +177,19 @@ describe('health()', () => {
     expect(log).toEqual([]);
   });
 
-  test('a broker that takes six seconds for each request, and answers all the time, is no outage again and again', async () => {
+  test('a broker that takes six seconds for each request, and keeps responding, is no outage again and again', async () => {
     const { producer, runtime, transport, log } = await working();
-    transport.onProduce = (request) => void runtime.schedule(6_000, () => request.answer());
+    transport.onProduce = (request) => void runtime.schedule(6_000, () => request.respond());
     for (let count = 0; count < 150; count++) {
       watch(producer.send(record('a')));
       await runtime.advance(400);
-      // Until its answers have spread out, it really is silent for six seconds.
+      // Until its responses have spread out, it really is silent for six seconds.
       if (count < 50) log.length = 0;
     }
     expect(log).toEqual([]);
   });
 
-  test('an outage whose end was told does not come back with the next record', async () => {
+  test('an outage whose end was reported does not come back with the next record', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
     transport.onMetadata = () => Promise.reject(new TransportError('No broker could be reached.', { sent: 'no' }));
     transport.onProduce = (request) => request.lose('no');
@@ -214,7 +214,7 @@ describe('health()', () => {
     expect(log).toEqual([expect.stringContaining('Unable to write')]);
   });
 
-  test('a partition that no broker leads is told of, in the record’s error too, until it stores again', async () => {
+  test('a partition that no broker leads is reported, in the record’s error too, until it stores again', async () => {
     const { producer, runtime, transport, log } = await working(
       { deliveryTimeoutMs: 30_000, requestTimeoutMs: 10_000 },
       { payments: [1, -1] },
@@ -240,7 +240,7 @@ describe('health()', () => {
     expect(log.at(-1)).toContain('The outage ended');
   });
 
-  test('one question that nobody answered is told of while it is out; an idle producer does not take one failure for an outage', async () => {
+  test('reports a probe that has no response yet; an idle producer does not take one failure for an outage', async () => {
     const { producer, runtime, transport } = await working();
     let fail = (_error: Error): void => {};
     transport.onMetadata = () => new Promise((_resolve, reject) => (fail = reject));
@@ -258,7 +258,7 @@ describe('health()', () => {
     });
   });
 
-  test('one failed question for metadata does not make the cluster blocked while records get through', async () => {
+  test('one failed metadata request does not make the cluster blocked while records get through', async () => {
     const { producer, runtime, transport } = await working();
     transport.onMetadata = async () => {
       throw new TransportError('The connection was reset.', { sent: 'maybe' });
@@ -301,18 +301,18 @@ describe('health()', () => {
         throw new Error('no answer');
       },
     ],
-  ])('a transport that %s has not answered, and is asked again', async (_, metadata) => {
+  ])('a transport that %s has not responded, and the request is retried', async (_, metadata) => {
     const { producer, runtime, transport } = await working();
-    let asked = 0;
+    let requested = 0;
     transport.metadata = () => {
-      asked++;
+      requested++;
       return metadata();
     };
     for (let probe = 0; probe < 12; probe++) {
       await runtime.advance(1_000);
       producer.health();
     }
-    expect(asked).toBeGreaterThan(5);
+    expect(requested).toBeGreaterThan(5);
     expect(producer.health()).toMatchObject({ state: 'ready', canSend: false, reason: 'the cluster: no answer' });
   });
 
@@ -351,7 +351,7 @@ describe('health()', () => {
     await pool.close();
   });
 
-  test('a pool without a producer makes one when it is asked: a service that is not ready gets no calls that would', async () => {
+  test('a pool without a producer creates one for a health check: a service that is not ready gets no calls that would', async () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
     let isUp = false;
     let tries = 0;

@@ -41,7 +41,7 @@ export interface Vitals {
   readonly pendingRecords: number;
   readonly outages: Outages;
   /** When the pending liveness probe was sent; `null` if none is pending. */
-  readonly askedAtMs: number | null;
+  readonly probeSentAtMs: number | null;
   readonly nowMs: number;
   readonly wallClockMs: number;
 }
@@ -53,11 +53,15 @@ interface OngoingError {
 }
 
 /** Sources that are failing or unresponsive, oldest first. */
-function ongoingErrorsOf({ outages: { lasting }, askedAtMs, nowMs }: Vitals): readonly OngoingError[] {
+function ongoingErrorsOf({ outages: { lasting }, probeSentAtMs, nowMs }: Vitals): readonly OngoingError[] {
   const ongoing = lasting.map(({ source: { name }, sinceMs, reason }) => ({ name, sinceMs, reason }));
-  if (askedAtMs !== null && nowMs - askedAtMs >= outageAfterMs && !lasting.some(({ source }) => source === cluster)) {
-    const reason = `No broker has responded for ${inSeconds(nowMs - askedAtMs)}.`;
-    ongoing.push({ name: cluster.name, sinceMs: askedAtMs, reason });
+  if (
+    probeSentAtMs !== null &&
+    nowMs - probeSentAtMs >= outageAfterMs &&
+    !lasting.some(({ source }) => source === cluster)
+  ) {
+    const reason = `No broker has responded for ${inSeconds(nowMs - probeSentAtMs)}.`;
+    ongoing.push({ name: cluster.name, sinceMs: probeSentAtMs, reason });
   }
   return ongoing.sort((one, other) => one.sinceMs - other.sinceMs);
 }

@@ -49,7 +49,7 @@ export class Observer {
     return request;
   }
 
-  producerIdAnswered(request: ProducerIdRequest, outcome: ProducerIdOutcome): void {
+  producerIdResponded(request: ProducerIdRequest, outcome: ProducerIdOutcome): void {
     this.#guard(() => this.#hooks.onProducerIdAnswered?.(request, outcome));
   }
 
@@ -66,7 +66,7 @@ export class Observer {
   }
 
   /** Whether the watch has any callbacks. */
-  hears(watch: RecordWatch): boolean {
+  wantsResult(watch: RecordWatch): boolean {
     try {
       return watch.onSettled !== undefined || watch.onDrained !== undefined;
     } catch {
@@ -176,7 +176,7 @@ export class Observer {
   }
 
   /** Reports failures that have no callback or promise. */
-  unheard(topic: string, partition: number, records: number, error: Error): void {
+  unhandled(topic: string, partition: number, records: number, error: Error): void {
     this.unheardFailures += records;
     this.event({ type: 'unheard-failures', topic, partition, records, error });
   }

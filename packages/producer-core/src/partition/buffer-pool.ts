@@ -26,7 +26,7 @@ export class BufferPool {
   }
 
   /** Offers memory freed since the last call to waiting records. Call only when no state is half updated. */
-  letIn(): void {
+  admitWaiters(): void {
     if (!this.#hasFreed) return;
     this.#onFreed();
     this.#hasFreed = false;

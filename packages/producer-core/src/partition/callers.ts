@@ -81,11 +81,11 @@ export class Callers {
   notifyFailed(error: Error, onCallbackError: (error: unknown) => void): number {
     const callers = this.#list();
     this.forget();
-    let heard = 0;
+    let reported = 0;
     for (const [, settler, rejectOrIndex] of callers) {
-      if (notifyFailure(settler, rejectOrIndex, error, onCallbackError)) heard++;
+      if (notifyFailure(settler, rejectOrIndex, error, onCallbackError)) reported++;
     }
-    return heard;
+    return reported;
   }
 
   /**

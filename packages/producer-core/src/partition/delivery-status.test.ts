@@ -44,7 +44,7 @@ describe('C8: numbers that were not used', () => {
     expect(sequences(exchange.drain())).toEqual([2, 4]);
   });
 
-  test('X3: do not go back to a batch of a transaction whose callers were told its end', () => {
+  test('X3: do not go back to a batch of a transaction whose callers were notified of its end', () => {
     const exchange = new Exchange({ transactionalId: 'billing' }).open();
     exchange.add(2);
     const [late, notSent] = exchange.drain();
@@ -198,7 +198,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
     }
   });
 
-  test('a failed one whose answer still comes is told nothing more, and the partition flows on', () => {
+  test('a failed one whose response still comes is not settled again, and the partition flows on', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [late, second] = exchange.drain();
@@ -216,7 +216,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
 });
 
 describe('C9: while a partition is resolved', () => {
-  test('a question whose connection ends begins the round again: whoever answers next may know less than who refused before', () => {
+  test('a probe whose connection ends restarts the round: whoever responds next may know less than who refused before', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [failed, second, third] = exchange.drain();
@@ -270,7 +270,7 @@ describe('C11: a broker is suspected of having lost what it acknowledged', () =>
     logStartOffset = 0n,
   ): boolean => {
     exchange.add(1);
-    for (let answer = 0; answer < 2; answer++) exchange.outOfOrder(exchange.only(), trigger, logStartOffset);
+    for (let response = 0; response < 2; response++) exchange.outOfOrder(exchange.only(), trigger, logStartOffset);
     return exchange.bumps.at(-1)!.dataLossSuspected;
   };
 
@@ -279,11 +279,11 @@ describe('C11: a broker is suspected of having lost what it acknowledged', () =>
     expect(refusedInFull(exchange, 'out-of-order')).toBe(false);
     exchange.stored(exchange.only(), 0n);
     expect(refusedInFull(exchange, 'out-of-order')).toBe(true);
-    for (let answer = 0; answer < 2; answer++) exchange.outOfOrder(exchange.only());
+    for (let response = 0; response < 2; response++) exchange.outOfOrder(exchange.only());
     expect(exchange.bumps.map(({ dataLossSuspected }) => dataLossSuspected)).toEqual([false, true, false]);
   });
 
-  test('not when the oldest failed meanwhile, so that its own fate is open', () => {
+  test('not when the oldest failed meanwhile, so that its own delivery status is open', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [oldest, second] = exchange.drain();
@@ -294,7 +294,7 @@ describe('C11: a broker is suspected of having lost what it acknowledged', () =>
     expect(exchange.bumps).toMatchObject([{ trigger: 'out-of-order', renumbered: 1, dataLossSuspected: false }]);
   });
 
-  test('not by a resolution that began with a delivery timeout: only by the answers that the rule names', () => {
+  test('not by a resolution that began with a delivery timeout: only by the responses that the rule names', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [oldest, late] = exchange.drain();
@@ -331,7 +331,7 @@ describe('C11: a broker is suspected of having lost what it acknowledged', () =>
   });
 });
 
-test('without idempotence a failed batch is forgotten at once, and its late answer changes nothing', () => {
+test('without idempotence a failed batch is forgotten at once, and its late response changes nothing', () => {
   const exchange = new Exchange({ idempotence: false });
   exchange.add(1);
   const attempt = exchange.only();
@@ -360,13 +360,13 @@ describe('C9: a log that went back', () => {
       [6, 41n],
     ]);
     expect(lost!.batch.knownStored).toBe(false);
-    // That leader answers for nothing that it was not asked.
+    // That leader's response proves nothing about batches that it was not sent.
     const again = exchange.only();
     expect(again.batch).toBe(lost!.batch);
     exchange.outOfOrder(again);
-    const asked = exchange.only();
-    expect(asked.batch).toBe(lost!.batch);
-    exchange.outOfOrder(asked);
+    const requested = exchange.only();
+    expect(requested.batch).toBe(lost!.batch);
+    exchange.outOfOrder(requested);
     expect(exchange.acknowledged).toHaveLength(3);
   });
 
@@ -407,7 +407,7 @@ describe('C9: a log that went back', () => {
     expect(exchange.logsWentBack).toBe(1);
   });
 
-  test('one loss is told once: neither again after the bump that told it, nor by a bump after the offset', () => {
+  test('one loss is reported once: neither again after the bump that reported it, nor by a bump after the offset', () => {
     const refused = new Exchange();
     refused.add(1);
     refused.stored(refused.only(), 84n);
@@ -432,7 +432,7 @@ describe('C9: a log that went back', () => {
     expect(wentBack.bumps).toMatchObject([{ dataLossSuspected: false }]);
   });
 
-  test('a log that was cut by a single record is told of, too', () => {
+  test('a log that was cut by a single record is reported, too', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     // The first batch has the offsets 0 and 1.
@@ -440,7 +440,7 @@ describe('C9: a log that went back', () => {
     expect(exchange.logsWentBack).toBe(1);
   });
 
-  test('a late answer for an earlier batch has a lower offset, and that is no sign', () => {
+  test('a late response for an earlier batch has a lower offset, and that is no sign', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -455,7 +455,7 @@ describe('C9: a log that went back', () => {
     ]);
   });
 
-  test('a topic that was made again begins at offset 0, and that is no sign', () => {
+  test('a recreated topic begins at offset 0, and that is no sign', () => {
     const exchange = new Exchange();
     exchange.add(1);
     exchange.stored(exchange.only(), 84n);
@@ -467,7 +467,7 @@ describe('C9: a log that went back', () => {
     expect(exchange.logsWentBack).toBe(0);
   });
 
-  test('a batch that was out when the topic was made again answers for itself', () => {
+  test('a batch in flight when the topic was recreated is judged by its own response', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -500,7 +500,7 @@ describe('C9: a leader that forgot the producer takes a later batch first', () =
 });
 
 describe('C9: a batch that never left', () => {
-  test('is not stored, though a later one is, whose answer was heard first', () => {
+  test('is not stored, though a later one is, whose response arrived first', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [neverLeft, later] = exchange.drain();
@@ -547,7 +547,7 @@ describe('C11: no loss is suspected', () => {
     exchange.lose(stored!);
     exchange.outOfOrder(behind!);
     exchange.notSent(neverLeft!);
-    // The leader restarted: it recognises only the last batch it has, by which the first question is settled.
+    // The leader restarted: it recognises only the last batch it has, by which the first probe is settled.
     exchange.carryOut(exchange.partition.leaderChanged(0));
     exchange.outOfOrder(exchange.only());
     exchange.stored(exchange.only(), 2n);

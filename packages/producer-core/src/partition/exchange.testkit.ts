@@ -14,14 +14,14 @@ interface ExchangeOptions {
   readonly transactionalId?: string;
 }
 
-/** What goes between one partition and its leader, which answers what the test says. Batches of two records. */
+/** What goes between one partition and its leader, which responds as the test says. Batches of two records. */
 export class Exchange {
   readonly partition: Partition;
   readonly leaderId = 1;
   readonly acknowledged: (readonly [sequence: number, offset: bigint])[] = [];
   readonly failed: number[] = [];
   readonly bumps: BumpReport[] = [];
-  /** Sequences of batches whose fate stayed unknown when the others got new numbers. */
+  /** Sequences of batches whose delivery status stayed unknown when the others got new numbers. */
   readonly givenUp: number[] = [];
   /** Sequences of batches that failed because a later one is stored without them. */
   readonly overtaken: number[] = [];
@@ -127,7 +127,7 @@ export class Exchange {
     this.carryOut(this.partition.outOfOrder(attempt.batch, trigger, logStartOffset, this.nowMs));
   }
 
-  /** The connection ends; every attempt on it goes unanswered. */
+  /** The connection ends; every attempt on it gets no response. */
   lose(...attempts: Attempt[]): void {
     for (const attempt of attempts) {
       this.partition.attemptEnded(attempt, true);

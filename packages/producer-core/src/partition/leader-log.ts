@@ -44,12 +44,12 @@ export class LeaderLog {
   }
 
   /** Sequences begin again. */
-  epochBegins(isLossTold: boolean): void {
+  epochBegins(isLossReported: boolean): void {
     this.#acknowledgedInEpoch = false;
     this.#recreatedInEpoch = false;
     this.#lastAcknowledgedSequence = -1;
     // Each loss is reported once, although the next offsets are also below the lost ones.
-    if (isLossTold) this.#lastAcknowledgedOffset = -1n;
+    if (isLossReported) this.#lastAcknowledgedOffset = -1n;
   }
 
   /** Whether acknowledged records seem to be missing, after every probe was rejected. */

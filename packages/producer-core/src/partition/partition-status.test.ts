@@ -32,7 +32,7 @@ test('C14: a batch that is stored gives up its bytes, although an earlier one is
   expect(attempts.map(({ batch }) => batch.bytes.length)).toEqual([100, 0]);
 });
 
-test('nobody waits for a partition once the callers of its batches were told', () => {
+test('nobody waits for a partition once the callers of its batches were notified', () => {
   const exchange = new Exchange();
   exchange.add(1);
   expect(exchange.partition.isWaitedFor).toBe(true);

@@ -14,7 +14,7 @@ test.each([
   expect(sequences(exchange.drain())).toEqual(expected);
 });
 
-test('X3: an answer of a transaction that was lost changes nothing, and the next one can’t begin before it', () => {
+test('X3: a response of a transaction that was lost changes nothing, and the next one can’t begin before it', () => {
   const exchange = afterOneBatch();
   const { partition } = exchange;
   exchange.add(1);
@@ -24,7 +24,7 @@ test('X3: an answer of a transaction that was lost changes nothing, and the next
   expect(partition.attemptEnded(attempt, true)).toBe(false);
 });
 
-test('C11: a log that was cut between two transactions is told', () => {
+test('C11: a log that was cut between two transactions is reported', () => {
   const exchange = afterOneBatch();
   exchange.partition.joinTransaction({ producerId: 7n, epoch: 1 });
   exchange.add(1);

@@ -87,7 +87,7 @@ describe('the window', () => {
     expect(exchange.partition.gateIsOpen(exchange.leaderId, exchange.nowMs)).toBe(false);
   });
 
-  test('C7, P20: the gate closes soon after the last answer: who leads then may know nothing of an idle producer', () => {
+  test('C7, P20: the gate closes soon after the last response: who leads then may know nothing of an idle producer', () => {
     const exchange = new Exchange().open();
     expect(exchange.partition.gateIsOpen(exchange.leaderId, 999)).toBe(true);
     exchange.nowMs = 1_000;
@@ -117,7 +117,7 @@ describe('the window', () => {
   });
 });
 
-describe('answers', () => {
+describe('responses', () => {
   test('P9: an acknowledged later batch proves the earlier one stored, and a retry learns its offset', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
@@ -180,20 +180,20 @@ describe('C9: resolve, then bump', () => {
     exchange.outOfOrder(second!);
     expect(exchange.drain()).toEqual([]);
     exchange.outOfOrder(third!);
-    const firstQuestion = exchange.only();
-    expect(firstQuestion.batch).toMatchObject({ epoch: 0, baseSequence: 4 });
-    exchange.outOfOrder(firstQuestion);
-    const secondQuestion = exchange.only();
-    expect(secondQuestion.batch).toMatchObject({ epoch: 0, baseSequence: 6 });
+    const firstProbe = exchange.only();
+    expect(firstProbe.batch).toMatchObject({ epoch: 0, baseSequence: 4 });
+    exchange.outOfOrder(firstProbe);
+    const secondProbe = exchange.only();
+    expect(secondProbe.batch).toMatchObject({ epoch: 0, baseSequence: 6 });
     expect(exchange.bumps).toEqual([]);
-    exchange.outOfOrder(secondQuestion);
+    exchange.outOfOrder(secondProbe);
     expect(exchange.bumps).toMatchObject([
       { trigger: 'delivery-timeout', fromEpoch: 0, renumbered: 2, dataLossSuspected: false },
     ]);
     expect(exchange.only().batch).toMatchObject({ epoch: 1, baseSequence: 0 });
   });
 
-  test('a failed batch after all that still wait is asked too: it may be the one a restarted leader remembers', () => {
+  test('a failed batch after all that still wait is probed too: it may be the one a restarted leader remembers', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const attempts = exchange.drain();
@@ -204,9 +204,9 @@ describe('C9: resolve, then bump', () => {
     exchange.expire(attempts[2]!.batch);
     for (const attempt of attempts.slice(0, 2)) exchange.carryOut(exchange.partition.retriable(attempt.batch, 0));
     for (const expected of [2, 4]) {
-      const question = exchange.only();
-      expect(question.batch.baseSequence).toBe(expected);
-      exchange.outOfOrder(question);
+      const probe = exchange.only();
+      expect(probe.batch.baseSequence).toBe(expected);
+      exchange.outOfOrder(probe);
     }
     const last = exchange.only();
     expect(last.batch.baseSequence).toBe(6);
@@ -220,16 +220,16 @@ describe('C9: resolve, then bump', () => {
     expect(exchange.forgotten.map(({ baseSequence }) => baseSequence)).toEqual([0, 2, 4, 6]);
   });
 
-  test('a failed batch before one that still waits is not asked: that would store it', () => {
+  test('a failed batch before one that still waits is not probed: that would store it', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [failed, waiting] = exchange.drain();
     exchange.outOfOrder(waiting!);
     exchange.expire(failed!.batch);
     exchange.retry(failed!);
-    const question = exchange.only();
-    expect(question.batch.baseSequence).toBe(4);
-    exchange.outOfOrder(question);
+    const probe = exchange.only();
+    expect(probe.batch.baseSequence).toBe(4);
+    exchange.outOfOrder(probe);
     expect(exchange.bumps).toMatchObject([{ renumbered: 1 }]);
     expect(exchange.forgotten.at(-1)).toBe(failed!.batch);
   });
@@ -244,16 +244,16 @@ describe('C9: resolve, then bump', () => {
     expect(exchange.bumps).toMatchObject([{ renumbered: 0 }]);
   });
 
-  test('P23: refused as out of order although stored: the newest is asked, and proves them all', () => {
+  test('P23: refused as out of order although stored: the newest is probed, and proves them all', () => {
     const exchange = new Exchange().open();
     exchange.add(5);
     exchange.lose(...exchange.drain());
     exchange.carryOut(exchange.partition.leaderChanged(0));
-    // The retry that shows the trouble, then the questions.
+    // The retry that shows the trouble, then the probes.
     for (const expected of [2, 2, 4, 6, 8]) {
-      const question = exchange.only();
-      expect(question.batch.baseSequence).toBe(expected);
-      exchange.outOfOrder(question);
+      const probe = exchange.only();
+      expect(probe.batch.baseSequence).toBe(expected);
+      exchange.outOfOrder(probe);
     }
     const last = exchange.only();
     exchange.stored(last, 10n);
@@ -275,14 +275,14 @@ describe('C9: resolve, then bump', () => {
     const [stored, late] = exchange.drain();
     exchange.lose(stored!, late!);
     exchange.expire(late!.batch);
-    const question = exchange.only();
-    expect(question.batch).toMatchObject({ epoch: 0, baseSequence: 2 });
-    exchange.stored(question, 2n);
+    const probe = exchange.only();
+    expect(probe.batch).toMatchObject({ epoch: 0, baseSequence: 2 });
+    exchange.stored(probe, 2n);
     expect(exchange.acknowledged.at(-1)).toEqual([2, 2n]);
     expect(exchange.bumps).toMatchObject([{ renumbered: 0 }]);
   });
 
-  test('what may still arrive under its old numbers, however late, gets no new ones: its fate stays unknown', () => {
+  test('what may still arrive under its old numbers, however late, gets no new ones: its delivery status stays unknown', () => {
     const exchange = new Exchange().open();
     const [oldest, lost, refused] = exchange.add(3);
     const attempts = exchange.drain();
@@ -299,7 +299,7 @@ describe('C9: resolve, then bump', () => {
     expect(refused).toMatchObject({ epoch: 1, baseSequence: 0 });
   });
 
-  test('the same for what a leader may have stored before it lost its place, since it may lead again', () => {
+  test('the same for what a leader may have stored before it lost its leadership, since it may lead again', () => {
     const exchange = new Exchange().open();
     const [batch] = exchange.add(1);
     exchange.retry(exchange.only());
@@ -310,7 +310,7 @@ describe('C9: resolve, then bump', () => {
     expect(exchange.bumps).toMatchObject([{ renumbered: 0, dataLossSuspected: true }]);
   });
 
-  test('a batch whose question was lost is given up too: the question itself may arrive', () => {
+  test('a batch whose probe was lost is given up too: the probe itself may arrive', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     exchange.outOfOrder(exchange.only());
@@ -319,7 +319,7 @@ describe('C9: resolve, then bump', () => {
     expect(exchange.givenUp).toEqual([2]);
   });
 
-  test('a new leader is asked from the oldest on', () => {
+  test('a new leader is probed from the oldest on', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -353,9 +353,9 @@ describe('C9: resolve, then bump', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     exchange.outOfOrder(exchange.only());
-    const question = exchange.only();
-    exchange.partition.attemptEnded(question, true);
-    exchange.carryOut(exchange.partition.refusedWhileResolving(question.batch, exchange.nowMs));
+    const probe = exchange.only();
+    exchange.partition.attemptEnded(probe, true);
+    exchange.carryOut(exchange.partition.refusedWhileResolving(probe.batch, exchange.nowMs));
     expect(exchange.bumps).toMatchObject([{ renumbered: 1, dataLossSuspected: false }]);
   });
 
@@ -402,7 +402,7 @@ test('a state that may not follow another is refused', () => {
 
 type Step = 'add' | 'drain' | 'store' | 'refuse' | 'lose' | 'not-sent' | 'retry' | 'expire' | 'new-leader';
 
-test('whatever comes, numbers have no gaps, five is kept, and every batch is told its fate once', () => {
+test('whatever comes, numbers have no gaps, five is kept, and every batch is settled once', () => {
   const step = fc.record({
     what: fc.constantFrom<Step>(
       'add',
@@ -423,7 +423,7 @@ test('whatever comes, numbers have no gaps, five is kept, and every batch is tol
   fc.assert(
     fc.property(fc.array(step, { maxLength: 120 }), (steps) => {
       const exchange = new Exchange();
-      const told = new Set<ProducerBatch>();
+      const reported = new Set<ProducerBatch>();
       let offset = 0n;
       const outstanding = (which: number): Attempt | undefined => {
         const attempts = exchange.partition.sequenced.flatMap(({ attempt }) => (attempt === null ? [] : [attempt]));
@@ -439,8 +439,8 @@ test('whatever comes, numbers have no gaps, five is kept, and every batch is tol
             ({ state, knownStored }) => state !== 'settled' && !knownStored,
           );
           if (batch !== undefined) {
-            expect(told.has(batch)).toBe(false);
-            told.add(batch);
+            expect(reported.has(batch)).toBe(false);
+            reported.add(batch);
             exchange.expire(batch);
           }
         } else if (attempt !== undefined) {

@@ -294,7 +294,7 @@ export class Partition implements BatchPartition {
     this.#acknowledge(batch, baseOffset);
     for (let later = index + 1; later < sequencedCount; later++) all[later]!.waitsForHead = false;
     this.#line.trim();
-    return this.#goOn(nowMs);
+    return this.#advanceAndTakeDecisions(nowMs);
   }
 
   /** Applies what else the acknowledgement reveals about the leader's log. */
@@ -347,7 +347,7 @@ export class Partition implements BatchPartition {
     if (batch.state === 'inFlight') batch.moveTo(this.state === 'resolving' ? 'resolving' : 'retrying');
     if (!batch.left && this.state === 'flowing') this.#releaseSequences();
     this.#line.trim();
-    return this.#goOn(nowMs);
+    return this.#advanceAndTakeDecisions(nowMs);
   }
 
   /** Handles OUT_OF_ORDER_SEQUENCE_NUMBER and UNKNOWN_PRODUCER_ID. */
@@ -361,7 +361,7 @@ export class Partition implements BatchPartition {
       // The broker no longer has its offset.
       this.#acknowledge(batch, -1n);
       this.#line.trim();
-      return this.#goOn(nowMs);
+      return this.#advanceAndTakeDecisions(nowMs);
     }
     if (this.state === 'resolving') {
       if (batch === this.#probe) {
@@ -370,7 +370,7 @@ export class Partition implements BatchPartition {
       }
       if (batch.state === 'inFlight') batch.moveTo('resolving');
       this.#log.startOffset = logStartOffset;
-      return this.#goOn(nowMs);
+      return this.#advanceAndTakeDecisions(nowMs);
     }
     if (batch.state === 'inFlight') batch.moveTo('retrying');
     if (this.isOldest(batch)) {
@@ -387,7 +387,7 @@ export class Partition implements BatchPartition {
     batch.refusedOtherwise = true;
     this.#wasRefusedOtherwise = true;
     if (batch.state === 'inFlight') batch.moveTo('resolving');
-    return this.#goOn(nowMs);
+    return this.#advanceAndTakeDecisions(nowMs);
   }
 
   /** Replaces a batch with its two halves, which share its sequence range. */
@@ -403,7 +403,7 @@ export class Partition implements BatchPartition {
     if (batch.hasSequence && this.#settings.idempotence) {
       if (batch.knownStored) {
         this.#line.trim();
-        return this.#goOn(nowMs);
+        return this.#advanceAndTakeDecisions(nowMs);
       }
       const isLastSequenced = this.#line.all[this.#line.sequencedCount - 1] === batch;
       if (this.state !== 'flowing' || batch.left || batch.attempt !== null || !isLastSequenced) {
@@ -432,14 +432,14 @@ export class Partition implements BatchPartition {
       }
       this.#decisions.push({ do: 'report-resolution', trigger });
     }
-    return this.#goOn(nowMs);
+    return this.#advanceAndTakeDecisions(nowMs);
   }
 
   /** A new leader may have different producer state, so resolution restarts: all batches must be checked against one leader. */
   leaderChanged(nowMs: number): readonly Decision[] {
     this.#gate.close();
     this.connectionLost();
-    return this.#goOn(nowMs);
+    return this.#advanceAndTakeDecisions(nowMs);
   }
 
   /** The next connection may reach a broker with different state, so resolution restarts. */
@@ -506,7 +506,7 @@ export class Partition implements BatchPartition {
     this.state = next;
   }
 
-  #goOn(nowMs: number): readonly Decision[] {
+  #advanceAndTakeDecisions(nowMs: number): readonly Decision[] {
     this.#advance(nowMs);
     return this.#decided();
   }

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { Exchange, sequences } from './exchange.testkit.ts';
 
-describe('a topic that was made again', () => {
-  test('C7: what is still answered of the former one does not open the gate to it', () => {
+describe('a recreated topic', () => {
+  test('C7: a late response from the former one does not open the gate to it', () => {
     const exchange = new Exchange();
     exchange.add(1);
     const former = exchange.only();
@@ -35,7 +35,7 @@ describe('a topic that was made again', () => {
     expect(sequences(exchange.drain())).toEqual([2]);
   });
 
-  test('C9: a batch that the new one has is not asked about again, since its bytes are gone', () => {
+  test('C9: a batch that the new one has is not probed again, since its bytes are gone', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [first, second, third] = exchange.drain();
@@ -52,7 +52,7 @@ describe('a topic that was made again', () => {
     expect(exchange.bumps).toMatchObject([{ renumbered: 0 }]);
   });
 
-  test('C4, C9: batches that never left go before a later one is asked about, since the new one takes any number', () => {
+  test('C4, C9: batches that never left go before a later one is probed, since the new one takes any number', () => {
     const exchange = new Exchange().open();
     exchange.add(4);
     const [failed, second, third, last] = exchange.drain();
@@ -62,12 +62,12 @@ describe('a topic that was made again', () => {
     exchange.lose(last!);
     exchange.partition.topicRecreated();
     exchange.expire(failed!.batch);
-    const asked = [second, third, last].map((former, index) => {
+    const requested = [second, third, last].map((former, index) => {
       const attempt = exchange.only();
       exchange.stored(attempt, BigInt(2 * index));
       return attempt.batch === former!.batch;
     });
-    expect(asked).toEqual([true, true, true]);
+    expect(requested).toEqual([true, true, true]);
     expect(exchange.acknowledged.slice(1)).toEqual([
       [4, 0n],
       [6, 2n],
@@ -75,17 +75,17 @@ describe('a topic that was made again', () => {
     ]);
   });
 
-  test('C4, C9: behind one that the new one refuses for its size, what only the former one may have is not asked about', () => {
+  test('C4, C9: behind one that the new one refuses for its size, what only the former one may have is not probed', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
     exchange.lose(first!, second!);
     exchange.partition.topicRecreated();
     exchange.carryOut(exchange.partition.resolve('out-of-order', exchange.nowMs));
-    const question = exchange.only();
-    expect(question.batch).toBe(first!.batch);
-    exchange.partition.attemptEnded(question, true);
-    exchange.carryOut(exchange.partition.refusedWhileResolving(question.batch, exchange.nowMs));
+    const probe = exchange.only();
+    expect(probe.batch).toBe(first!.batch);
+    exchange.partition.attemptEnded(probe, true);
+    exchange.carryOut(exchange.partition.refusedWhileResolving(probe.batch, exchange.nowMs));
     // The epoch has changed, and the first goes first.
     expect(exchange.drain().map(({ batch }) => [batch === first!.batch, batch.epoch])).toEqual([[true, 1]]);
   });
@@ -110,7 +110,7 @@ describe('a topic that was made again', () => {
     },
   );
 
-  test('C8: a batch that the former one may have is of unknown fate, whatever numbers it gets', () => {
+  test('C8: a batch that the former one may have is of unknown delivery status, whatever numbers it gets', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     exchange.lose(exchange.only());

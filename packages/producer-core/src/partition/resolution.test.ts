@@ -30,7 +30,7 @@ describe('C9: what a resolution does next', () => {
     expect(resolutionStep(batches({ settled: true }, { left: false }))).toEqual({ do: 'bump' });
   });
 
-  test('the oldest that left is asked about first', () => {
+  test('the oldest that left is probed first', () => {
     const [neverLeft, oldest, newest] = batches({ left: false }, {}, {});
     expect(resolutionStep([neverLeft!, oldest!, newest!])).toEqual({ do: 'ask', batch: oldest });
     const behindTwo = batches({ left: false }, { left: false }, {});
@@ -43,23 +43,23 @@ describe('C9: what a resolution does next', () => {
     expect(resolutionStep(batches({ isRefused: true }, { isRefused: true }))).toEqual({ do: 'bump' });
   });
 
-  test('where the log was cut, what never left is asked about before a later one, and not after it', () => {
-    const [before, asked, after] = batches({ left: false }, {}, { left: false });
-    for (const batch of [before!, asked!, after!]) batch.needsOwnAck = true;
-    const sequenced = [before!, asked!, after!];
+  test('where the log was cut, what never left is probed before a later one, and not after it', () => {
+    const [before, requested, after] = batches({ left: false }, {}, { left: false });
+    for (const batch of [before!, requested!, after!]) batch.needsOwnAck = true;
+    const sequenced = [before!, requested!, after!];
     expect(resolutionStep(sequenced)).toEqual({ do: 'ask', batch: before });
     before!.isRefused = true;
-    expect(resolutionStep(sequenced)).toEqual({ do: 'ask', batch: asked });
-    asked!.isRefused = true;
+    expect(resolutionStep(sequenced)).toEqual({ do: 'ask', batch: requested });
+    requested!.isRefused = true;
     expect(resolutionStep(sequenced)).toEqual({ do: 'bump' });
   });
 
-  test('behind one that was refused for what it is, only what may be stored already is asked about', () => {
+  test('behind one that was refused for what it is, only what may be stored already is probed', () => {
     const tooLarge = { isRefused: true, refusedOtherwise: true };
     expect(resolutionStep(batches(tooLarge, {}))).toEqual({ do: 'bump' });
     const behind = batches(tooLarge, {}, { inDoubtAttempts: 1 }, { settled: true, inDoubtAttempts: 1 });
     expect(resolutionStep(behind)).toEqual({ do: 'ask', batch: behind[2] });
-    // When the questions begin again, it is the first to be asked about; and one that failed holds up nobody.
+    // When the probes restart, it is the first to be probed; and one that failed holds up nobody.
     const again = batches({ ...tooLarge, isRefused: false }, { inDoubtAttempts: 1 });
     expect(resolutionStep(again)).toEqual({ do: 'ask', batch: again[0] });
     const behindFailed = batches({ ...tooLarge, settled: true }, {});
@@ -72,7 +72,7 @@ describe('C9: what a resolution does next', () => {
     expect(resolutionStep(before)).toEqual({ do: 'ask', batch: before[0] });
   });
 
-  test('a failed batch after all that wait is asked about when it may be stored, one before them never', () => {
+  test('a failed batch after all that wait is probed when it may be stored, one before them never', () => {
     const refused = { isRefused: true };
     const after = batches(refused, { settled: true, inDoubtAttempts: 1 });
     expect(resolutionStep(after)).toEqual({ do: 'ask', batch: after[1] });

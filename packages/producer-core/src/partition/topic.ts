@@ -4,7 +4,7 @@ export class Topic {
   /** The topic ID, if the cluster provides one. A recreated topic has a new ID. */
   id: string | undefined;
 
-  /** When a batch was last begun for it. */
+  /** When a batch was last opened for it. */
   usedAtMs: number;
 
   /** Whether this producer has written to it. If not, it may still be being created. */

@@ -26,7 +26,7 @@ function setUp({ create, ...options }: SetUp = {}) {
     transport.nextProducerId = BigInt(transports.push(transport) - 1);
     transport.onProduce = (request) => {
       for (const { values } of request.batches) stored.push(...values);
-      request.answer();
+      request.respond();
     };
     return createProducer({ transport, runtime, logger: { info: () => {}, warn: () => {} } });
   };
@@ -178,7 +178,7 @@ describe('C16: while no producer is up', () => {
     expect(stored).toEqual(['a']);
   });
 
-  test('a producer that can’t be made fails the sends that needed it, with their fate, and is tried again for the next', async () => {
+  test('a producer that can’t be made fails the sends that needed it, with their delivery status, and is tried again for the next', async () => {
     const noBroker = new Error('no broker');
     const { pool, runtime } = setUp({ create: (made, usual) => (made === 0 ? Promise.reject(noBroker) : usual()) });
     const sent = watch(pool.send(record('a')));
@@ -212,7 +212,7 @@ describe('C16: while no producer is up', () => {
     await pool.close();
   });
 
-  test('a create that throws, or gives a producer that is closed already, is told to the sends once', async () => {
+  test('a create that throws, or gives a producer that is closed already, is reported to the sends once', async () => {
     const throwing = setUp({
       create: () => {
         throw new Error('no configuration');

@@ -102,7 +102,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   }
 
   get state(): ProducerState {
-    if (this.#closing.hasBegun) return this.#isClosed ? 'closed' : 'closing';
+    if (this.#closing.hasStarted) return this.#isClosed ? 'closed' : 'closing';
     return this.#up === null ? 'initializing' : 'ready';
   }
 
@@ -160,7 +160,7 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
 
   /** As a producer's, and when one is up. Rejects as `create` does when there is none. */
   async ready(): Promise<void> {
-    if (!this.#closing.hasBegun) await (await this.#make()).ready();
+    if (!this.#closing.hasStarted) await (await this.#make()).ready();
   }
 
   partitionFor(record: ProducerRecord): number | Promise<number> {
@@ -192,8 +192,8 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   health(): ProducerHealth {
     const { state } = this;
     if (state === 'ready') return this.#made!.health();
-    if (!this.#closing.hasBegun) this.#makeForHealth();
-    const reason = this.#closing.hasBegun
+    if (!this.#closing.hasStarted) this.#makeForHealth();
+    const reason = this.#closing.hasStarted
       ? `The pool is ${state}.`
       : (this.#lastProblem ?? 'A producer is being created.');
     const since = this.#made?.health().since ?? this.#createdAt;
@@ -215,11 +215,11 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
 
   /** The producer, if it takes records and none has to go first. */
   get #ready(): Producer | null {
-    return this.#waiting.size === 0 && !this.#closing.hasBegun ? this.#up : null;
+    return this.#waiting.size === 0 && !this.#closing.hasStarted ? this.#up : null;
   }
 
   #checkOpen(): void {
-    if (this.#closing.hasBegun) throw new ProducerClosedError('The pool is closed. The record was not sent.');
+    if (this.#closing.hasStarted) throw new ProducerClosedError('The pool is closed. The record was not sent.');
   }
 
   /** Makes the producer when there is none that takes records. Rejects as `create` does; the next call tries again. */
@@ -269,11 +269,11 @@ class SharedProducer extends Producer implements ProducerPool, WaitingCallOwner 
   ): Promise<T> {
     const { promise, resolve, reject } = Promise.withResolvers<T>();
     // What the call throws rejects.
-    const goOn = (producer: Producer): void => resolve((async () => call(producer))());
-    const waiting = new WaitingCall(record, goOn, reject, signal, this);
+    const resume = (producer: Producer): void => resolve((async () => call(producer))());
+    const waiting = new WaitingCall(record, resume, reject, signal, this);
     this.#waiting.add(waiting);
     this.#deadlines.set(waiting, this.#runtime.monotonicMs() + this.#maxBlockMs);
-    // Those that wait are told of a failure.
+    // Those that wait are notified of a failure.
     this.#make().catch(() => {});
     return promise;
   }

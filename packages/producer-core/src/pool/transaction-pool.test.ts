@@ -85,7 +85,7 @@ describe('X6: several transactions at a time', () => {
     expect(running).toEqual([{ value: 1 }, { value: 2 }, { value: 3 }]);
   });
 
-  test('who waits too long is told, and nothing was begun', async () => {
+  test('a caller that waits too long is rejected, and nothing was started', async () => {
     const { runtime, pool } = await bench({ size: 1, maxBlockMs: 1_000 });
     const gate = Promise.withResolvers<void>();
     const first = watch(pool.transaction(() => gate.promise));

@@ -204,12 +204,12 @@ class PooledProducers implements TransactionPool {
     const stopped = slot.producer;
     slot.producer = await outsideCallers(() => makeProducer(this.#create, slot.transactionalId));
     // Since the pool was closed, the old one is, too.
-    await (this.#closing.hasBegun ? slot.producer : stopped).close({ timeoutMs: 0 });
+    await (this.#closing.hasStarted ? slot.producer : stopped).close({ timeoutMs: 0 });
     this.#checkOpen();
   }
 
   #checkOpen(): void {
-    if (this.#closing.hasBegun) throw this.#closedError();
+    if (this.#closing.hasStarted) throw this.#closedError();
   }
 
   async #free(): Promise<Slot> {

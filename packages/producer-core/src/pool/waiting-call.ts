@@ -14,7 +14,7 @@ export class WaitingCall extends Deadline {
   readonly record: ProducerRecord;
   /** Resolves when it is handed over, or has failed. */
   readonly left: Promise<void>;
-  readonly #goOn: (producer: Producer) => void;
+  readonly #resume: (producer: Producer) => void;
   readonly #reject: (error: unknown) => void;
   readonly #signal: AbortSignal | undefined;
   readonly #owner: WaitingCallOwner;
@@ -23,14 +23,14 @@ export class WaitingCall extends Deadline {
 
   constructor(
     record: ProducerRecord,
-    goOn: (producer: Producer) => void,
+    resume: (producer: Producer) => void,
     reject: (error: unknown) => void,
     signal: AbortSignal | undefined,
     owner: WaitingCallOwner,
   ) {
     super();
     this.record = record;
-    this.#goOn = goOn;
+    this.#resume = resume;
     this.#reject = reject;
     this.#signal = signal;
     this.#owner = owner;
@@ -41,7 +41,7 @@ export class WaitingCall extends Deadline {
   }
 
   handTo(producer: Producer): void {
-    if (this.#stopWaiting()) this.#goOn(producer);
+    if (this.#stopWaiting()) this.#resume(producer);
   }
 
   fail(error: unknown): void {

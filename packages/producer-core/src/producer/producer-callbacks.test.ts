@@ -21,7 +21,7 @@ describe('people’s code that throws', () => {
     const { producer, runtime, transport } = await bench({ hooks, logger: { info: boom, warn: boom } });
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(sent.value).toBeDefined();
     expect(producer.stats().hookFailures).toBe(5);
@@ -35,7 +35,7 @@ describe('people’s code that throws', () => {
     });
     producer.enqueue(record('b'), () => called++);
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(called).toBe(1);
     expect(producer.stats().hookFailures).toBe(1);
@@ -56,7 +56,7 @@ describe('people’s code that throws', () => {
       });
       await runtime.settle();
       const request = transport.only();
-      if (fate === 'stored') request.answer();
+      if (fate === 'stored') request.respond();
       else request.refuse('INVALID_RECORD');
       await runtime.advance(0);
       expect(producer.stats()).toMatchObject({ hookFailures: 1, pendingRecords: 0 });
@@ -74,7 +74,7 @@ describe('people’s code that throws', () => {
     const sent = watch(producer.send(record('a')));
     const explicit = watch(producer.send({ ...record('b'), partition: 0 }));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(sent.error).toBeInstanceOf(ConfigError);
     expect((sent.error as Error).message).toContain(words);
@@ -95,7 +95,7 @@ describe('people’s code that throws', () => {
     const afterMetadata = watch(producer.send(record('b')));
     const explicit = watch(producer.send({ ...record('c'), partition: 0 }));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     for (const { error } of [beforeMetadata, afterMetadata]) {
       expect(error).toBeInstanceOf(ConfigError);
@@ -132,7 +132,7 @@ describe('people’s code that throws', () => {
       decompress: (bytes: Uint8Array) => bytes,
     };
     const { producer, runtime, transport } = await bench({ compression: codec });
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const first = watch(producer.send(record('a')));
     await runtime.settle();
     expect(first.error).toMatchObject({
@@ -162,7 +162,7 @@ describe('C17: no caller’s context', () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0, batchSize: 1_024 });
     transport.onProduce = (request) => {
       seen.push(storage.getStore());
-      request.answer();
+      request.respond();
     };
     const inside: (string | undefined)[] = [];
     const done = watch(

@@ -13,7 +13,7 @@ describe('C14: memory', () => {
     const sends = ['1', '2', '3', '4'].map((value) => watch(producer.send(record(value + big))));
     await runtime.settle();
     expect(producer.stats().pendingRecords).toBe(4);
-    transport.only().answer({ baseOffset: 0n });
+    transport.only().respond({ baseOffset: 0n });
     await runtime.settle();
     expect(
       transport
@@ -42,9 +42,9 @@ describe('C14: memory', () => {
     await runtime.settle();
     expect(waiting.error).toMatchObject({ message: 'the caller left' });
     const aborted = watch(producer.send(record('x'), { signal: AbortSignal.abort(new Error('before')) }));
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(behind.value).toBeDefined();
     expect(aborted.error).toMatchObject({ message: 'before' });
@@ -75,7 +75,7 @@ describe('C14: memory', () => {
     for (const request of transport.take()) request.lose();
     let offset = 0n;
     transport.onProduce = (request) => {
-      request.answer({ baseOffset: offset });
+      request.respond({ baseOffset: offset });
       offset += BigInt(request.batch.values.length);
     };
     await runtime.advance(20_000);
@@ -111,7 +111,7 @@ describe('C14: memory', () => {
     transport.inspectBatches = false;
     transport.onProduce = (request) => {
       for (const { batch } of request.request.partitions) counts.push(Buffer.from(batch).readInt32BE(57));
-      request.answer({ baseOffset: 0n });
+      request.respond({ baseOffset: 0n });
     };
     const { producer, runtime } = await bench(options, transport);
     const value = 'x'.repeat(1_500);
@@ -140,9 +140,9 @@ describe('C14: memory', () => {
     const second = watch(producer.send(record('y')));
     await runtime.settle();
     expect(second).toEqual({});
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect([first, second].every(({ value }) => value !== undefined)).toBe(true);
   });
@@ -156,7 +156,7 @@ describe('C14: memory', () => {
       },
     };
     const { producer, runtime, transport } = await bench({ hooks, batchSize: 2_048 });
-    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    transport.onProduce = (request) => request.respond({ baseOffset: 0n });
     await producer.partitionFor(record('x'));
     for (let index = 0; index < 20; index++) sends.push(watch(producer.send(record('x'.repeat(500)))));
     await runtime.advance(1_000);
@@ -178,7 +178,7 @@ describe('C14: memory', () => {
     });
     const big = 'x'.repeat(3_500);
     const sends = [big, big, 'bad', 'after'].map((value) => watch(producer.send(record(value))));
-    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    transport.onProduce = (request) => request.respond({ baseOffset: 0n });
     await runtime.advance(1_000);
     expect(sends.map(({ value, error }) => (value === undefined ? (error as Error)?.message : 'stored'))).toEqual([
       'stored',
@@ -206,7 +206,7 @@ describe('C14: memory', () => {
     const large = watch(producer.send(record('x'.repeat(1_000))));
     const small = watch(producer.send(record('y')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(large.error).toMatchObject({ name: 'RecordTooLargeError', fate: 'not-stored', attempts: 0 });
     expect(small.value).toBeDefined();
@@ -221,7 +221,7 @@ describe('C14: memory', () => {
     for (let round = 0; round < 10; round++) {
       const fast = watch(producer.send({ ...record('fast'), partition: 1 }));
       await runtime.advance(lingerMs);
-      transport.only().answer();
+      transport.only().respond();
       await runtime.settle();
       expect(fast.value).toBeDefined();
     }

@@ -7,33 +7,33 @@ import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 const record = (value: string) => ({ topic: 'payments', value });
 
 describe('C11: refusals', () => {
-  test('a record that waits while its topic is deleted and made again goes to the new one, under new numbers if need be', async () => {
+  test('a record that waits while its topic is deleted and recreated goes to the new one, under new numbers if need be', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0 });
     watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     const waiting = watch(producer.send(record('b')));
     await runtime.settle();
-    for (const answer of ['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_PRODUCER_ID', 'UNKNOWN_PRODUCER_ID'] as const) {
-      transport.only().refuse(answer);
+    for (const response of ['UNKNOWN_TOPIC_OR_PARTITION', 'UNKNOWN_PRODUCER_ID', 'UNKNOWN_PRODUCER_ID'] as const) {
+      transport.only().refuse(response);
       await runtime.advance(2_000);
     }
     const again = transport.only();
     expect(again.batch).toMatchObject({ epoch: 1, baseSequence: 0, values: ['b'] });
-    again.answer();
+    again.respond();
     await runtime.settle();
     expect(waiting.value).toMatchObject({ partition: 0 });
   });
 
-  test('a leader hint is followed without a question', async () => {
+  test('a leader hint is followed without a metadata request', async () => {
     const { producer, runtime, transport } = await bench();
     watch(producer.send(record('a')));
     await runtime.settle();
-    transport.metadataQuestions = [];
+    transport.metadataRequests = [];
     transport.only().refuse('NOT_LEADER_OR_FOLLOWER', { currentLeader: { brokerId: 2, leaderEpoch: 9 } });
     await runtime.settle();
     expect(transport.only()).toMatchObject({ brokerId: 2 });
-    expect(transport.metadataQuestions).toEqual([]);
+    expect(transport.metadataRequests).toEqual([]);
   });
 
   test('a stale leader hint is not followed', async () => {
@@ -46,7 +46,7 @@ describe('C11: refusals', () => {
     expect(transport.only()).toMatchObject({ brokerId: 1 });
   });
 
-  test('without a hint the metadata is asked before the next attempt, which then goes at once', async () => {
+  test('without a hint metadata is requested before the next attempt, which then goes at once', async () => {
     const { producer, runtime, transport } = await bench({ retryBackoffMs: 100 });
     watch(producer.send(record('a')));
     await runtime.advance(500);
@@ -72,13 +72,13 @@ describe('C11: refusals', () => {
     a.refuse('MESSAGE_TOO_LARGE');
     await runtime.settle();
     expect(sends[0]!.error).toMatchObject({ name: 'RecordTooLargeError', fate: 'not-stored' });
-    // C9: what follows is asked about under its old numbers, refused, and starts again at 0.
+    // C9: what follows is probed under its old numbers, refused, and starts again at 0.
     for (const request of [transport.only()]) request.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
     await runtime.settle();
     expect(producer.stats().splits).toBe(2);
     let offset = 10n;
     transport.onProduce = (request) => {
-      request.answer({ baseOffset: offset });
+      request.respond({ baseOffset: offset });
       offset += BigInt(request.batch.values.length);
     };
     for (const request of transport.take()) request.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
@@ -87,7 +87,7 @@ describe('C11: refusals', () => {
     expect(producer.stats()).toMatchObject({ bufferUsedBytes: 0, pendingRecords: 0 });
   });
 
-  test('C6, C9: after one that is too large while others are unresolved, none that follows is asked about: a leader that knows nothing of the producer would take it', async () => {
+  test('C6, C9: after one that is too large while others are unresolved, none that follows is probed: a leader that knows nothing of the producer would take it', async () => {
     const { producer, runtime, transport } = await bench();
     const sends = [...'abcdefgh'].map((value) => watch(producer.send(record(value))));
     await runtime.settle();
@@ -97,18 +97,18 @@ describe('C11: refusals', () => {
     await runtime.settle();
     transport.only().refuse('POLICY_VIOLATION');
     await runtime.settle();
-    const asked = transport.only();
-    expect(asked.batch).toMatchObject({ baseSequence: 2, values: ['c', 'd'] });
-    asked.refuse('MESSAGE_TOO_LARGE');
+    const requested = transport.only();
+    expect(requested.batch).toMatchObject({ baseSequence: 2, values: ['c', 'd'] });
+    requested.refuse('MESSAGE_TOO_LARGE');
     await runtime.settle();
     const stored: string[] = [];
     transport.onProduce = (request) => {
-      request.answer({ baseOffset: BigInt(stored.length) });
+      request.respond({ baseOffset: BigInt(stored.length) });
       stored.push(...request.batch.values);
     };
     const anew = transport.only();
     expect(anew.batch).toMatchObject({ baseSequence: 0, values: ['c', 'd'] });
-    anew.answer({ baseOffset: 0n });
+    anew.respond({ baseOffset: 0n });
     stored.push(...anew.batch.values);
     await runtime.advance(2_000);
     expect(stored.join('')).toBe('cdefgh');
@@ -128,15 +128,15 @@ describe('C11: refusals', () => {
     const first = transport.only();
     expect(first.batch).toMatchObject({ baseSequence: 0, values: ['a', 'b'] });
     expect(readBatchHeader(Buffer.from(first.batch.hex, 'hex')).codecId).toBe(1);
-    first.answer({ baseOffset: 0n });
+    first.respond({ baseOffset: 0n });
     await runtime.settle();
-    transport.only().answer({ baseOffset: 2n });
+    transport.only().respond({ baseOffset: 2n });
     await runtime.settle();
     expect(sends.map(({ value }) => value?.offset)).toEqual([0n, 1n, 2n]);
     expect(producer.stats()).toMatchObject({ bufferUsedBytes: 0, pendingRecords: 0 });
   });
 
-  test('a topic that was deleted is given up after a few answers that do not know it', async () => {
+  test('a topic that was deleted is given up after a few responses that do not know it', async () => {
     const { producer, runtime, transport } = await benchWithOpenGate();
     const sent = watch(producer.send(record('a')));
     transport.onProduce = (request) => request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
@@ -148,7 +148,7 @@ describe('C11: refusals', () => {
     const { producer, runtime, transport } = await bench();
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer({ errorCode: 12_345 });
+    transport.only().respond({ errorCode: 12_345 });
     await runtime.settle();
     expect(sent.error).toMatchObject({ code: 'REFUSED', fate: 'unknown' });
     watch(producer.send(record('b')));
@@ -163,24 +163,24 @@ describe('C11: refusals', () => {
     transport.only().refuse('TOPIC_AUTHORIZATION_FAILED');
     const allowed = watch(producer.send({ topic: 'other', value: 'b' }));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 1n });
+    transport.only().respond({ baseOffset: 1n });
     await runtime.settle();
     expect(denied.error).toMatchObject({ name: 'AuthorizationError', fate: 'not-stored', topic: 'payments' });
     expect(allowed.value?.offset).toBe(1n);
   });
 
-  test('an answer that does not match the request counts as no answer', async () => {
+  test('a response that does not match the request counts as no response', async () => {
     const { producer, runtime, transport } = await bench();
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answerWith([]);
+    transport.only().injectError([]);
     await runtime.advance(200);
-    transport.only().answer({ baseOffset: 2n });
+    transport.only().respond({ baseOffset: 2n });
     await runtime.settle();
     expect(sent.value?.offset).toBe(2n);
   });
 
-  test('an answer below zero that a later retry learns is the true offset (P2)', async () => {
+  test('an offset below zero that a later retry learns is the true offset (P2)', async () => {
     const { producer, runtime, transport } = await bench();
     const sent = watch(producer.send(record('a')));
     await runtime.settle();

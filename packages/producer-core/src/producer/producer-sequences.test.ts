@@ -14,7 +14,7 @@ describe('C8: an attempt that did not leave', () => {
     await runtime.advance(600);
     expect(late.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'not-stored', attempts: 0 });
     transport.take();
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     watch(producer.send(record('next')));
     await runtime.advance(5_000);
     expect(transport.only().batch).toMatchObject({ epoch: 0, baseSequence: 0, values: ['next'] });
@@ -28,7 +28,7 @@ describe('C8: an attempt that did not leave', () => {
     transport.only().fail(new TransportError('The certificate was refused.', { sent: 'no', retriable: false }));
     await runtime.settle();
     expect(producer.state).toBe('ready');
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const next = watch(producer.send(record('next')));
     await runtime.advance(5_000);
     expect(next.value).toBeDefined();
@@ -43,7 +43,7 @@ describe('C9: partitions', () => {
       await runtime.settle();
       return transport.only();
     };
-    for (const partition of [0, 1]) (await send(partition, 'first')).answer();
+    for (const partition of [0, 1]) (await send(partition, 'first')).respond();
     await runtime.settle();
     (await send(0, 'refused')).refuse('INVALID_RECORD');
     await runtime.settle();
@@ -52,13 +52,13 @@ describe('C9: partitions', () => {
     const other = await send(1, 'next');
     expect(other.batch).toMatchObject({ epoch: 0, baseSequence: 1 });
     expect(other.batch.producerId).toBe(bumped.batch.producerId);
-    for (const request of [bumped, other]) request.answer();
+    for (const request of [bumped, other]) request.respond();
     await runtime.settle();
     expect(await send(1, 'again').then(({ batch }) => batch)).toMatchObject({ epoch: 0, baseSequence: 2 });
   });
 });
 
-describe('C9: a question that is lost', () => {
+describe('C9: a lost probe', () => {
   test('is followed by the first one again, so that a broker which forgot the producer meanwhile stores them in order', async () => {
     const { producer, runtime, transport } = await benchWithOpenGate({ lingerMs: 0 });
     for (const value of ['a', 'b', 'c']) {
@@ -87,7 +87,7 @@ describe('C9: batches that a later one proved stored', () => {
     const { producer, runtime, transport } = await bench();
     const opening = watch(producer.send(record('opens the gate')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(opening.value).toBeDefined();
 
@@ -97,7 +97,7 @@ describe('C9: batches that a later one proved stored', () => {
     await runtime.advance(10);
     const [a, b] = transport.take();
     a!.lose();
-    b!.answer();
+    b!.respond();
     await runtime.advance(300);
     expect(second.value).toBeDefined();
     expect(first).toEqual({});
@@ -117,9 +117,9 @@ describe('C7: a producer that the broker may have forgotten', () => {
         await runtime.settle();
       }
       const requests = transport.take();
-      for (const request of requests) request.answer();
+      for (const request of requests) request.respond();
       await runtime.settle();
-      for (const request of transport.take()) request.answer();
+      for (const request of transport.take()) request.respond();
       await runtime.settle();
       return requests.length;
     };

@@ -9,11 +9,11 @@ import { createProducer } from './create-producer.ts';
 const silent = { info: () => {}, warn: () => {} };
 
 describe('start', () => {
-  test('COORDINATOR_LOAD_IN_PROGRESS is asked again until there is a producer id', async () => {
+  test('COORDINATOR_LOAD_IN_PROGRESS is retried until there is a producer id', async () => {
     const transport = new ScriptedTransport();
-    let asked = 0;
+    let requested = 0;
     transport.onInitProducerId = async () => {
-      if (++asked < 4)
+      if (++requested < 4)
         throw new ProtocolError('not yet', protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, { retriable: true });
       return { producerId: 9n, epoch: 0 };
     };

@@ -19,12 +19,12 @@ describe('topics and partitions', () => {
     expect(missing.error).toMatchObject({ code: 'UNKNOWN_TOPIC', fate: 'not-stored', retriable: true });
     expect((missing.error as Error).message).toContain('typo');
     expect(events).toHaveLength(1);
-    transport.metadataQuestions = [];
+    transport.metadataRequests = [];
     await runtime.advance(60_000);
-    expect(transport.metadataQuestions.length).toBeLessThan(2);
+    expect(transport.metadataRequests.length).toBeLessThan(2);
   });
 
-  test('a topic that is made while records wait for it is used, also when its leader hears of it last', async () => {
+  test('a topic that is made while records wait for it is used, also when its leader learns of it last', async () => {
     const transport = new ScriptedTransport({});
     const { producer, runtime } = await bench({}, transport);
     const late = watch(producer.send({ topic: 'late', value: 'b' }));
@@ -33,14 +33,14 @@ describe('topics and partitions', () => {
     transport.onProduce = (request) => request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
     await runtime.advance(20_000);
     expect(late).toEqual({});
-    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    transport.onProduce = (request) => request.respond({ baseOffset: 0n });
     await runtime.advance(2_000);
     expect(late.value?.offset).toBe(0n);
   });
 
   test('a partition that does not exist is refused after one look, and one that was added is used', async () => {
     const { producer, runtime, transport } = await bench();
-    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    transport.onProduce = (request) => request.respond({ baseOffset: 0n });
     watch(producer.send(record('a')));
     await runtime.advance(1_000);
     const missing = watch(producer.send({ ...record('b'), partition: 1 }));
@@ -93,7 +93,7 @@ describe('topics and partitions', () => {
     expect(sent.error).toMatchObject({ code: 'METADATA_TIMEOUT', fate: 'not-stored', cause: { code: 'TRANSPORT' } });
   });
 
-  test('credentials that are refused tell so, also when only metadata was asked for', async () => {
+  test('refused credentials are reported as such, also when only metadata was asked for', async () => {
     const transport = new ScriptedTransport();
     transport.onMetadata = async () => {
       throw new TransportError('No.', { sent: 'no', code: 'AUTHENTICATION_FAILED', retriable: false });
@@ -105,15 +105,15 @@ describe('topics and partitions', () => {
   });
 });
 
-describe('a topic that is deleted and made again', () => {
-  test('its leaders are followed although their epochs begin again, and the application is told', async () => {
+describe('a topic that is deleted and recreated', () => {
+  test('its leaders are followed although their epochs begin again, and the application is notified', async () => {
     const transport = new ScriptedTransport();
     transport.topicId = 'first';
     transport.leaderEpoch = 7;
     const { producer, runtime, events } = await bench({}, transport);
     const before = watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 900n });
+    transport.only().respond({ baseOffset: 900n });
     await runtime.settle();
     expect(before.value).toBeDefined();
 
@@ -126,7 +126,7 @@ describe('a topic that is deleted and made again', () => {
     await runtime.advance(500);
     const again = transport.only();
     expect(again.brokerId).toBe(2);
-    again.answer({ baseOffset: 0n });
+    again.respond({ baseOffset: 0n });
     await runtime.settle();
     expect(after.value?.offset).toBe(0n);
     expect(events.filter(({ type }) => type === 'topic-recreated')).toHaveLength(1);
@@ -152,7 +152,7 @@ describe('a topic that is deleted and made again', () => {
     await runtime.settle();
     const forNew = transport.only();
     expect(forNew.batch.partition).toBe(0);
-    forNew.answer();
+    forNew.respond();
     await runtime.settle();
     expect(anew.every(({ value }) => value !== undefined)).toBe(true);
 
@@ -162,15 +162,15 @@ describe('a topic that is deleted and made again', () => {
     expect(old.error).toMatchObject({ code: 'PRODUCER_CLOSED', fate: 'unknown' });
   });
 
-  test('an offset that went back under the same id is told as a loss', async () => {
+  test('an offset that went back under the same id is reported as a loss', async () => {
     const { producer, runtime, transport, events } = await bench();
     watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 900n });
+    transport.only().respond({ baseOffset: 900n });
     await runtime.settle();
     watch(producer.send(record('b')));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 5n });
+    transport.only().respond({ baseOffset: 5n });
     await runtime.settle();
     expect(events).toContainEqual({
       type: 'data-loss-suspected',
@@ -186,7 +186,7 @@ describe('a topic that is deleted and made again', () => {
     const { producer, runtime, transport } = await bench({
       logger: { info: () => {}, warn: (message) => warnings.push(message) },
     });
-    transport.onProduce = (request) => request.answer({ baseOffset: 0n });
+    transport.onProduce = (request) => request.respond({ baseOffset: 0n });
     const sendTwice = async (): Promise<void> => {
       for (let count = 0; count < 2; count++) await Promise.all([producer.send(record('a')), runtime.advance(100)]);
     };

@@ -15,7 +15,7 @@ describe('a record’s way', () => {
     await runtime.settle();
     const request = transport.only();
     expect(request.batch).toMatchObject({ producerId: 5_001n, epoch: 0, baseSequence: 0, values: ['a', 'b'] });
-    request.answer({ baseOffset: 900n });
+    request.respond({ baseOffset: 900n });
     await runtime.settle();
     expect([first.value?.offset, second.value?.offset]).toEqual([900n, 901n]);
     expect(second.value).toMatchObject({ topic: 'payments', partition: 0, timestamp: 123 });
@@ -25,10 +25,10 @@ describe('a record’s way', () => {
     const { producer, runtime, transport } = await bench();
     const outcomes = [watch(producer.send(record('a'))), watch(producer.send(record('b')))];
     await runtime.settle();
-    transport.only().answer({ baseOffset: 9n, logAppendTimeMs: 42 });
+    transport.only().respond({ baseOffset: 9n, logAppendTimeMs: 42 });
     await runtime.settle();
-    const place = { topic: 'payments', partition: 0, offset: 9n, timestamp: 42 };
-    expect(outcomes.map(({ value }) => value)).toEqual([place, { ...place, offset: 10n }]);
+    const position = { topic: 'payments', partition: 0, offset: 9n, timestamp: 42 };
+    expect(outcomes.map(({ value }) => value)).toEqual([position, { ...position, offset: 10n }]);
   });
 
   test('the offset of a record that is stored, and nobody says where, is -1n', async () => {
@@ -46,7 +46,7 @@ describe('a record’s way', () => {
     const stored: string[] = [];
     transport.onProduce = (request) => {
       stored.push(...request.batch.values);
-      request.answer({ baseOffset: offset });
+      request.respond({ baseOffset: offset });
       offset += BigInt(request.batch.values.length);
     };
     const sends = Array.from({ length: 10_000 }, (_, index) => producer.send(record(String(index))));
@@ -66,7 +66,7 @@ describe('a record’s way', () => {
     await runtime.advance(200);
     const second = transport.only();
     expect(second.batch.hex).toBe(first.batch.hex);
-    second.answer({ baseOffset: 7n });
+    second.respond({ baseOffset: 7n });
     await runtime.settle();
     expect(sent.value?.offset).toBe(7n);
     expect(producer.stats()).toMatchObject({ retries: 1, attemptsLost: 1, recordsAcknowledged: 1 });
@@ -80,13 +80,13 @@ describe('a record’s way', () => {
     });
     const called: (string | undefined)[] = [];
     await settleTopic(producer, runtime, transport);
-    const answers = ['a'.repeat(3_000), 'b'.repeat(3_000), 'c'.repeat(3_000)].map((value) =>
+    const responses = ['a'.repeat(3_000), 'b'.repeat(3_000), 'c'.repeat(3_000)].map((value) =>
       producer.enqueue(record(value), (error, metadata) => called.push(error?.message ?? String(metadata!.offset))),
     );
-    expect(answers).toEqual([true, true, false]);
+    expect(responses).toEqual([true, true, false]);
     const ready = watch(producer.ready().then(() => 'ready'));
-    transport.onProduce = (request) => request.answer({ baseOffset: 1n });
-    for (const request of transport.take()) request.answer({ baseOffset: 1n });
+    transport.onProduce = (request) => request.respond({ baseOffset: 1n });
+    for (const request of transport.take()) request.respond({ baseOffset: 1n });
     await runtime.settle();
     expect(called).toEqual(['1', '1', '1']);
     expect(ready.value).toBe('ready');
@@ -96,13 +96,13 @@ describe('a record’s way', () => {
     const { producer, runtime, transport } = await bench();
     const all = watch(producer.sendBatch([record('a'), record('b')]));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 3n });
+    transport.only().respond({ baseOffset: 3n });
     await runtime.settle();
     expect(all.value?.map(({ offset }) => offset)).toEqual([3n, 4n]);
 
     const some = watch(producer.sendBatch([record('c'), { topic: '', value: 'd' }, record('e')]));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 5n });
+    transport.only().respond({ baseOffset: 5n });
     await runtime.settle();
     expect(some.error).toBeInstanceOf(SendBatchError);
     const { results } = some.error as SendBatchError;
@@ -118,11 +118,11 @@ describe('C8: the delivery timeout', () => {
     const waiting = watch(producer.send({ topic: 'payments', value: 'waiting' }));
     await runtime.settle();
     const request = transport.only();
-    runtime.schedule(1_500, () => request.answer({ baseOffset: 7n }));
+    runtime.schedule(1_500, () => request.respond({ baseOffset: 7n }));
     runtime.stall(2_000);
     await runtime.settle();
     expect(sent.value?.offset).toBe(7n);
-    // The answer made room for it, but its time is over.
+    // The response made room for it, but its time is over.
     expect(transport.take()).toEqual([]);
     expect(waiting.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'not-stored' });
   });
@@ -140,7 +140,7 @@ describe('C8: the delivery timeout', () => {
     expect(transport.only().batch).toMatchObject({ epoch: 0, baseSequence: 0, values: ['b'] });
   });
 
-  test('one that was sent fails with its fate, and its partition takes the next epoch', async () => {
+  test('one that was sent fails with its delivery status, and its partition takes the next epoch', async () => {
     const { producer, runtime, transport, events } = await bench({ deliveryTimeoutMs: 1_000, requestTimeoutMs: 900 });
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
@@ -156,7 +156,7 @@ describe('C8: the delivery timeout', () => {
     expect(events.map(({ type }) => type)).toContain('epoch-bumped');
   });
 
-  test('C12, C13: an answer after the deadline changes nothing for the caller', async () => {
+  test('C12, C13: a response after the deadline changes nothing for the caller', async () => {
     const { producer, runtime, transport } = await bench({ deliveryTimeoutMs: 1_000, requestTimeoutMs: 900 });
     let settled = 0;
     producer.enqueue(record('a'), () => settled++);
@@ -164,7 +164,7 @@ describe('C8: the delivery timeout', () => {
     const request = transport.only();
     await runtime.advance(1_100);
     expect(settled).toBe(1);
-    request.answer({ baseOffset: 4n });
+    request.respond({ baseOffset: 4n });
     await runtime.advance(10);
     expect(settled).toBe(1);
     expect(producer.stats()).toMatchObject({
@@ -177,7 +177,7 @@ describe('C8: the delivery timeout', () => {
 });
 
 describe('C8: the last problem of a record', () => {
-  test('says what the broker answered, and nothing of a fate that may change with the next attempt', async () => {
+  test('says what the broker returned, and nothing of a delivery status that may change with the next attempt', async () => {
     const { producer, runtime, transport } = await bench({ deliveryTimeoutMs: 10_000, requestTimeoutMs: 5_000 });
     const sent = watch(producer.send(record('a')));
     await runtime.settle();
@@ -194,12 +194,12 @@ describe('C8: the last problem of a record', () => {
   });
 });
 
-describe('C9: what failed with an open fate', () => {
+describe('C9: what failed with an open delivery status', () => {
   test('keeps its memory until its partition is resolved, and then gives it back', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0 });
     const first = watch(producer.send(record('a')));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 0n });
+    transport.only().respond({ baseOffset: 0n });
     await runtime.settle();
     const waiting = watch(producer.send(record('b')));
     await runtime.settle();
@@ -213,14 +213,14 @@ describe('C9: what failed with an open fate', () => {
     await runtime.advance(200);
     transport.only().refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
     await runtime.settle();
-    const question = transport.only();
-    expect(question.batch.hex).toBe(c!.batch.hex);
-    // An answer that says nothing is no refusal: asked again after a pause.
-    question.refuse('UNKNOWN_SERVER_ERROR');
+    const probe = transport.only();
+    expect(probe.batch.hex).toBe(c!.batch.hex);
+    // A response that says nothing is no refusal: retried after a pause.
+    probe.refuse('UNKNOWN_SERVER_ERROR');
     await runtime.settle();
     expect(transport.take()).toEqual([]);
     await runtime.advance(500);
-    transport.only().answer({ baseOffset: 2n });
+    transport.only().respond({ baseOffset: 2n });
     await runtime.settle();
     expect(waiting.value?.offset).toBe(-1n);
     expect(first.value?.offset).toBe(0n);
@@ -240,7 +240,7 @@ describe('the end', () => {
     const closing = watch(producer.close());
     const after = watch(producer.send(record('b')));
     await runtime.settle();
-    transport.only().answer({ baseOffset: 1n });
+    transport.only().respond({ baseOffset: 1n });
     await runtime.settle();
     expect(before.value?.offset).toBe(1n);
     expect(after.error).toBeInstanceOf(ProducerClosedError);
@@ -269,7 +269,7 @@ describe('the end', () => {
 
   test('await using closes the producer', async () => {
     const { producer, runtime, transport } = await bench();
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const scope = async (): Promise<void> => {
       await using mine = producer;
       await mine.send(record('a'));
@@ -308,7 +308,7 @@ describe('the end', () => {
     expect(behind.error).toMatchObject({ name: 'ProducerFencedError', fate: 'unknown', attempts: 1 });
   });
 
-  test('C11: what waits for metadata or memory when the producer is fenced fails with its fate, too', async () => {
+  test('C11: what waits for metadata or memory when the producer is fenced fails with its delivery status, too', async () => {
     const options = { bufferMemory: 4_096, maxRequestSize: 4_096, batchSize: 4_096 };
     const { producer, runtime, transport } = await bench(options);
     watch(producer.send(record('x'.repeat(3_500))));
@@ -332,7 +332,7 @@ describe('people’s code that closes the producer while it closes', () => {
     const hooks = { onAttemptStarted: () => void closings.push(watch(producer.close())) };
     const { producer, runtime, transport } = await bench({ hooks });
     await settleTopic(producer, runtime, transport);
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const sent = watch(producer.send(record('a')));
     closings.push(watch(producer.close()));
     await runtime.settle();
@@ -360,7 +360,7 @@ describe('flush', () => {
     const flushed = watch(producer.flush());
     await runtime.settle();
     expect(flushed).toEqual({});
-    first.answer();
+    first.respond();
     await runtime.settle();
     transport.only().refuse('INVALID_RECORD');
     await runtime.settle();

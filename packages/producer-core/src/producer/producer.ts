@@ -245,12 +245,12 @@ export class SessionProducer extends Producer {
   }
 
   stats(): ProducerStats {
-    const { answers, ...counters } = this.#stats;
+    const { responses, ...counters } = this.#stats;
     const { producerId } = this.#identity.current;
     return {
       ...counters,
-      responses: { ...answers },
-      answers: { ...answers },
+      responses: { ...responses },
+      answers: { ...responses },
       state: this.#state,
       producerId: producerId < 0n ? null : String(producerId),
       pendingRecords: this.#flushes.pendingRecords,
@@ -276,7 +276,7 @@ export class SessionProducer extends Producer {
       notReadySinceMs: this.#stoppedAtMs ?? this.#createdAtMs,
       pendingRecords: this.#flushes.pendingRecords,
       outages: this.#outages,
-      askedAtMs: this.#probeSentAtMs,
+      probeSentAtMs: this.#probeSentAtMs,
       nowMs,
       wallClockMs: runtime.wallClockMs(),
     });
@@ -286,7 +286,7 @@ export class SessionProducer extends Producer {
   #probeLiveness(nowMs: number): void {
     if (this.#probeSentAtMs !== null || nowMs - this.#outages.respondedAtMs < probeAfterMs) return;
     this.#probeSentAtMs = nowMs;
-    const answered = (report: (nowMs: number) => void): void => {
+    const responded = (report: (nowMs: number) => void): void => {
       this.#probeSentAtMs = null;
       if (this.#state === 'ready') this.#sender.pass(() => report(this.#options.runtime.monotonicMs()));
     };
@@ -295,9 +295,9 @@ export class SessionProducer extends Producer {
         this.#options.transport,
         [],
         undefined,
-        () => answered((atMs) => this.#outages.clusterResponded(atMs)),
+        () => responded((atMs) => this.#outages.clusterResponded(atMs)),
         (error) =>
-          answered((atMs) => {
+          responded((atMs) => {
             // One failure is not an outage. A second probe decides, without waiting for the next health check.
             if (!this.#outages.isClusterFailing) this.#deadlines.set(this.#secondProbe, nowMs + outageAfterMs);
             this.#outages.clusterFailed(error, atMs, nowMs);

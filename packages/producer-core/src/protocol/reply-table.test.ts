@@ -4,7 +4,7 @@ import { describeErrorCode, isRetriableForIdentity, type ReplyRow, replyRow, rep
 
 const code = protocolErrorCodes;
 
-/** Rule C11, written down a second time: what a producer does with each answer, and what the answered attempt may have stored. */
+/** Rule C11, written down a second time: what a producer does with each response, and what that attempt may have stored. */
 const expectedRows: readonly (readonly [ProtocolErrorName, ReplyRow['action'], ReplyRow['effect']])[] = [
   ['NONE', 'stored', 'stored'],
   ['DUPLICATE_SEQUENCE_NUMBER', 'duplicate', 'stored'],
@@ -62,7 +62,7 @@ const expectedRows: readonly (readonly [ProtocolErrorName, ReplyRow['action'], R
   ['UNKNOWN_SERVER_ERROR', 'refused', 'maybe'],
 ];
 
-describe('C11: what each answer makes the producer do', () => {
+describe('C11: what each response makes the producer do', () => {
   test.each(expectedRows)('%s: %s, effect %s', (name, action, effect) => {
     expect(replyRow(code[name])).toEqual({ action, effect });
   });
@@ -72,7 +72,7 @@ describe('C11: what each answer makes the producer do', () => {
     expect([...replyTable.keys()].sort((a, b) => a - b)).toEqual(expected.sort((a, b) => a - b));
   });
 
-  test('every code without a row fails the batch with its fate open, and hangs nothing', () => {
+  test('every code without a row fails the batch with its delivery status open, and hangs nothing', () => {
     for (let errorCode = -10; errorCode < 500; errorCode++) {
       if (replyTable.has(errorCode)) continue;
       expect(replyRow(errorCode)).toEqual({ action: 'refused', effect: 'maybe' });
@@ -80,7 +80,7 @@ describe('C11: what each answer makes the producer do', () => {
   });
 });
 
-test('InitProducerId is asked again after what passes by itself, and after nothing else', () => {
+test('InitProducerId is retried after what passes by itself, and after nothing else', () => {
   const retriable = Object.entries(code)
     .filter(([, errorCode]) => isRetriableForIdentity(errorCode))
     .map(([name]) => name);
@@ -98,7 +98,7 @@ test('InitProducerId is asked again after what passes by itself, and after nothi
   expect(isRetriableForIdentity(999)).toBe(false);
 });
 
-test('an answer is described by its name, its number and the broker’s words', () => {
+test('a response is described by its name, its number and the broker’s words', () => {
   expect(describeErrorCode(10, undefined)).toBe('MESSAGE_TOO_LARGE (10)');
   expect(describeErrorCode(87, 'bad timestamp')).toBe('INVALID_RECORD (87): bad timestamp');
   expect(describeErrorCode(999, '')).toBe('UNKNOWN_ERROR_CODE_999 (999)');

@@ -65,11 +65,11 @@ describe('D1: the option idempotencyKey', () => {
       ],
     ],
     ['a null value', { 'idempotency-key': null }, [['idempotency-key', null]]],
-  ])('leaves a header of that name that the caller set, and is not asked: %s', async (_, headers, expected) => {
-    const asked = (): never => {
+  ])('leaves a header of that name that the caller set, and is not called: %s', async (_, headers, expected) => {
+    const requested = (): never => {
       throw new Error('asked');
     };
-    expect(await headersOf(payment('a', { headers }), asked)).toEqual(expected);
+    expect(await headersOf(payment('a', { headers }), requested)).toEqual(expected);
   });
 
   test('replaces a blank header', async () => {
@@ -86,11 +86,11 @@ describe('D1: the option idempotencyKey', () => {
     await expect(producer.send(record)).rejects.toThrow('blank');
   });
 
-  test('holds for send, sendBatch and enqueue, asked once a record, and the caller’s records stay as they are', async () => {
-    const asked: unknown[] = [];
+  test('holds for send, sendBatch and enqueue, called once a record, and the caller’s records stay as they are', async () => {
+    const requested: unknown[] = [];
     const { producer, runtime, transport } = await bench({
       idempotencyKey: (record) => {
-        asked.push(record.value);
+        requested.push(record.value);
         return ofValue(record);
       },
     });
@@ -102,7 +102,7 @@ describe('D1: the option idempotencyKey', () => {
     expect(sentHeaders(transport)).toEqual(
       ['a', 'b', 'c', 'd'].map((value) => [['idempotency-key', `payment-${value}`]]),
     );
-    expect(asked).toEqual(['a', 'b', 'c', 'd']);
+    expect(requested).toEqual(['a', 'b', 'c', 'd']);
     expect(records[0]).toEqual(payment('a', { headers: {} }));
   });
 
@@ -132,7 +132,7 @@ describe('D1: the option idempotencyKey', () => {
     await runtime.settle();
     const request = transport.only();
     expect(request.batch.values).toEqual(['a', 'b']);
-    request.answer();
+    request.respond();
     await runtime.settle();
     expect(sent.error).toMatchObject({ code: 'CONFIG', fields: ['idempotencyKey'], cause });
     expect(batch.error).toBeInstanceOf(SendBatchError);

@@ -118,14 +118,14 @@ describe('a record that can’t be sent is refused by the field’s name', () =>
 });
 
 describe('RecordMetadata', () => {
-  const place = { topic: 't', partition: 3, offset: 100n, timestamp: 7 };
+  const position = { topic: 't', partition: 3, offset: 100n, timestamp: 7 };
   const metadata = new RecordMetadata('t', 3, 100n, 7);
 
   test('it can be compared, copied and cloned as any object', () => {
-    expect(metadata).toEqual(place);
-    expect({ ...metadata }).toStrictEqual(place);
-    deepStrictEqual({ ...metadata }, place);
-    expect(structuredClone(metadata)).toStrictEqual(place);
+    expect(metadata).toEqual(position);
+    expect({ ...metadata }).toStrictEqual(position);
+    deepStrictEqual({ ...metadata }, position);
+    expect(structuredClone(metadata)).toStrictEqual(position);
     expect(metadata).toStrictEqual(new RecordMetadata('t', 3, 100n, 7));
     expect(metadata).not.toEqual(new RecordMetadata('t', 3, 101n, 7));
     expect(() => deepStrictEqual(metadata, new RecordMetadata('t', 3, 101n, 7))).toThrow();

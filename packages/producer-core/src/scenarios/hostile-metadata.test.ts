@@ -16,16 +16,16 @@ const metadataWith = (partitions: PartitionMetadata[]): ClusterMetadata => ({
 
 const keyed = Array.from({ length: 12 }, (_, key) => ({ topic: 'payments', key: `account-${key}`, value: 'x' }));
 
-/** A producer whose first answers about the topic are these; later ones are right: two partitions, which broker 1 leads. */
-async function misled(...answers: PartitionMetadata[][]) {
+/** A producer whose first responses about the topic are these; later ones are right: two partitions, which broker 1 leads. */
+async function misled(...responses: PartitionMetadata[][]) {
   const transport = new ScriptedTransport({ payments: [1, 1] });
   transport.onMetadata = async (topics) => {
-    const wrong = answers.shift();
+    const wrong = responses.shift();
     return wrong === undefined ? transport.describe(topics) : metadataWith(wrong);
   };
   transport.onProduce = (request) => {
     if (request.batches.some(({ partition }) => partition > 1)) request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
-    else if (request.brokerId === 1) request.answer();
+    else if (request.brokerId === 1) request.respond();
     else request.lose('no');
   };
   return await bench({ retryBackoffMs: 20, metadataMaxAgeMs: 100 }, transport);
@@ -39,7 +39,7 @@ describe('metadata that makes no sense', () => {
     ['names a negative one', partitionsOf(-1, 0)],
     ['has no partition', []],
     ['has more partitions than any topic', partitionsOf(...Array(maxPartitions + 1).keys())],
-  ])('%s: it is told, asked again, and nothing of it is kept', async (_, wrong) => {
+  ])('%s: it is reported, requested again, and nothing of it is kept', async (_, wrong) => {
     const { producer, runtime, events } = await misled(wrong);
     const outcomes = keyed.map((record) => watch(producer.send(record)));
     await runtime.advance(1_000);
@@ -53,9 +53,9 @@ describe('metadata that makes no sense', () => {
     expect(closed).toEqual({ value: undefined });
   });
 
-  test('a topic that an answer leaves out is asked about again', async () => {
+  test('a topic that a response leaves out is looked up again', async () => {
     const { producer, runtime, transport } = await bench();
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     transport.onMetadata = async () => {
       transport.onMetadata = null;
       return transport.describe([]);
@@ -65,7 +65,7 @@ describe('metadata that makes no sense', () => {
     expect(sent).toMatchObject({ value: { partition: 0 } });
   });
 
-  test('invented partitions are given up when right answers go on without them', async () => {
+  test('invented partitions are given up when right responses go on without them', async () => {
     const { producer, runtime } = await misled(partitionsOf(...Array(50).keys()));
     const early = watch(producer.send({ topic: 'payments', partition: 0, value: 'x' }));
     await runtime.advance(500);
@@ -80,17 +80,17 @@ describe('metadata that makes no sense', () => {
     expect(outcomes.filter(({ value }) => value === undefined)).toEqual([]);
   });
 
-  test('one answer of a broker that has not heard of new partitions takes none away', async () => {
+  test('one response of a broker that does not know of new partitions takes none away', async () => {
     const { producer, runtime, transport } = await misled();
     const send = (partition: number) => watch(producer.send({ topic: 'payments', partition, value: 'x' }));
     send(0);
     await runtime.advance(500);
-    let answers = 0;
+    let responses = 0;
     transport.onMetadata = () =>
-      ++answers === 1 ? Promise.resolve(metadataWith(partitionsOf(0))) : new Promise(() => {});
+      ++responses === 1 ? Promise.resolve(metadataWith(partitionsOf(0))) : new Promise(() => {});
     send(0);
     await runtime.advance(50);
-    expect(answers).toBeGreaterThan(0);
+    expect(responses).toBeGreaterThan(0);
     const toSecond = send(1);
     await runtime.advance(10);
     expect(toSecond.value?.partition).toBe(1);
@@ -111,27 +111,27 @@ test('brokers that metadata invents anew each time, and partitions that come and
     (runInNewContext('gc') as () => void)();
     return process.memoryUsage().heapUsed;
   };
-  let answers = 0;
+  let responses = 0;
   const transport = new ScriptedTransport();
-  transport.onProduce = (request) => request.answer();
+  transport.onProduce = (request) => request.respond();
   transport.onMetadata = async () => {
-    answers++;
-    const count = answers % 4 < 2 ? 2_000 : 1;
+    responses++;
+    const count = responses % 4 < 2 ? 2_000 : 1;
     const partitions = partitionsOf(...Array(count).keys());
     return metadataWith(
-      partitions.map((each) => (each.partition === 0 ? each : { ...each, leader: answers * 2_000 + each.partition })),
+      partitions.map((each) => (each.partition === 0 ? each : { ...each, leader: responses * 2_000 + each.partition })),
     );
   };
   const { producer, runtime } = await bench({ metadataMaxAgeMs: 10, retryBackoffMs: 1 }, transport);
-  const ask = async (upTo: number): Promise<void> => {
-    while (answers < upTo) {
+  const sendRequest = async (upTo: number): Promise<void> => {
+    while (responses < upTo) {
       watch(producer.send({ topic: 'payments', partition: 0, value: 'x' }));
       await runtime.advance(20);
     }
   };
-  await ask(8);
+  await sendRequest(8);
   const before = heapBytes();
-  await ask(208);
+  await sendRequest(208);
   expect(heapBytes() - before).toBeLessThan(16 * 1024 * 1024);
 });
 
@@ -148,6 +148,6 @@ test.each([
     };
     const { producer } = await bench({ retryBackoffMs: 0 }, transport);
     expect(producer.stats().producerId).toMatch(/^\d+$/);
-    expect(transport.identityQuestions).toBe(2);
+    expect(transport.identityRequests).toBe(2);
   },
 );

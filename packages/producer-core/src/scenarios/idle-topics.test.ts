@@ -9,7 +9,7 @@ const metadataMaxAgeMs = 1_000;
 /** A producer whose records are all stored, and which sends to `payments` while others come and go. */
 async function busyBench(topics: Record<string, number[]>) {
   const transport = new ScriptedTransport(topics);
-  transport.onProduce = (request) => request.answer();
+  transport.onProduce = (request) => request.respond();
   const { producer, runtime, events } = await bench({ metadataMaxAgeMs }, transport);
   const send = async (topic: string) => {
     const outcome = watch(producer.send({ topic, value: 'v' }));
@@ -19,17 +19,17 @@ async function busyBench(topics: Record<string, number[]>) {
   return { producer, runtime, transport, send, events };
 }
 
-test('a topic to which nothing was sent for a whole metadataMaxAgeMs is forgotten, and asked about when it is used again', async () => {
+test('a topic to which nothing was sent for a whole metadataMaxAgeMs is forgotten, and looked up when it is used again', async () => {
   const { runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
   await send('job');
   for (let round = 0; round < 4; round++) {
     await runtime.advance(metadataMaxAgeMs);
-    transport.metadataQuestions = [];
+    transport.metadataRequests = [];
     await send('payments');
   }
-  expect(transport.metadataQuestions).toEqual([['payments']]);
+  expect(transport.metadataRequests).toEqual([['payments']]);
   await send('job');
-  expect(transport.metadataQuestions).toEqual([['payments'], ['job']]);
+  expect(transport.metadataRequests).toEqual([['payments'], ['job']]);
 });
 
 test('C10: a partition that was forgotten begins with a higher epoch, since its broker has not forgotten', async () => {
@@ -50,7 +50,7 @@ test('C10: a partition that was forgotten begins with a higher epoch, since its 
 test('C10: a partition of which a request is still out is not forgotten, though nobody waits for it', async () => {
   const transport = new ScriptedTransport({ payments: [1], job: [1] });
   transport.onProduce = (request) => {
-    if (request.batch.topic === 'payments') request.answer();
+    if (request.batch.topic === 'payments') request.respond();
   };
   const options = { metadataMaxAgeMs, lingerMs: 0, requestTimeoutMs: 400, deliveryTimeoutMs: 500 };
   const { producer, runtime } = await bench(options, transport);
@@ -67,17 +67,17 @@ test('C10: a partition of which a request is still out is not forgotten, though 
   watch(producer.send({ topic: 'job', value: 'next' }));
   await runtime.settle();
   expect(transport.take()).toEqual([]);
-  out!.answer();
+  out!.respond();
   await runtime.settle();
   expect(transport.only().batch).toMatchObject({ epoch: 0, baseSequence: 1, values: ['next'] });
 });
 
-test('a topic that was deleted is not made again by a question that nobody waits for', async () => {
+test('a topic that was deleted is not recreated by a metadata request that nobody waits for', async () => {
   const { runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
   await send('job');
   transport.topics = { payments: [1] };
   await runtime.advance(metadataMaxAgeMs);
-  transport.metadataQuestions = [];
+  transport.metadataRequests = [];
   const mayCreate: unknown[] = [];
   transport.onMetadata = async (topics, options) => {
     mayCreate.push([...topics, options?.allowAutoTopicCreation]);
@@ -100,23 +100,23 @@ test.each([
     'no sense',
     { errorCode: protocolErrorCodes.NONE, partitions: [{ partition: 7, errorCode: 0, leader: 1, leaderEpoch: 0 }] },
   ],
-])('a topic that nobody waits for is not asked about again when the answer is %s', async (_, answer) => {
+])('a topic that nobody waits for is not looked up again when the response is %s', async (_, response) => {
   const { producer, runtime, transport, send } = await busyBench({ payments: [1], job: [1] });
   await send('job');
   await runtime.advance(metadataMaxAgeMs);
-  let questions = 0;
+  let requests = 0;
   transport.onMetadata = async (topics) => {
-    if (topics.includes('job')) questions++;
+    if (topics.includes('job')) requests++;
     const { brokers, topics: described } = transport.describe(topics);
-    return { brokers, topics: described.map((topic) => (topic.topic === 'job' ? { ...topic, ...answer } : topic)) };
+    return { brokers, topics: described.map((topic) => (topic.topic === 'job' ? { ...topic, ...response } : topic)) };
   };
   await send('payments');
   await runtime.advance(60_000);
-  expect(questions).toBe(1);
+  expect(requests).toBe(1);
   expect(producer.stats().deadlines, 'what would keep the process').toBe(0);
 });
 
-test('a topic that was made again while it was forgotten is told of', async () => {
+test('a recreated topic while it was forgotten is reported', async () => {
   const { runtime, transport, send, events } = await busyBench({ payments: [1], job: [1] });
   transport.topicId = 'first';
   await send('job');

@@ -21,7 +21,7 @@ describe('C18: linger is a bound, not a wait', () => {
     for (const value of ['b', 'c', 'd']) watch(producer.send(record(value)));
     await runtime.settle();
     expect(transport.take()).toEqual([]);
-    first.answer();
+    first.respond();
     await runtime.settle();
     expect(transport.only().batch.values).toEqual(['b', 'c', 'd']);
     expect(runtime.monotonicMs()).toBe(startedAtMs);
@@ -50,17 +50,17 @@ describe('C18: linger is a bound, not a wait', () => {
 });
 
 describe('C18: partitions of one broker', () => {
-  /** Lets the broker answer a batch of partition 0 after each of these times. */
-  async function answeredAfter(
-    answersMs: readonly number[],
+  /** Lets the broker respond to a batch of partition 0 after each of these times. */
+  async function respondedAfter(
+    responseTimesMs: readonly number[],
     { producer, runtime, transport }: Awaited<ReturnType<typeof bench>>,
   ): Promise<void> {
-    for (const answerMs of answersMs) {
+    for (const responseMs of responseTimesMs) {
       send(producer, 0, 'a');
       await runtime.settle();
       const request = transport.only();
-      await runtime.advance(answerMs);
-      request.answer();
+      await runtime.advance(responseMs);
+      request.respond();
       await runtime.settle();
     }
   }
@@ -75,7 +75,7 @@ describe('C18: partitions of one broker', () => {
     await runtime.settle();
     expect(partitionsOf(transport)).toEqual([[2, [3]]]);
     send(producer, 1, 'c');
-    first.answer();
+    first.respond();
     await runtime.settle();
     expect(partitionsOf(transport)).toEqual([[1, [1, 2, 0]]]);
   });
@@ -96,7 +96,7 @@ describe('C18: partitions of one broker', () => {
   });
 
   test('wait longer for a broker that is behind, and no longer for one that is far away', async () => {
-    for (const [answersMs, backlogMs] of [
+    for (const [responseTimesMs, backlogMs] of [
       [[50, 50], 0],
       [[10, 50], 10],
       [[10, 20_000], 1_000],
@@ -104,7 +104,7 @@ describe('C18: partitions of one broker', () => {
       const transport = new ScriptedTransport({ payments: [1, 1] });
       const one = await bench({ lingerMs: 20 }, transport);
       const { producer, runtime } = one;
-      await answeredAfter(answersMs, one);
+      await respondedAfter(responseTimesMs, one);
       send(producer, 0, 'b');
       await runtime.settle();
       transport.only();
@@ -141,7 +141,7 @@ describe('C18: partitions of one broker', () => {
     const timeouts = { requestTimeoutMs: 600, deliveryTimeoutMs: 800 };
     const one = await bench({ lingerMs: 5, ...timeouts }, transport);
     const { producer, runtime } = one;
-    await answeredAfter([1, 590, 590, 590, 590, 590], one);
+    await respondedAfter([1, 590, 590, 590, 590, 590], one);
     send(producer, 0, 'b');
     await runtime.settle();
     transport.only();
@@ -178,7 +178,7 @@ describe('C18: partitions of one broker', () => {
     send(producer, 0, 'a');
     send(producer, 1, 'a');
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     for (const value of ['b', 'c']) {
       send(producer, 0, value);
@@ -189,7 +189,7 @@ describe('C18: partitions of one broker', () => {
     await runtime.advance(201);
     expect(due.error).toMatchObject({ code: 'DELIVERY_TIMEOUT', fate: 'not-stored' });
     send(producer, 1, 'e');
-    request!.answer();
+    request!.respond();
     await runtime.settle();
     expect(partitionsOf(transport)).toEqual([]);
     await runtime.advance(100);
@@ -225,7 +225,7 @@ describe('a request has each partition once', () => {
       };
       await send(0, 'a');
       await send(1, 'a');
-      for (const request of transport.take()) request.answer();
+      for (const request of transport.take()) request.respond();
       await runtime.advance(1_100);
       transport.leaderEpoch++;
       transport.onMetadata = async (topics) => {
@@ -237,7 +237,7 @@ describe('a request has each partition once', () => {
       const [first] = transport.take();
       for (let count = 0; count < 4; count++) await send(0, 'x'.repeat(400));
       await runtime.advance(100);
-      first!.answer();
+      first!.respond();
       await runtime.settle();
       expect(transport.only().batch.partition).toBe(0);
     },
@@ -255,7 +255,7 @@ describe('C18: partitions of several brokers', () => {
     ] as const) {
       send(producer, partition, 'a');
       await runtime.advance(responseMs);
-      transport.only().answer();
+      transport.only().respond();
       await runtime.settle();
     }
     const sends = partitions.map((partition) => producer.send({ topic: 'payments', partition, value: 'b' }));
@@ -269,24 +269,24 @@ describe('C18: partitions of several brokers', () => {
     const { producer, runtime, transport, sends, first, second } = await withTwoRequests();
     watch(sends[0]!.then(() => send(producer, 0, 'c')));
     watch(sends[2]!.then(() => send(producer, 0, 'd')));
-    first.answer();
+    first.respond();
     await runtime.advance(3);
     expect(transport.take()).toEqual([]);
-    second.answer();
+    second.respond();
     await runtime.settle();
     expect(transport.only().batch.values).toEqual(['c', 'd']);
   });
 
   test('wait at most lingerMs for a broker that stops responding, and only once', async () => {
     const { producer, runtime, transport, first } = await withTwoRequests();
-    first.answer();
+    first.respond();
     for (const partition of [0, 1]) send(producer, partition, 'c');
     await runtime.advance(19);
     expect(transport.take()).toEqual([]);
     await runtime.advance(1);
     const next = transport.only();
     await runtime.advance(10);
-    next.answer();
+    next.respond();
     send(producer, 0, 'd');
     await runtime.settle();
     expect(partitionsOf(transport)).toEqual([[1, [0]]]);
@@ -298,7 +298,7 @@ describe('C18: partitions of several brokers', () => {
     ['when lingerMs is 0', { lingerMs: 0 }],
   ])('do not wait %s', async (_, setup) => {
     const { producer, runtime, transport, first } = await withTwoRequests(setup);
-    first.answer();
+    first.respond();
     send(producer, 0, 'c');
     await runtime.settle();
     expect(partitionsOf(transport)).toEqual([[1, [0]]]);
@@ -306,7 +306,7 @@ describe('C18: partitions of several brokers', () => {
 
   test('do not wait when flushed', async () => {
     const { producer, runtime, transport, first } = await withTwoRequests();
-    first.answer();
+    first.respond();
     send(producer, 0, 'c');
     await runtime.settle();
     watch(producer.flush());

@@ -2,7 +2,7 @@ import { spawnSync } from 'node:child_process';
 import { fileURLToPath } from 'node:url';
 import { describe, expect, test } from 'vitest';
 
-/** A transport whose connection keeps no process alive; it loses the first produce request and answers the second. */
+/** A transport whose connection keeps no process alive; it loses the first produce request and responds to the second. */
 const transport = `{
   connect: async () => {}, close: async () => {},
   metadata: async (topics) => ({ brokers: [], topics: topics.map((topic) => ({ topic, errorCode: 0,

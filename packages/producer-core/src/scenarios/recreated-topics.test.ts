@@ -14,7 +14,7 @@ async function written(options: Parameters<typeof bench>[0] = {}) {
   const set = await bench({ retryBackoffMs: 20, ...options }, transport);
   const warm = watch(set.producer.send(record('warm')));
   await set.runtime.settle();
-  transport.only().answer({ baseOffset: 900n });
+  transport.only().respond({ baseOffset: 900n });
   await set.runtime.settle();
   expect(warm.value).toBeDefined();
   const recreate = (leader: number): void => {
@@ -25,7 +25,7 @@ async function written(options: Parameters<typeof bench>[0] = {}) {
   return { ...set, recreate };
 }
 
-describe('a topic that is deleted and made again', () => {
+describe('a topic that is deleted and recreated', () => {
   test('a request says for which of the two its batches are, and the second only when the producer knows of it', async () => {
     const { producer, runtime, transport, recreate } = await written();
     recreate(1);
@@ -56,7 +56,7 @@ describe('a topic that is deleted and made again', () => {
     const late = transport.only();
     recreate(2);
     await runtime.advance(100);
-    // Makes it ask, and hear of the change.
+    // Makes it refresh its metadata and see the change.
     watch(producer.send({ topic: 'payments', partition: 1, value: 'no such partition' }));
     await runtime.advance(50);
     late.refuse('NOT_LEADER_OR_FOLLOWER', { currentLeader: { brokerId: 1, leaderEpoch: 8 } });
@@ -64,7 +64,7 @@ describe('a topic that is deleted and made again', () => {
     expect(transport.only().brokerId).toBe(2);
   });
 
-  test('answers that the former one is unknown do not count against the new one', async () => {
+  test('responses that the former one is unknown do not count against the new one', async () => {
     const { producer, runtime, transport, recreate } = await written();
     const outcome = watch(producer.send(record('a')));
     const refusals = 4;
@@ -78,7 +78,7 @@ describe('a topic that is deleted and made again', () => {
     await runtime.advance(2_000);
     transport.only().refuse('UNKNOWN_TOPIC_OR_PARTITION');
     await runtime.advance(2_000);
-    transport.only().answer({ baseOffset: 0n });
+    transport.only().respond({ baseOffset: 0n });
     await runtime.settle();
     expect(outcome.value?.offset).toBe(0n);
   });
@@ -108,7 +108,7 @@ describe('a topic that is deleted and made again', () => {
       transport.onMetadata = (topics) =>
         new Promise((resolve) => runtime.schedule(200, () => resolve(transport.describe(topics))));
       transport.onProduce = (request) => {
-        if (request.request.partitions[0]!.topicId === 'second') request.answer({ baseOffset: 0n });
+        if (request.request.partitions[0]!.topicId === 'second') request.respond({ baseOffset: 0n });
         else request.refuse('UNKNOWN_TOPIC_ID');
       };
       const next = watch(producer.send(record('b')));
@@ -120,7 +120,7 @@ describe('a topic that is deleted and made again', () => {
   test.each([
     ['as it is', 'OUT_OF_ORDER_SEQUENCE_NUMBER'],
     ['in two parts', 'MESSAGE_TOO_LARGE'],
-  ] as const)('C8: a batch that the former one may have fails as unknown, %s', async (_, answer) => {
+  ] as const)('C8: a batch that the former one may have fails as unknown, %s', async (_, response) => {
     const { producer, runtime, transport, recreate } = await written({
       deliveryTimeoutMs: 2_500,
       requestTimeoutMs: 500,
@@ -130,7 +130,7 @@ describe('a topic that is deleted and made again', () => {
     const late = transport.only();
     recreate(1);
     await runtime.advance(100);
-    // Makes it ask, and hear of the change.
+    // Makes it refresh its metadata and see the change.
     watch(producer.send({ topic: 'payments', partition: 1, value: 'no such partition' }));
     await runtime.advance(50);
     transport.onProduce = (request) => request.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
@@ -138,14 +138,14 @@ describe('a topic that is deleted and made again', () => {
     await runtime.advance(1_500);
     expect(producer.stats().epochBumps).toBeGreaterThan(0);
     transport.onProduce = (request) => {
-      if (request.batch.values.length > 1) request.refuse(answer);
+      if (request.batch.values.length > 1) request.refuse(response);
       else request.lose('no');
     };
     await runtime.advance(1_500);
     expect(outcomes.map(({ error }) => error)).toMatchObject(
       Array(2).fill({ code: 'DELIVERY_TIMEOUT', fate: 'unknown' }),
     );
-    expect(producer.stats().splits).toBe(answer === 'MESSAGE_TOO_LARGE' ? 1 : 0);
+    expect(producer.stats().splits).toBe(response === 'MESSAGE_TOO_LARGE' ? 1 : 0);
   });
 });
 
@@ -158,13 +158,13 @@ describe('C14: a topic that gets more partitions while memory is full', () => {
     const { producer, runtime } = set;
     const warm = watch(producer.send(record('warm')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.advance(1_000);
     expect(warm.value).toBeDefined();
-    let answerMetadata = (): void => {};
+    let respondToMetadata = (): void => {};
     transport.onMetadata = (topics) =>
       new Promise((resolve) => {
-        answerMetadata = () => resolve(transport.describe(topics));
+        respondToMetadata = () => resolve(transport.describe(topics));
       });
     const fill = (): void => {
       for (let count = 0; count < 20; count++) watch(producer.send({ topic: 'payments', partition: 0, value: filler }));
@@ -172,13 +172,13 @@ describe('C14: a topic that gets more partitions while memory is full', () => {
     const drain = async (): Promise<string[]> => {
       transport.topics = { payments: [1, 1] };
       transport.onMetadata = null;
-      answerMetadata();
+      respondToMetadata();
       const sent: string[] = [];
       transport.onProduce = (request) => {
         for (const { partition, values } of request.batches) if (partition === 1) sent.push(...values);
-        request.answer();
+        request.respond();
       };
-      for (const request of transport.take()) request.answer();
+      for (const request of transport.take()) request.respond();
       await runtime.advance(5_000);
       return sent;
     };

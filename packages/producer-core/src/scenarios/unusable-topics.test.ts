@@ -8,8 +8,8 @@ import { ScriptedTransport, type SentBatch, type SentRequest } from '../testkit/
 
 const record = (value: string) => ({ topic: 'payments', value });
 /** Stores all but the batches that the cluster is to know nothing of. */
-function answerBut(request: SentRequest, isUnknown: (batch: SentBatch) => boolean): void {
-  request.answerWith(
+function responseWith(request: SentRequest, isUnknown: (batch: SentBatch) => boolean): void {
+  request.injectError(
     request.batches.map((batch) => ({
       topic: batch.topic,
       partition: batch.partition,
@@ -29,7 +29,7 @@ describe('C11: a topic that is given up', () => {
     const { producer, runtime } = await bench({ lingerMs: 0, retryBackoffMs: 20 }, transport);
     const warm = watch(producer.send(record('opens the gate')));
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(warm.value).toBeDefined();
 
@@ -42,7 +42,7 @@ describe('C11: a topic that is given up', () => {
     b!.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
     await runtime.settle();
     delete transport.topics.payments;
-    transport.onProduce = (request) => answerBut(request, ({ topic }) => topic === 'payments');
+    transport.onProduce = (request) => responseWith(request, ({ topic }) => topic === 'payments');
     await runtime.advance(20_000);
     expect(first.error).toMatchObject({ code: 'UNKNOWN_TOPIC' });
     expect(second.error).toMatchObject({ code: 'UNKNOWN_TOPIC' });
@@ -53,14 +53,14 @@ describe('C11: a topic that is given up', () => {
     expect(other.value).toBeDefined();
   });
 
-  test('is asked about again by the next record, so that one made again with fewer partitions is found', async () => {
+  test('is looked up again by the next record, so that one recreated with fewer partitions is found', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1, 1, 1] });
     transport.topicId = 'first';
     const { producer, runtime } = await bench({}, transport);
     const toLast = (value: string) => watch(producer.send({ ...record(value), partition: 3 }));
     const warm = toLast('warm');
     await runtime.settle();
-    transport.only().answer();
+    transport.only().respond();
     await runtime.settle();
     expect(warm.value).toBeDefined();
 
@@ -72,7 +72,7 @@ describe('C11: a topic that is given up', () => {
 
     transport.topics = { payments: [1, 1] };
     transport.topicId = 'second';
-    transport.onProduce = (request) => answerBut(request, ({ partition }) => partition > 1);
+    transport.onProduce = (request) => responseWith(request, ({ partition }) => partition > 1);
     await Promise.all([runtime.advance(1_000), toLast('finds out')]);
     const keyed = Array.from({ length: 12 }, (_, key) =>
       watch(producer.send({ topic: 'payments', key: `key-${key}`, value: 'x' })),
@@ -91,12 +91,12 @@ test('C11: a topic that a restarting broker does not know for some seconds is no
   transport.only().lose();
   await runtime.advance(6_000);
   transport.topics = { payments: [1] };
-  transport.onProduce = (request) => request.answer();
+  transport.onProduce = (request) => request.respond();
   await runtime.advance(2_000);
   expect(sent.value).toBeDefined();
 });
 
-describe('C13: a callback that sends again whenever it hears of a failure', () => {
+describe('C13: a callback that sends again after every failure', () => {
   test.each([
     ['a topic that does not exist', { topic: 'nowhere', value: 'x' }],
     ['a partition that does not exist', { topic: 'payments', partition: 9, value: 'x' }],
@@ -118,9 +118,9 @@ describe('C13: a callback that sends again whenever it hears of a failure', () =
 });
 
 describe('C14: a record for a partition that does not exist', () => {
-  test('holds up no other partition while nobody answers the question about it, and fails for what it waited for', async () => {
+  test('holds up no other partition while its metadata request has no response, and fails for what it waited for', async () => {
     const { producer, runtime, transport } = await bench({ maxBlockMs: 2_000 });
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     await Promise.all([producer.send(record('a')), runtime.advance(1_000)]);
     transport.onMetadata = () => new Promise(() => {});
     const missing = watch(producer.send({ ...record('b'), partition: 7 }));
@@ -133,26 +133,26 @@ describe('C14: a record for a partition that does not exist', () => {
 });
 
 describe('a partition without a leader', () => {
-  test('is asked about only while somebody waits for it', async () => {
+  test('is looked up only while somebody waits for it', async () => {
     const transport = new ScriptedTransport({ payments: [1, -1] });
     const { producer, runtime } = await bench({}, transport);
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     await Promise.all([producer.send({ ...record('a'), partition: 0 }), runtime.advance(1_000)]);
-    transport.metadataQuestions = [];
+    transport.metadataRequests = [];
     await runtime.advance(60_000);
-    expect(transport.metadataQuestions).toEqual([]);
+    expect(transport.metadataRequests).toEqual([]);
     expect(producer.stats().deadlines).toBe(0);
 
     const waits = watch(producer.send({ ...record('b'), partition: 1 }));
     await runtime.advance(1_000);
-    expect(transport.metadataQuestions.length).toBeGreaterThan(1);
+    expect(transport.metadataRequests.length).toBeGreaterThan(1);
     transport.topics = { payments: [1, 1] };
     await runtime.advance(2_000);
     expect(waits.value).toBeDefined();
   });
 });
 
-describe('C10: a producer id that nobody answers for', () => {
+describe('C10: a producer ID request without a response', () => {
   const creating = (options: { readonly maxBlockMs?: number; readonly signal?: AbortSignal }) => {
     const transport = new ScriptedTransport();
     transport.onInitProducerId = () => new Promise(() => {});
@@ -183,7 +183,7 @@ describe('C10: a producer id that nobody answers for', () => {
 });
 
 describe('a partitioner', () => {
-  test('sees all that the application put into the record, and is asked once, although the record had to wait', async () => {
+  test('sees all that the application put into the record, and is called once, although the record had to wait', async () => {
     const seen: unknown[] = [];
     const { producer, runtime, transport } = await bench({
       partitioner: (each) => {
@@ -191,14 +191,14 @@ describe('a partitioner', () => {
         return 0;
       },
     });
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const outcome = watch(producer.send({ ...record('a'), shard: 3 } as never));
     await runtime.advance(1_000);
     expect(outcome.value).toBeDefined();
     expect(seen).toEqual([3]);
   });
 
-  test('is asked once a record while memory is full', async () => {
+  test('is called once a record while memory is full', async () => {
     let calls = 0;
     const { producer, runtime, transport } = await bench({
       bufferMemory: 8_192,
@@ -210,7 +210,7 @@ describe('a partitioner', () => {
       },
     });
     await runtime.settle();
-    transport.onProduce = (request) => request.answer();
+    transport.onProduce = (request) => request.respond();
     const outcomes = Array.from({ length: 60 }, () => watch(producer.send(record('x'.repeat(700)))));
     await runtime.advance(5_000);
     expect(outcomes.filter(({ value }) => value === undefined)).toEqual([]);

@@ -75,7 +75,7 @@ export class AttemptOutcomes {
     return partition.retriable(batch, nowMs);
   }
 
-  answered(partition: Partition, attempt: Attempt, result: PartitionResult): readonly NextStep[] {
+  responded(partition: Partition, attempt: Attempt, result: PartitionResult): readonly NextStep[] {
     const { batch } = attempt;
     const { observer, stats, deferred } = this.#ports;
     const nowMs = this.#now();
@@ -94,7 +94,7 @@ export class AttemptOutcomes {
       };
       deferred.add(() => observer.attemptEnded(attempt, outcome));
     }
-    stats.answered(row.action);
+    stats.responded(row.action);
     if (!partition.attemptEnded(attempt, true)) return nothing;
     // A broker that wrote the batch and then does not know the topic has lost that log with the topic.
     if (row.effect === 'maybe') noteInDoubt(attempt, attempt.ofFormerTopic || row.action === 'unknown-topic');

@@ -154,10 +154,10 @@ export function droppedBatchError(batch: ProducerBatch, cause: Error): DeliveryE
 
 /** A record of such a transaction that got into no batch. */
 export function droppedError(
-  place: { readonly topic: string; readonly partition: number },
+  position: { readonly topic: string; readonly partition: number },
   cause: Error,
 ): DeliveryError {
-  return abortedError({ ...place, deliveryStatus: 'not-stored', attempts: 0, cause }, cause);
+  return abortedError({ ...position, deliveryStatus: 'not-stored', attempts: 0, cause }, cause);
 }
 
 function abortedError(details: DeliveryDetails, cause: Error): DeliveryError {

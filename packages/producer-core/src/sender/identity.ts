@@ -27,7 +27,7 @@ export class Identity implements IdentitySource {
   readonly #deadlines: DeadlineQueue;
   readonly #retries: RetryPolicyOptions;
   readonly #observer: Observer;
-  #asking: Promise<ProducerIdentity> | null = null;
+  #requesting: Promise<ProducerIdentity> | null = null;
 
   constructor(
     transport: Transport,
@@ -52,15 +52,15 @@ export class Identity implements IdentitySource {
   async replace(signal: AbortSignal): Promise<void> {
     if (this.current === noIdentity) return;
     // The response to an earlier request may be the former cluster's.
-    await this.#asking;
+    await this.#requesting;
     await this.#renew('cluster-changed', signal);
   }
 
   #renew(reason: ProducerIdRequest['reason'], signal: AbortSignal): Promise<ProducerIdentity> {
-    this.#asking ??= this.#ask(reason, Number.POSITIVE_INFINITY, signal).finally(() => {
-      this.#asking = null;
+    this.#requesting ??= this.#request(reason, Number.POSITIVE_INFINITY, signal).finally(() => {
+      this.#requesting = null;
     });
-    return this.#asking;
+    return this.#requesting;
   }
 
   retire({ producerId, epoch }: ProducerIdentity): boolean {
@@ -73,14 +73,14 @@ export class Identity implements IdentitySource {
 
   /** Obtains the first producer ID, retrying for up to `maxBlockMs`. */
   async first(maxBlockMs: number, signal: AbortSignal): Promise<void> {
-    await this.#ask('start', this.#runtime.monotonicMs() + maxBlockMs, signal);
+    await this.#request('start', this.#runtime.monotonicMs() + maxBlockMs, signal);
   }
 
-  async #ask(reason: ProducerIdRequest['reason'], untilMs: number, signal: AbortSignal): Promise<ProducerIdentity> {
+  async #request(reason: ProducerIdRequest['reason'], untilMs: number, signal: AbortSignal): Promise<ProducerIdentity> {
     for (let failures = 1; ; failures++) {
       signal.throwIfAborted();
       try {
-        this.current = await this.#within(untilMs, signal, this.#askOnce(reason));
+        this.current = await this.#within(untilMs, signal, this.#requestOnce(reason));
         return this.current;
       } catch (error) {
         signal.throwIfAborted();
@@ -92,16 +92,16 @@ export class Identity implements IdentitySource {
     }
   }
 
-  async #askOnce(reason: ProducerIdRequest['reason']): Promise<ProducerIdentity> {
+  async #requestOnce(reason: ProducerIdRequest['reason']): Promise<ProducerIdentity> {
     const request = this.#observer.producerIdRequested(reason, this.#runtime.monotonicMs());
-    const answered = (identity: ProducerIdentity | null, error: Error | null): void =>
-      this.#observer.producerIdAnswered(request, { endedAtMs: this.#runtime.monotonicMs(), identity, error });
+    const responded = (identity: ProducerIdentity | null, error: Error | null): void =>
+      this.#observer.producerIdResponded(request, { endedAtMs: this.#runtime.monotonicMs(), identity, error });
     try {
       const identity = checked(await this.#transport.initProducerId());
-      answered(identity, null);
+      responded(identity, null);
       return identity;
     } catch (error) {
-      answered(null, asError(error));
+      responded(null, asError(error));
       throw error;
     }
   }

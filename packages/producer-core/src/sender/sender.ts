@@ -289,7 +289,7 @@ export class Sender implements PartitionTimes {
       work();
       for (;;) {
         deferred.runAll();
-        memory.letIn();
+        memory.admitWaiters();
         const lane = this.#lanes.takeTouched();
         if (lane === null) break;
         this.#drain(lane);
@@ -413,7 +413,7 @@ export class Sender implements PartitionTimes {
         this.#attemptEnded(
           partition,
           isMatch
-            ? this.#outcomes.answered(partition, attempt, result)
+            ? this.#outcomes.responded(partition, attempt, result)
             : this.#outcomes.lost(
                 partition,
                 attempt,

@@ -63,9 +63,9 @@ export class Settlement {
     const outcome = this.#outcomeOf(batch, error.deliveryStatus, -1n, error);
     deferred.add(() => {
       if (outcome !== null) observer.batchSettled(batch, outcome);
-      const unheard = batch.recordCount - batch.callers.notifyFailed(error, observer.callbackFailed);
+      const unhandled = batch.recordCount - batch.callers.notifyFailed(error, observer.callbackFailed);
       const { topic, index } = batch.partition;
-      if (unheard > 0) observer.unheard(topic.name, index, unheard, error);
+      if (unhandled > 0) observer.unhandled(topic.name, index, unhandled, error);
       this.#notified(batch);
     });
     transaction?.markAbortOnly(error);

@@ -14,7 +14,7 @@ export class SenderStats {
   epochBumps = 0;
   dataLossSuspected = 0;
   /** Responses by the action taken (rule C11). */
-  readonly answers: Record<ReplyRow['action'], number> = {
+  readonly responses: Record<ReplyRow['action'], number> = {
     stored: 0,
     duplicate: 0,
     retry: 0,
@@ -28,7 +28,7 @@ export class SenderStats {
     refused: 0,
   };
 
-  answered(action: ReplyRow['action']): void {
-    this.answers[action]++;
+  responded(action: ReplyRow['action']): void {
+    this.responses[action]++;
   }
 }

@@ -61,11 +61,11 @@ export interface ProducerStats {
 
 /** Of a pool that has made no producer yet. */
 export function statsBeforeStart(): ProducerStats {
-  const { answers, ...counters } = new SenderStats();
+  const { responses, ...counters } = new SenderStats();
   return {
     ...counters,
-    responses: answers,
-    answers,
+    responses,
+    answers: responses,
     state: 'initializing',
     producerId: null,
     recordsRefused: 0,

@@ -9,7 +9,7 @@ export class SimulatedTask {
   /** Who scheduled it, and how: for messages. */
   readonly origin: string;
   readonly kind: 'timer' | 'endOfTurn';
-  /** Place in the heap; -1 once it ran or was cancelled. */
+  /** Index in the heap; -1 once it ran or was cancelled. */
   heapIndex = -1;
 
   constructor(

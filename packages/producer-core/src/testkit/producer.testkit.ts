@@ -43,7 +43,7 @@ export async function benchWithOpenGate(options: Partial<ProducerOptions> = {}):
   const { producer, runtime, transport } = opened;
   const sending = producer.send({ topic: 'payments', value: 'first' });
   await runtime.settle();
-  transport.only().answer();
+  transport.only().respond();
   await runtime.runUntilSettled(sending);
   await runtime.settle();
   return opened;

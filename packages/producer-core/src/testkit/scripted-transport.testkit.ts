@@ -21,13 +21,13 @@ export interface SentBatch {
   readonly hex: string;
 }
 
-/** A produce request that waits for the test to answer it. */
+/** A produce request that waits for the test to respond. */
 export class SentRequest {
   readonly brokerId: number;
   readonly request: ProduceRequest;
   readonly batches: SentBatch[];
   readonly reply: Promise<PartitionResult[]>;
-  readonly #nextOffset: (place: string) => bigint;
+  readonly #nextOffset: (position: string) => bigint;
   #resolve: (results: PartitionResult[]) => void = () => {};
   #reject: (error: Error) => void = () => {};
 
@@ -36,7 +36,7 @@ export class SentRequest {
     request: ProduceRequest,
     isDecoded: boolean,
     codecs: readonly CompressionCodec[],
-    nextOffset: (place: string) => bigint,
+    nextOffset: (position: string) => bigint,
   ) {
     this.#nextOffset = nextOffset;
     this.brokerId = brokerId;
@@ -64,8 +64,8 @@ export class SentRequest {
     return this.batches[0]!;
   }
 
-  /** Answers every batch alike. */
-  answer(result: Partial<PartitionResult> = {}): void {
+  /** Responds to every batch alike. */
+  respond(result: Partial<PartitionResult> = {}): void {
     this.#resolve(
       this.batches.map(({ topic, partition }) => ({
         topic,
@@ -79,15 +79,15 @@ export class SentRequest {
     );
   }
 
-  answerWith(results: PartitionResult[]): void {
+  injectError(results: PartitionResult[]): void {
     this.#resolve(results);
   }
 
   refuse(name: keyof typeof protocolErrorCodes, more: Partial<PartitionResult> = {}): void {
-    this.answer({ errorCode: protocolErrorCodes[name], ...more });
+    this.respond({ errorCode: protocolErrorCodes[name], ...more });
   }
 
-  /** The connection ended before the answer. */
+  /** The connection ended before the response. */
   lose(sent: 'no' | 'maybe' = 'maybe'): void {
     this.#reject(new TransportError('The connection was reset.', { sent }));
   }
@@ -97,7 +97,7 @@ export class SentRequest {
   }
 }
 
-/** A transport in which nothing happens until the test answers. Metadata and producer ids answer by themselves. */
+/** A transport in which nothing happens until the test responds. Metadata and producer ID requests get automatic responses. */
 export class ScriptedTransport implements Transport {
   /** Leaders by topic and partition. */
   topics: Record<string, number[]>;
@@ -106,23 +106,23 @@ export class ScriptedTransport implements Transport {
   topicId: string | undefined;
   nextProducerId = 5_001n;
   readonly requests: SentRequest[] = [];
-  metadataQuestions: string[][] = [];
-  identityQuestions = 0;
+  metadataRequests: string[][] = [];
+  identityRequests = 0;
   isClosed = false;
   /** Off where a test's codec writes what nobody can read. */
   inspectBatches = true;
   codecs: readonly CompressionCodec[] = [];
-  /** Replaces the answers a test does not want to be automatic. */
+  /** Replaces the responses a test does not want to be automatic. */
   onConnect: (signal: AbortSignal | undefined) => Promise<void> = async () => {};
   onMetadata: ((topics: readonly string[], options?: MetadataOptions) => Promise<ClusterMetadata>) | null = null;
   onInitProducerId: (() => Promise<ProducerIdentity>) | null = null;
-  /** Called for each request; a test that wants everything stored answers here. */
+  /** Called for each request; a test that wants everything stored responds here. */
   onProduce: (request: SentRequest) => void = () => {};
-  /** Where a batch that is answered without an offset lies: far apart, so that no test has two batches in one place. */
+  /** Where a batch that is acknowledged without an offset lies: far apart, so that no test has two batches in one place. */
   readonly #offsets = new Map<string, bigint>();
-  readonly #nextOffset = (place: string): bigint => {
-    const offset = this.#offsets.get(place) ?? 0n;
-    this.#offsets.set(place, offset + 1_000n);
+  readonly #nextOffset = (position: string): bigint => {
+    const offset = this.#offsets.get(position) ?? 0n;
+    this.#offsets.set(position, offset + 1_000n);
     return offset;
   };
 
@@ -152,7 +152,7 @@ export class ScriptedTransport implements Transport {
   }
 
   async metadata(topics: readonly string[], options?: MetadataOptions): Promise<ClusterMetadata> {
-    this.metadataQuestions.push([...topics]);
+    this.metadataRequests.push([...topics]);
     return await (this.onMetadata?.(topics, options) ?? this.describe(topics));
   }
 
@@ -177,7 +177,7 @@ export class ScriptedTransport implements Transport {
   }
 
   async initProducerId(): Promise<ProducerIdentity> {
-    this.identityQuestions++;
+    this.identityRequests++;
     return await (this.onInitProducerId?.() ?? { producerId: this.nextProducerId++, epoch: 0 });
   }
 

@@ -12,14 +12,14 @@ describe('DeadlineLine', () => {
       fc.property(fc.array(remove, { minLength: 1, maxLength: 6_000 }), (commands) => {
         const line = new DeadlineLine();
         const left: CallbackDeadline[] = [];
-        for (const [atMs, place] of commands.entries()) {
-          if (place === null || left.length === 0) {
+        for (const [atMs, position] of commands.entries()) {
+          if (position === null || left.length === 0) {
             const deadline = deadlineAt(atMs);
             expect(line.takes(atMs)).toBe(true);
             line.add(deadline);
             left.push(deadline);
           } else {
-            const [gone] = left.splice(place % left.length, 1);
+            const [gone] = left.splice(position % left.length, 1);
             line.remove(gone!);
             expect(gone!.isSet).toBe(false);
           }

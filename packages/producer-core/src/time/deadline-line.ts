@@ -9,8 +9,8 @@ const holesMin = 1_024;
  */
 export class DeadlineLine {
   readonly #entries: (Deadline | null)[] = [];
-  /** The place of `#entries[0]`: places only grow. */
-  #firstPlace = 0;
+  /** The index of `#entries[0]`: indexes only grow. */
+  #firstIndex = 0;
   /** Entries before this one are holes. */
   #head = 0;
   #size = 0;
@@ -35,15 +35,15 @@ export class DeadlineLine {
   }
 
   add(deadline: Deadline): void {
-    deadline.linePlace = this.#firstPlace + this.#entries.length;
+    deadline.lineIndex = this.#firstIndex + this.#entries.length;
     this.#entries.push(deadline);
     this.#size++;
   }
 
   remove(deadline: Deadline): void {
     const entries = this.#entries;
-    entries[deadline.linePlace - this.#firstPlace] = null;
-    deadline.linePlace = -1;
+    entries[deadline.lineIndex - this.#firstIndex] = null;
+    deadline.lineIndex = -1;
     this.#size--;
     // The first one and the last one are never holes.
     while (this.#head < entries.length && entries[this.#head] === null) this.#head++;
@@ -53,7 +53,7 @@ export class DeadlineLine {
   }
 
   clear(): void {
-    for (const deadline of this.#entries) if (deadline !== null) deadline.linePlace = -1;
+    for (const deadline of this.#entries) if (deadline !== null) deadline.lineIndex = -1;
     this.#entries.length = 0;
     this.#size = 0;
     this.#closeFront();
@@ -61,7 +61,7 @@ export class DeadlineLine {
 
   #closeFront(): void {
     this.#entries.splice(0, this.#head);
-    this.#firstPlace += this.#head;
+    this.#firstIndex += this.#head;
     this.#head = 0;
   }
 
@@ -69,7 +69,7 @@ export class DeadlineLine {
   #closeAll(): void {
     const entries = this.#entries.filter((deadline) => deadline !== null);
     this.#entries.length = 0;
-    this.#firstPlace = 0;
+    this.#firstIndex = 0;
     this.#head = 0;
     this.#size = 0;
     for (const deadline of entries) this.add(deadline);

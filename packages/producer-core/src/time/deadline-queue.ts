@@ -8,7 +8,7 @@ function rethrow(error: unknown): never {
 }
 
 /**
- * All deadlines of a producer behind one timer. Each entry knows its place, so that a settled batch leaves at once: with one entry a
+ * All deadlines of a producer behind one timer. Each entry knows its index, so that a settled batch leaves at once: with one entry a
  * batch and 120 s each, entries that only expire would hold memory for two minutes.
  */
 export class DeadlineQueue {
@@ -91,7 +91,7 @@ export class DeadlineQueue {
   }
 
   #takeOut(deadline: Deadline): void {
-    if (deadline.linePlace >= 0) this.#line.remove(deadline);
+    if (deadline.lineIndex >= 0) this.#line.remove(deadline);
     else this.#heap.remove(deadline);
   }
 

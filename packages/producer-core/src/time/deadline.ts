@@ -2,15 +2,15 @@
 export abstract class Deadline {
   /** On the runtime's monotonic clock. Changed only by the queue. */
   atMs = 0;
-  /** Place in the heap; -1 while it is in none. */
+  /** Index in the heap; -1 while it is in none. */
   heapIndex = -1;
-  /** Place in the line; -1 while it is in none. */
-  linePlace = -1;
+  /** Index in the line; -1 while it is in none. */
+  lineIndex = -1;
   abstract onDue(nowMs: number): void;
 
   /** Whether it is in a queue. */
   get isSet(): boolean {
-    return this.linePlace >= 0 || this.heapIndex >= 0;
+    return this.lineIndex >= 0 || this.heapIndex >= 0;
   }
 }
 

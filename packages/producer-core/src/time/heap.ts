@@ -1,9 +1,9 @@
-/** What a {@link Heap} holds notes its place in it; -1 while it is in none. */
+/** What a {@link Heap} holds notes its index in it; -1 while it is in none. */
 export interface HeapEntry {
   heapIndex: number;
 }
 
-/** A binary heap in which each entry knows its place, so that removing one needs no search. */
+/** A binary heap in which each entry knows its index, so that removing one needs no search. */
 export class Heap<T extends HeapEntry> {
   readonly #entries: T[] = [];
   readonly #isBefore: (one: T, other: T) => boolean;

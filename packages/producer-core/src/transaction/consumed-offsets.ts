@@ -74,9 +74,9 @@ export class ConsumedPositions {
     const known = this.#groups.get(id) ?? { group: read, positions: new Map<string, Position>() };
     this.#groups.set(id, known);
     for (const position of behind) {
-      const place = `${position.topic} ${position.partition}`;
-      const before = known.positions.get(place);
-      if (before === undefined || before.nextOffset < position.nextOffset) known.positions.set(place, position);
+      const location = `${position.topic} ${position.partition}`;
+      const before = known.positions.get(location);
+      if (before === undefined || before.nextOffset < position.nextOffset) known.positions.set(location, position);
     }
   }
 

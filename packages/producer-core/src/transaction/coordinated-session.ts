@@ -68,12 +68,12 @@ export class CoordinatedSession {
     this.#lifetime = lifetime;
   }
 
-  ask<Q extends Fields, R extends Fields>(
+  request<Q extends Fields, R extends Fields>(
     request: CoordinatorRequest<Q, R>,
     untilMs: number,
     signal = this.#lifetime,
   ): Promise<CoordinatorResult<R>> {
-    return this.#coordinators.ask(request, untilMs, signal);
+    return this.#coordinators.request(request, untilMs, signal);
   }
 
   /**
@@ -108,7 +108,7 @@ export class CoordinatedSession {
    */
   async isVacant(untilMs: number): Promise<boolean> {
     const { producerId, epoch } = this.identity.current;
-    const response = await this.ask(describeTransactionsRequest(this.transactionalId), untilMs).catch(() => null);
+    const response = await this.request(describeTransactionsRequest(this.transactionalId), untilMs).catch(() => null);
     if (response?.action !== 'done') return true;
     return response.body.transactionStates.every(
       (state) => state.producerId === producerId && state.producerEpoch === epoch + 1,
@@ -119,7 +119,7 @@ export class CoordinatedSession {
   async end(how: 'commit' | 'abort', untilMs: number): Promise<End> {
     const { identity, requestFields } = this;
     const { undecided } = this.#coordinators;
-    const response = await this.ask(endTxnRequest(requestFields, identity.current, how), untilMs);
+    const response = await this.request(endTxnRequest(requestFields, identity.current, how), untilMs);
     if (response.action === 'done') {
       this.#usedAtMs = this.#now();
       if (requestFields.version === 2) this.#take(response.body);
@@ -142,7 +142,7 @@ export class CoordinatedSession {
   }
 
   async #learnVersion(untilMs: number, signal = this.#lifetime): Promise<void> {
-    const response = await this.ask(apiVersionsRequest, untilMs, signal);
+    const response = await this.request(apiVersionsRequest, untilMs, signal);
     // A broker too old to report features uses version 1.
     const isOld = response.action !== 'done' && response.error instanceof ProtocolError;
     if (response.action !== 'done' && !isOld) throw noIdentityError(this.transactionalId, this.#options, response);
@@ -163,7 +163,7 @@ export class CoordinatedSession {
     const { transactionalId } = this;
     const { runtime, transactionTimeoutMs } = this.#options;
     const request = this.#observer.producerIdRequested(reason, runtime.monotonicMs());
-    const response = await this.ask(
+    const response = await this.request(
       initProducerIdRequest(transactionalId, transactionTimeoutMs, present),
       untilMs,
       signal,
@@ -173,7 +173,7 @@ export class CoordinatedSession {
       this.#usedAtMs = this.#now();
       this.#take(response.body);
     }
-    this.#observer.producerIdAnswered(request, {
+    this.#observer.producerIdResponded(request, {
       endedAtMs: runtime.monotonicMs(),
       identity: isDone ? this.identity.current : null,
       error: isDone ? null : response.error,

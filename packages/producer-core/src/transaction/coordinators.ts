@@ -46,7 +46,7 @@ export class Coordinators {
   }
 
   /** Rejects with the signal's reason, and for nothing else. */
-  async ask<Q extends Fields, R extends Fields>(
+  async request<Q extends Fields, R extends Fields>(
     request: CoordinatorRequest<Q, R>,
     untilMs: number,
     signal: AbortSignal,

@@ -9,7 +9,7 @@ test('a partition that is added just when its transaction is spoiled does not jo
     transactionalId: 'billing-1',
     requestFields: { version: 1 },
     identity: { current: { producerId: 7n, epoch: 0 } },
-    ask: () => added.promise,
+    request: () => added.promise,
   } as unknown as CoordinatedSession;
   const joined: string[] = [];
   const partition = {
@@ -22,7 +22,7 @@ test('a partition that is added just when its transaction is spoiled does not jo
 
   expect(transaction.admits(partition)).toBe(false);
   await new Promise(setImmediate);
-  // Whoever waits for the same answer hears of it after the transaction has looked at it, and before it goes on.
+  // Whoever waits for the same response is notified after the transaction has looked at it, and before it goes on.
   void added.promise.then(() => transaction.markAbortOnly(new Error('a send failed')));
   added.resolve({ verdict: 'done' });
   await new Promise(setImmediate);

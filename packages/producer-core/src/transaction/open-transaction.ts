@@ -104,8 +104,8 @@ export class OpenTransaction {
     while (this.#pendingPartitions.size > 0) {
       const partitions = [...this.#pendingPartitions];
       this.#pendingPartitions.clear();
-      const places = partitions.map(({ topic, index }) => ({ topic: topic.name, partition: index }));
-      if (!(await this.#ask(addPartitionsRequest(transactionalId, identity.current, places)))) return;
+      const positions = partitions.map(({ topic, index }) => ({ topic: topic.name, partition: index }));
+      if (!(await this.#request(addPartitionsRequest(transactionalId, identity.current, positions)))) return;
       // It may have become abort-only since the response was checked; then nothing more is sent.
       if (this.signal.aborted) return;
       for (const partition of partitions) this.#join(partition);
@@ -126,15 +126,16 @@ export class OpenTransaction {
       this.isKnown = true;
       const { groupId } = consumed.group;
       const isAdded =
-        requestFields.version === 2 || (await this.#ask(addOffsetsRequest(transactionalId, identity.current, groupId)));
-      if (!isAdded || !(await this.#ask(txnOffsetCommitRequest(requestFields, identity.current, consumed)))) return;
+        requestFields.version === 2 ||
+        (await this.#request(addOffsetsRequest(transactionalId, identity.current, groupId)));
+      if (!isAdded || !(await this.#request(txnOffsetCommitRequest(requestFields, identity.current, consumed)))) return;
     }
   }
 
   /** False if the request failed or the transaction became abort-only meanwhile. Never rejects. */
-  async #ask<Q extends Fields, R extends Fields>(request: CoordinatorRequest<Q, R>): Promise<boolean> {
+  async #request<Q extends Fields, R extends Fields>(request: CoordinatorRequest<Q, R>): Promise<boolean> {
     try {
-      const response = await this.#session.ask(request, this.untilMs, this.signal);
+      const response = await this.#session.request(request, this.untilMs, this.signal);
       if (this.signal.aborted) return false;
       if (response.action === 'done') return true;
       this.#events.markAbortOnly(response.error);

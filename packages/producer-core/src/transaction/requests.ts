@@ -167,6 +167,6 @@ export function transactionVersionIn({ finalizedFeatures }: ValueOf<typeof apiVe
     : 1;
 }
 
-function byTopic<T extends { readonly topic: string }>(places: readonly T[]): readonly [string, readonly T[]][] {
-  return [...Map.groupBy(places, ({ topic }) => topic)];
+function byTopic<T extends { readonly topic: string }>(positions: readonly T[]): readonly [string, readonly T[]][] {
+  return [...Map.groupBy(positions, ({ topic }) => topic)];
 }

@@ -12,11 +12,11 @@ import type { Transaction, TransactionalProducer } from './abstract-transactiona
 
 type Body = Record<string, unknown>;
 
-/** What happens to the next request of a kind. `lost`: carried out, and its answer never comes. */
+/** What happens to the next request of a kind. `lost`: carried out, and its response never comes. */
 export type Script = ProtocolErrorName | 'lost' | Promise<void>;
 
 /**
- * A transport whose coordinators agree with everything, unless the test says otherwise. Produce requests are answered at once, too, unless
+ * A transport whose coordinators agree with everything, unless the test says otherwise. Produce requests get a response at once, too, unless
  * `onProduce` is another.
  */
 export class CoordinatedTransport extends ScriptedTransport implements ProtocolTransport {
@@ -34,7 +34,7 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
     this.transactionVersion = transactionVersion;
     this.onProduce = (request) => {
       this.log.push('Produce');
-      request.answer();
+      request.respond();
     };
   }
 
@@ -43,7 +43,7 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
     this.#scripts.set(name, [...(this.#scripts.get(name) ?? []), ...scripts]);
   }
 
-  /** From now on, requests of the kind are answered again. */
+  /** From now on, requests of the kind get responses again. */
   forget(name: string): void {
     this.#scripts.delete(name);
   }
@@ -79,12 +79,12 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
     const script = this.#scripts.get(name)?.shift();
     if (script instanceof Promise) await script;
     if (script === 'lost') {
-      this.#answer(name, version, body, 0);
+      this.#respond(name, version, body, 0);
       throw new TransportError('The connection was reset.', { sent: 'maybe' });
     }
     const errorCode = typeof script === 'string' ? protocolErrorCodes[script] : 0;
-    const answer = this.#answer(name, version, body, errorCode) as Given<ValueOf<R>>;
-    const bytes = Buffer.concat(api.encodeResponse(version, 0, answer));
+    const response = this.#respond(name, version, body, errorCode) as Given<ValueOf<R>>;
+    const bytes = Buffer.concat(api.encodeResponse(version, 0, response));
     return { version, body: api.decodeResponse(version, bytes.subarray(4)).body };
   }
 
@@ -95,7 +95,7 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
     this.epoch = 0;
   }
 
-  #answer(name: string, version: number, body: Body, errorCode: number): Body {
+  #respond(name: string, version: number, body: Body, errorCode: number): Body {
     switch (name) {
       case 'ApiVersions': {
         const level = this.transactionVersion;

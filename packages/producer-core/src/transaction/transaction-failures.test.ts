@@ -9,7 +9,7 @@ import { CoordinatedTransport, failureOf, run, transactionBench } from './script
 
 const payment = (value: string, partition = 0) => ({ topic: 'payments', value, partition });
 
-/** What `createProducer` rejects with when the first question for the identity is answered like this. */
+/** What `createProducer` rejects with when the first InitProducerId request gets this response. */
 async function refusedStart(script: (transport: CoordinatedTransport) => void, maxBlockMs = 60_000): Promise<unknown> {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const transport = new CoordinatedTransport(2);
@@ -60,15 +60,15 @@ describe('calls that can’t be part of a transaction', () => {
 
   test('commit or abort while a commit is under way: they wait for it, and say that it is committed', async () => {
     const { producer, runtime, transport } = await transactionBench(2);
-    const answer = Promise.withResolvers<void>();
-    transport.next('commit', answer.promise);
+    const response = Promise.withResolvers<void>();
+    transport.next('commit', response.promise);
     const tx = await producer.begin();
     void tx.send(payment('a'));
     const first = watch(tx.commit());
     const others = [watch(tx.commit()), watch(tx.abort())];
     await runtime.advance(1_000);
     expect([first, ...others]).toEqual([{}, {}, {}]);
-    answer.resolve();
+    response.resolve();
     await runtime.advance(100);
     expect(first).toEqual({ value: undefined });
     for (const { error } of others) expect(error).toMatchObject({ code: 'TRANSACTION_ENDED', outcome: 'committed' });
@@ -146,7 +146,7 @@ describe('transactions that don’t do much', () => {
     expect(bench.transport.said()).toEqual([]);
   });
 
-  test('X5: work that never ends is aborted when its time is over, and told so', async () => {
+  test('X5: work that never ends is aborted when its time is over, and reports that', async () => {
     const bench = await transactionBench(2, { transactionTimeoutMs: 20_000 });
     const seen: unknown[] = [];
     const done = watch(
@@ -178,7 +178,7 @@ describe('transactions that don’t do much', () => {
       const next = await runtime.runUntilSettled(producer.begin());
       await runtime.runUntilSettled(next.send(payment('b')));
       transport.said();
-      // Whoever comes back to it hears why, and the next transaction hears nothing of that.
+      // Whoever comes back to it gets the reason, and the next transaction is unaffected.
       await expect(forgotten.send(payment('late'))).rejects.toMatchObject({ code: 'TRANSACTION_TIMEOUT' });
       await expect(forgotten.commit()).rejects.toMatchObject({ code: 'TRANSACTION_TIMEOUT', outcome: 'aborted' });
       await runtime.runUntilSettled(next.commit());
@@ -197,7 +197,7 @@ describe('transactions that don’t do much', () => {
     expect(transport.said()).toEqual(['Produce', 'commit']);
   });
 
-  test('a commit that waits for its group when the time is over is aborted behind the group’s answer', async () => {
+  test('a commit that waits for its group when the time is over is aborted behind the group’s response', async () => {
     const { producer, runtime, transport } = await transactionBench(1, { transactionTimeoutMs: 1_000 });
     const group = Promise.withResolvers<void>();
     transport.next('TxnOffsetCommit', group.promise);
@@ -239,7 +239,7 @@ describe('ids that can’t be used', () => {
     expect((error as Error).message).toMatch(/transactionTimeoutMs: 1800000 .* transaction\.max\.timeout\.ms/);
   });
 
-  test('31: a missing right on the transactional id is told, and the same id can be tried again', async () => {
+  test('31: a missing right on the transactional id is reported, and the same id can be tried again', async () => {
     const denied = 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED';
     for (const name of ['InitProducerId', 'FindCoordinator']) {
       const error = await refusedStart((transport) => transport.next(name, denied));
@@ -265,7 +265,7 @@ describe('ids that can’t be used', () => {
     await expect(bench.producer.begin()).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
   });
 
-  test('16: a single producer whose transaction was too old is not told that it was fenced', async () => {
+  test('16: a single producer whose transaction was too old is not reported as fenced', async () => {
     const bench = await transactionBench(1, { transactionTimeoutMs: 10_000 });
     const error = await failureOf(bench, async (tx) => {
       await tx.send(payment('a'));
@@ -291,7 +291,7 @@ describe('ids that can’t be used', () => {
     },
   );
 
-  test('16: a newer process is told as such, however long ago a transaction was that sent nothing', async () => {
+  test('16: a newer process is reported as such, however long ago a transaction was that sent nothing', async () => {
     const bench = await transactionBench(1, { transactionTimeoutMs: 10_000 });
     await failureOf(bench, () => Promise.reject(new Error('no such account')));
     await bench.runtime.advance(11_000);
@@ -330,12 +330,12 @@ describe('ids that can’t be used', () => {
 
 test('X2: a commit is unknown when close stops waiting for it, and ends its connection', async () => {
   const { producer, runtime, transport } = await transactionBench(2);
-  const answer = Promise.withResolvers<void>();
-  transport.next('commit', answer.promise);
+  const response = Promise.withResolvers<void>();
+  transport.next('commit', response.promise);
   const done = watch(producer.transaction((tx) => tx.send(payment('a'))));
   await runtime.advance(100);
   await runtime.runUntilSettled(producer.close({ timeoutMs: 100 }));
-  answer.reject(new Error('The transport was closed.'));
+  response.reject(new Error('The transport was closed.'));
   await runtime.advance(10_000);
   expect(done.error).toMatchObject({ code: 'COMMIT_UNKNOWN', outcome: 'unknown' });
 });

@@ -98,7 +98,7 @@ class TransactionHandle implements Transaction {
   }
 }
 
-class BegunHandle extends TransactionHandle implements BegunTransaction {
+class ExplicitTransactionHandle extends TransactionHandle implements BegunTransaction {
   /** Resolves when the owner's first call to end it has come to its end; `null` before that call. */
   #ending: Promise<void> | null = null;
 
@@ -190,7 +190,7 @@ export class SessionTransactionalProducer extends TransactionalProducer {
   async begin(): Promise<BegunTransaction> {
     while (this.#background !== null) await this.#background;
     const open = await this.#transactions.begin();
-    return new BegunHandle(open, this.#transactions, this.#records);
+    return new ExplicitTransactionHandle(open, this.#transactions, this.#records);
   }
 
   async send(): Promise<never> {

@@ -14,7 +14,7 @@ function noteRequests({ transport }: TransactionBench): string[] {
     for (const { epoch, baseSequence, values } of request.batches) {
       seen.push(`${epoch}:${baseSequence}=${values.join('')}`);
     }
-    request.answer();
+    request.respond();
   };
   return seen;
 }
@@ -47,7 +47,7 @@ describe('X4: what is said to the coordinator', () => {
       const seen: unknown[] = [];
       bench.transport.onProduce = ({ request }) => {
         seen.push(request.transaction, readBatchHeader(request.partitions[0]!.batch).isTransactional);
-        bench.transport.requests.at(-1)!.answer();
+        bench.transport.requests.at(-1)!.respond();
       };
       await run(bench, (tx) => tx.send(payment('a')));
       expect(seen).toEqual([{ transactionalId: 'billing-1', version }, true]);
@@ -78,7 +78,7 @@ describe('X4: what is said to the coordinator', () => {
     expect(seen.join(' ')).toMatch(/=b/);
   });
 
-  test('the version is asked for again, and a change takes effect with a new epoch', async () => {
+  test('the version is requested again, and a change takes effect with a new epoch', async () => {
     const bench = await transactionBench(1, { metadataMaxAgeMs: 1_000 });
     const seen = noteRequests(bench);
     await run(bench, (tx) => tx.send(payment('a')));
@@ -92,11 +92,11 @@ describe('X4: what is said to the coordinator', () => {
   });
 });
 
-test('a partition whose last transaction gets its marker only now is asked again soon, however often', async () => {
+test('a partition whose last transaction gets its marker only now is retried soon, however often', async () => {
   const bench = await transactionBench(2);
   let refusals = 0;
   bench.transport.onProduce = (request) =>
-    ++refusals <= 8 ? request.refuse('CONCURRENT_TRANSACTIONS') : request.answer();
+    ++refusals <= 8 ? request.refuse('CONCURRENT_TRANSACTIONS') : request.respond();
   const startMs = bench.runtime.monotonicMs();
   await run(bench, (tx) => tx.send(payment('a')));
   expect(bench.runtime.monotonicMs() - startMs).toBeLessThan(8 * 25);
@@ -142,7 +142,7 @@ describe('X1: whole or not at all', () => {
     async (version, how) => {
       const bench = await transactionBench(version);
       bench.transport.onProduce = (request) =>
-        request.batch.values[0] === 'bad' ? request.refuse('INVALID_RECORD') : request.answer();
+        request.batch.values[0] === 'bad' ? request.refuse('INVALID_RECORD') : request.respond();
       const failure = await failureOf(bench, async (tx) => {
         const sent = [tx.send(payment('good', 1)), tx.send(payment('bad', 0))];
         if (how === 'waited') await Promise.all(sent);
@@ -195,7 +195,7 @@ describe('X1: whole or not at all', () => {
     await bench.runtime.advance(1_000);
     expect(done).toEqual({});
     expect(bench.transport.said()).toEqual(['Produce']);
-    bench.transport.only().answer();
+    bench.transport.only().respond();
     await bench.runtime.advance(10);
     expect(done).toEqual({ value: undefined });
     expect(bench.transport.said()).toEqual(['commit']);
@@ -224,16 +224,16 @@ describe('X1: whole or not at all', () => {
       'TRANSACTION_ABORTED',
       'TRANSACTION_ABORTED',
     ]);
-    // It may still be stored, so the end waits for its answer.
+    // It may still be stored, so the end waits for its response.
     expect(done).toEqual({});
-    bench.transport.take().at(-1)!.answer();
+    bench.transport.take().at(-1)!.respond();
     await bench.runtime.advance(10);
     expect(done.error).toMatchObject({ outcome: 'aborted' });
   });
 });
 
-describe('X2: the end is asked again, never turned round', () => {
-  test.each([1, 2] as const)('version %i: a commit whose answer was lost is asked for again', async (version) => {
+describe('X2: the end is retried, never turned round', () => {
+  test.each([1, 2] as const)('version %i: a commit whose response was lost is retried', async (version) => {
     const bench = await transactionBench(version);
     const seen = noteRequests(bench);
     bench.transport.next('commit', 'lost', 'lost');
@@ -270,14 +270,14 @@ describe('X2: the end is asked again, never turned round', () => {
     },
   );
 
-  test('an answer to a commit that makes no sense is no answer', async () => {
+  test('a response to a commit that makes no sense is no response', async () => {
     const bench = await transactionBench(1);
     bench.transport.next('commit', 'UNKNOWN_SERVER_ERROR', 'INVALID_REQUIRED_ACKS');
     await run(bench, (tx) => tx.send(payment('a')));
     expect(bench.transport.said().slice(-3)).toEqual(['commit', 'commit', 'commit']);
   });
 
-  test('a commit that was not answered, and then refused, is not aborted: it may still be on its way', async () => {
+  test('a commit that got no response, and then refused, is not aborted: it may still be on its way', async () => {
     const bench = await transactionBench(2);
     bench.transport.next('commit', 'lost', 'TRANSACTION_ABORTABLE');
     expect(await failureOf(bench, (tx) => tx.send(payment('a')))).toMatchObject({ outcome: 'unknown' });
@@ -318,7 +318,7 @@ describe('X3: one epoch for all', () => {
     const seen: unknown[] = [];
     bench.transport.onProduce = (request) => {
       seen.push([request.batch.producerId, request.batch.epoch, request.batch.baseSequence]);
-      request.answer();
+      request.respond();
     };
     bench.transport.epoch = 32_766;
     await run(bench, (tx) => tx.send(payment('a')));
@@ -375,13 +375,13 @@ describe('X7: offsets of what was consumed', () => {
 
   test.each(['ILLEGAL_GENERATION', 'UNKNOWN_MEMBER_ID', 'FENCED_INSTANCE_ID'] as const)(
     'a member that has lost its partitions (%s) aborts',
-    async (answer) => {
+    async (response) => {
       const bench = await transactionBench(1);
-      bench.transport.next('TxnOffsetCommit', answer);
+      bench.transport.next('TxnOffsetCommit', response);
       const failure = await failureOf(bench, (tx) =>
         tx.consumed(group, [{ topic: 'orders', partition: 0, offset: 1n }]),
       );
-      expect(failure).toMatchObject({ outcome: 'aborted', cause: { errorName: answer } });
+      expect(failure).toMatchObject({ outcome: 'aborted', cause: { errorName: response } });
       expect(bench.transport.said().at(-1)).toBe('abort');
     },
   );
@@ -432,24 +432,24 @@ describe('X7: offsets of what was consumed', () => {
   });
 });
 
-test('hooks hear of each transaction: how it ended, and why', async () => {
-  const heard: string[] = [];
+test('hooks report each transaction: how it ended, and why', async () => {
+  const reported: string[] = [];
   const bench = await transactionBench(2, {
     hooks: {
-      onTransactionStarted: ({ transactionalId }) => heard.push(`${transactionalId} began`),
+      onTransactionStarted: ({ transactionalId }) => reported.push(`${transactionalId} began`),
       onTransactionEnded: ({ startedAtMs }, { outcome, error, endedAtMs }) => {
         expect(endedAtMs).toBeGreaterThanOrEqual(startedAtMs);
-        heard.push(`${outcome}: ${error?.message ?? 'no error'}`);
+        reported.push(`${outcome}: ${error?.message ?? 'no error'}`);
       },
     },
   });
   await run(bench, (tx) => tx.send(payment('a')));
   await failureOf(bench, () => Promise.reject(new Error('no such account')));
-  expect(heard).toEqual(['billing-1 began', 'committed: no error', 'billing-1 began', 'aborted: no such account']);
+  expect(reported).toEqual(['billing-1 began', 'committed: no error', 'billing-1 began', 'aborted: no such account']);
   expect(bench.producer.guarantees.promises.join(' ')).toContain('all of it or none');
 });
 
-test('a right that was taken away is told as what it is, not as too old a transaction', async () => {
+test('a right that was taken away is reported as what it is, not as too old a transaction', async () => {
   const bench = await transactionBench(1);
   bench.transport.next('commit', 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED');
   const failure = await failureOf(bench, (tx) => tx.send(payment('a')));

@@ -18,7 +18,7 @@ import { TextGuard } from '../text-guard.ts';
 import { ApiCall } from './api-call.ts';
 import { BrokerLink } from './broker-link.ts';
 
-const patientMs = 20_000;
+const longMs = 20_000;
 
 function linkTo(
   broker: { host: string; port: number },
@@ -40,7 +40,7 @@ const context = { texts: new TextGuard(), onHints: () => {} };
 function produce(
   link: BrokerLink,
   text: string,
-  timeoutMs = patientMs,
+  timeoutMs = longMs,
   acks: ProduceRequest['acks'] = 'all',
 ): Promise<PartitionResult[]> {
   const request: ProduceRequest = {
@@ -62,7 +62,7 @@ async function rejection(promise: Promise<unknown>): Promise<TransportError> {
   return error as TransportError;
 }
 
-const answerAll = (broker: ScriptedBroker) => {
+const respondToAll = (broker: ScriptedBroker) => {
   let offset = 0n;
   broker.onRequest = ({ reply }) => reply(produceReply('payments', { baseOffset: offset++ }));
 };
@@ -70,7 +70,7 @@ const answerAll = (broker: ScriptedBroker) => {
 describe('BrokerLink', () => {
   test('T3: requests made before, while and after the connection opens arrive in the order of the calls', async () => {
     await using broker = await startScriptedBroker();
-    answerAll(broker);
+    respondToAll(broker);
     const link = linkTo(broker);
     const first = [0, 1, 2].map((n) => produce(link, `batch ${n}`));
     await link.connect();
@@ -134,7 +134,7 @@ describe('BrokerLink', () => {
     const error = await rejection(produce(link, 'a'));
     expect(error).toMatchObject({ code: 'MALFORMED_REPLY', sent: 'maybe' });
     expect(error.message).toContain(words);
-    answerAll(broker);
+    respondToAll(broker);
     expect((await produce(link, 'b'))[0]?.errorCode).toBe(0);
     expect(broker.connections).toBe(2);
     link.close();
@@ -189,7 +189,7 @@ describe('BrokerLink', () => {
   test('acks none settles without a reply, in order with others', async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
-    const none = produce(link, 'unanswered', patientMs, 'none');
+    const none = produce(link, 'unanswered', longMs, 'none');
     const all = produce(link, 'answered');
     expect((await none)[0]).toMatchObject({ errorCode: 0, baseOffset: -1n });
     (await broker.request(1)).reply(produceReply('payments', { baseOffset: 7n }));
@@ -199,11 +199,11 @@ describe('BrokerLink', () => {
 
   test('responses to acks none, which Azure Event Hubs sends, are ignored', async () => {
     await using broker = await startScriptedBroker();
-    answerAll(broker);
+    respondToAll(broker);
     const link = linkTo(broker);
-    await produce(link, 'alone', patientMs, 'none');
+    await produce(link, 'alone', longMs, 'none');
     await broker.request(0);
-    const mixed = (['none', 'all', 'none', 'none', 'all'] as const).map((acks) => produce(link, 'a', patientMs, acks));
+    const mixed = (['none', 'all', 'none', 'none', 'all'] as const).map((acks) => produce(link, 'a', longMs, acks));
     expect((await Promise.all(mixed)).flat().map(({ baseOffset }) => baseOffset)).toEqual([-1n, 2n, -1n, -1n, 5n]);
     expect(broker.connections).toBe(1);
     link.close();
@@ -215,7 +215,7 @@ describe('BrokerLink', () => {
   ])('%s is malformed', async (_, order) => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
-    const [, all] = (['none', 'all', 'none'] as const).map((acks) => produce(link, 'a', patientMs, acks));
+    const [, all] = (['none', 'all', 'none'] as const).map((acks) => produce(link, 'a', longMs, acks));
     await broker.request(2);
     for (const index of order) broker.seen[index]!.reply(produceReply('payments'));
     expect(await rejection(all!)).toMatchObject({ code: 'MALFORMED_REPLY' });

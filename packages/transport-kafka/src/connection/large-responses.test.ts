@@ -2,7 +2,7 @@ import { randomBytes } from 'node:crypto';
 import { fetch } from '@sendonce/kafka-protocol';
 import { expect, onTestFinished, test } from 'vitest';
 import { createKafkaTransport } from '../kafka-transport.ts';
-import { answerBytes, metadataReply, plainOpener, startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
+import { metadataReply, plainOpener, responseBytes, startScriptedBroker } from '../testkit/scripted-broker.testkit.ts';
 
 test.each([
   ['its own socket', undefined],
@@ -17,7 +17,7 @@ test.each([
     broker.onRequest = ({ apiKey, reply }) => {
       if (apiKey !== fetch.key) return reply(metadataReply(broker));
       const partitions = unsent.shift()!.map((records, partitionIndex) => ({ partitionIndex, records: [records] }));
-      reply(answerBytes(fetch, 12, { responses: [{ topic: 'payments', partitions }] }));
+      reply(responseBytes(fetch, 12, { responses: [{ topic: 'payments', partitions }] }));
     };
     const transport = createKafkaTransport({ brokers: [`${broker.host}:${broker.port}`], connectionOpener });
     onTestFinished(() => transport.close());

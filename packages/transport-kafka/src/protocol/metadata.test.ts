@@ -2,13 +2,13 @@ import { type Given, metadata, type ValueOf } from '@sendonce/kafka-protocol';
 import { expect, test } from 'vitest';
 import { metadataRequest } from './metadata.ts';
 
-type Answer = Given<ValueOf<(typeof metadata)['response']>>;
+type Response = Given<ValueOf<(typeof metadata)['response']>>;
 
 const frameSizeBytes = 4;
 const topicId = Buffer.alloc(16, 0xaa).toString('base64url');
 
-function read(answer: Answer, version = 12) {
-  const frame = Buffer.concat(metadata.encodeResponse(version, 1, answer)).subarray(frameSizeBytes);
+function read(response: Response, version = 12) {
+  const frame = Buffer.concat(metadata.encodeResponse(version, 1, response)).subarray(frameSizeBytes);
   return metadataRequest(['a', 'x'], false).read(metadata.decodeResponse(version, frame).body, version);
 }
 
@@ -70,13 +70,13 @@ test('the response size limit fits the largest clusters for the requested topics
   }));
   const host = `broker-1000000.${'kafka.internal.'.repeat(4)}example.com`;
   const brokers = Array.from({ length: 10_000 }, (_, nodeId) => ({ nodeId, host, port: 9_092 }));
-  const bytesOf = (answer: Answer) => Buffer.concat(metadata.encodeResponse(4, 1, answer)).length;
+  const bytesOf = (response: Response) => Buffer.concat(metadata.encodeResponse(4, 1, response)).length;
   const longest = (...topics: string[]) => metadataRequest(topics, false).maxResponseBytes!;
   expect(longest()).toBeGreaterThan(bytesOf({ brokers }));
   expect(longest()).toBeLessThan(2 * bytesOf({ brokers }));
-  const answer = { brokers, topics: [{ name: 'a', partitions }] };
-  expect(longest('a')).toBeGreaterThan(bytesOf(answer));
-  expect(longest('a')).toBeLessThan(2 * bytesOf(answer));
+  const response = { brokers, topics: [{ name: 'a', partitions }] };
+  expect(longest('a')).toBeGreaterThan(bytesOf(response));
+  expect(longest('a')).toBeLessThan(2 * bytesOf(response));
   expect(longest(...new Array<string>(1_000).fill('a'))).toBe(16 * 1024 * 1024);
 });
 
@@ -87,7 +87,7 @@ test('a top-level error is thrown, and is retriable if the client should reboots
 
 const broker = { nodeId: 1, host: 'h', port: 9092 };
 
-test.each<[string, Answer, string]>([
+test.each<[string, Response, string]>([
   ['a host that would write a line into a log', { brokers: [{ ...broker, host: 'a\nINFO b' }] }, 'invalid address'],
   ['a host without a name', { brokers: [{ ...broker, host: '' }] }, 'invalid address'],
   ['a host of 3,000 characters', { brokers: [{ ...broker, host: 'x'.repeat(3_000) }] }, 'invalid address'],
@@ -99,6 +99,6 @@ test.each<[string, Answer, string]>([
     { topics: [{ name: 'a', partitions: new Array(20_001).fill({}) }] },
     '20001 partitions',
   ],
-])('%s is malformed', (_, answer, what) => {
-  expect(() => read(answer)).toThrow(what);
+])('%s is malformed', (_, response, what) => {
+  expect(() => read(response)).toThrow(what);
 });

@@ -5,7 +5,7 @@ import { TextGuard } from '../text-guard.ts';
 import { produceRequest } from './produce.ts';
 import { agreedVersion } from './request-spec.ts';
 
-type Answer = Given<ValueOf<(typeof produce)['response']>>;
+type Response = Given<ValueOf<(typeof produce)['response']>>;
 
 const header = { correlationId: 9, clientId: 'me' };
 const frameSizeBytes = 4;
@@ -25,24 +25,24 @@ const requestWithIds: ProduceRequest = {
 };
 const one: ProduceRequest = { ...request, partitions: request.partitions.slice(0, 1) };
 
-function ask(asked: ProduceRequest, texts = new TextGuard()) {
+function send(requested: ProduceRequest, texts = new TextGuard()) {
   const hints: BrokerMetadata[] = [];
-  return { spec: produceRequest(asked, { texts, onHints: (brokers) => hints.push(...brokers) }), hints };
+  return { spec: produceRequest(requested, { texts, onHints: (brokers) => hints.push(...brokers) }), hints };
 }
 
-const versionOf = (asked: ProduceRequest, offered: number) =>
-  agreedVersion(produce, ask(asked).spec.versions, { min: 0, max: offered });
+const versionOf = (requested: ProduceRequest, offered: number) =>
+  agreedVersion(produce, send(requested).spec.versions, { min: 0, max: offered });
 
-const bytesOf = (answer: Answer, version = 10) =>
-  Buffer.concat(produce.encodeResponse(version, 9, answer)).subarray(frameSizeBytes);
+const bytesOf = (response: Response, version = 10) =>
+  Buffer.concat(produce.encodeResponse(version, 9, response)).subarray(frameSizeBytes);
 
 /** What becomes of these bytes, as a connection hands them on. */
-function read(bytes: Buffer, asked = request, version = 10, texts?: TextGuard) {
-  const { spec, hints } = ask(asked, texts);
+function read(bytes: Buffer, requested = request, version = 10, texts?: TextGuard) {
+  const { spec, hints } = send(requested, texts);
   return { results: spec.read(produce.decodeResponse(version, bytes).body, version), hints };
 }
 
-const answered = (index: number, baseOffset: bigint) => ({ index, baseOffset, logStartOffset: 3n });
+const responded = (index: number, baseOffset: bigint) => ({ index, baseOffset, logStartOffset: 3n });
 const refused = {
   index: 1,
   errorCode: 6,
@@ -52,17 +52,17 @@ const refused = {
   currentLeader: { leaderId: 4, leaderEpoch: 17 },
 };
 /** In another order than the request's, and the second topic first. */
-const answer: Answer = {
+const response: Response = {
   responses: [
-    { name: 'b', partitionResponses: [answered(5, 500n)] },
-    { name: 'a', partitionResponses: [refused, answered(0, 100n)] },
+    { name: 'b', partitionResponses: [responded(5, 500n)] },
+    { name: 'a', partitionResponses: [refused, responded(0, 100n)] },
   ],
   nodeEndpoints: [{ nodeId: 4, host: 'h4', port: 9094 }],
 };
 
 describe('a produce request', () => {
   test('T1: gathers partitions by topic; batches are sent as the very buffers that were given, not copies', () => {
-    const pieces = produce.encodeRequest(9, header, ask(request).spec.body);
+    const pieces = produce.encodeRequest(9, header, send(request).spec.body);
     for (const { batch } of request.partitions) expect(pieces).toContain(batch);
     const { body } = produce.decodeRequest(9, Buffer.concat(pieces).subarray(frameSizeBytes));
     expect(body).toMatchObject({ acks: -1, timeoutMs: 30_000, transactionalId: null });
@@ -96,7 +96,7 @@ describe('a produce request', () => {
       ...requestWithIds,
       transaction: { transactionalId: 'billing-1', version },
     });
-    expect(ask(inTransaction(1)).spec.body.transactionalId).toBe('billing-1');
+    expect(send(inTransaction(1)).spec.body.transactionalId).toBe('billing-1');
     expect(versionOf(inTransaction(1), 13)).toBe(11);
     expect(versionOf(inTransaction(1), 9)).toBe(9);
     expect(versionOf(inTransaction(2), 13)).toBe(13);
@@ -105,7 +105,7 @@ describe('a produce request', () => {
 
 describe('its response', () => {
   test('comes back in the request’s order, with the leader’s hint and its address (KIP-951)', () => {
-    const { results, hints } = read(bytesOf(answer));
+    const { results, hints } = read(bytesOf(response));
     expect(results).toEqual([
       { topic: 'a', partition: 0, errorCode: 0, baseOffset: 100n, logAppendTimeMs: -1, logStartOffset: 3n },
       { topic: 'b', partition: 5, errorCode: 0, baseOffset: 500n, logAppendTimeMs: -1, logStartOffset: 3n },
@@ -136,16 +136,16 @@ describe('its response', () => {
   });
 
   test('belongs to topics by their ids where the version has those', () => {
-    const byId = [answered(0, 5n)];
-    const asked = { ...requestWithIds, partitions: requestWithIds.partitions.slice(0, 1) };
+    const byId = [responded(0, 5n)];
+    const requested = { ...requestWithIds, partitions: requestWithIds.partitions.slice(0, 1) };
     const of = (topic: string) => bytesOf({ responses: [{ topicId: idOf(topic), partitionResponses: byId }] }, 13);
-    expect(read(of('a'), asked, 13).results[0]?.baseOffset).toBe(5n);
-    expect(() => read(of('b'), asked, 13)).toThrow('the response contains a topic that was not requested');
+    expect(read(of('a'), requested, 13).results[0]?.baseOffset).toBe(5n);
+    expect(() => read(of('b'), requested, 13)).toThrow('the response contains a topic that was not requested');
   });
 });
 
 describe('an invalid response', () => {
-  const whole = bytesOf(answer);
+  const whole = bytesOf(response);
 
   test('cut anywhere is malformed, never half read', () => {
     for (let end = 0; end < whole.length; end++)
@@ -169,7 +169,7 @@ describe('an invalid response', () => {
   test('with an unrequested, duplicate or missing partition is malformed', () => {
     const of = (...partitions: number[]) =>
       read(
-        bytesOf({ responses: [{ name: 'a', partitionResponses: partitions.map((index) => answered(index, 1n)) }] }),
+        bytesOf({ responses: [{ name: 'a', partitionResponses: partitions.map((index) => responded(index, 1n)) }] }),
         one,
       );
     expect(of(0).results).toHaveLength(1);

@@ -6,7 +6,7 @@ import type { SaslOptions, SaslPlugIn } from './sasl-options.ts';
 
 const address = { host: 'kafka-1', port: 9093 };
 
-async function messages(sasl: SaslOptions | SaslPlugIn, ...answers: Buffer[]): Promise<string[]> {
+async function messages(sasl: SaslOptions | SaslPlugIn, ...responses: Buffer[]): Promise<string[]> {
   const sent: string[] = [];
   await authenticateBy(
     sasl,
@@ -14,7 +14,7 @@ async function messages(sasl: SaslOptions | SaslPlugIn, ...answers: Buffer[]): P
     new TextGuard(),
   )(async (message) => {
     sent.push(Buffer.from(message).toString());
-    return answers[sent.length - 1] ?? Buffer.alloc(0);
+    return responses[sent.length - 1] ?? Buffer.alloc(0);
   });
   return sent;
 }
@@ -54,22 +54,22 @@ describe('mechanisms', () => {
   };
 
   test('a kafkajs mechanism works unchanged, with length-prefixed messages', async () => {
-    const heard: unknown[] = [];
+    const reported: unknown[] = [];
     const mechanism: Mechanism = {
       mechanism: 'AWS_MSK_IAM',
       authenticationProvider: ({ host, port, logger, saslAuthenticate }) => ({
         authenticate: async () => {
           logger.namespace('iam').debug('signing', { host });
-          const answer = await saslAuthenticate({
+          const response = await saslAuthenticate({
             request: { encode: () => withLength(`${host}:${port}`) },
             response: { decode: (bytes) => bytes.subarray(4), parse: (bytes) => bytes.toString() },
           });
-          heard.push(answer, await saslAuthenticate({ request: { encode: async () => withLength('again') } }));
+          reported.push(response, await saslAuthenticate({ request: { encode: async () => withLength('again') } }));
         },
       }),
     };
     expect(await messages(mechanism, Buffer.from('well'), Buffer.from('done'))).toEqual(['kafka-1:9093', 'again']);
-    expect(heard).toEqual(['well', undefined]);
+    expect(reported).toEqual(['well', undefined]);
   });
 
   test('one that omits the length prefix gets a clear error, and nothing is sent', async () => {

@@ -70,11 +70,11 @@ function plugIn({ authenticationProvider }: SaslPlugIn, { host, port }: BrokerAd
         const message = await request.encode();
         if (message.length < lengthBytes || message.readInt32BE(0) !== message.length - lengthBytes)
           throw new SaslError('`sasl.authenticationProvider` encoded a message without a valid 4-byte length prefix');
-        const answer = await send(message.subarray(lengthBytes));
+        const reply = await send(message.subarray(lengthBytes));
         if (!response) return undefined;
-        const withLength = Buffer.alloc(lengthBytes + answer.length);
-        withLength.writeInt32BE(answer.length);
-        answer.copy(withLength, lengthBytes);
+        const withLength = Buffer.alloc(lengthBytes + reply.length);
+        withLength.writeInt32BE(reply.length);
+        reply.copy(withLength, lengthBytes);
         return response.parse(await response.decode(withLength));
       },
     }).authenticate();

@@ -44,15 +44,15 @@ export interface SaslPlugInConnection {
    * Sends one SASL message and resolves with the reply as parsed by `response`. Both messages have a 4-byte length
    * prefix. Rejects if the broker returns an error.
    */
-  readonly saslAuthenticate: <Answer>(exchange: {
+  readonly saslAuthenticate: <Response>(exchange: {
     readonly request: { readonly encode: () => Buffer | Promise<Buffer> };
     readonly response?:
       | {
-          readonly decode: (answer: Buffer) => Buffer | Promise<Buffer>;
-          readonly parse: (answer: Buffer) => Answer;
+          readonly decode: (response: Buffer) => Buffer | Promise<Buffer>;
+          readonly parse: (response: Buffer) => Response;
         }
       | undefined;
-  }) => Promise<Answer | undefined>;
+  }) => Promise<Response | undefined>;
 }
 
 type Log = (message: string, extra?: object) => void;

@@ -9,7 +9,7 @@ const challenge = `r=${bothNonces},s=W22ZaJ0SNY7soEsUEjb6gQ==,i=4096`;
 const proof = 'dHzbZapWIk4jUhN+Ute9ytag9zjfMHgsqmmiz7AndVQ=';
 const signature = '6rriTRBi23WpRR/wtup+mMhUZUn/dB5nLTJRsjl95G4=';
 
-async function talk(...answers: string[]): Promise<string[]> {
+async function talk(...responses: string[]): Promise<string[]> {
   const sent: string[] = [];
   await scram(
     'SCRAM-SHA-256',
@@ -18,7 +18,7 @@ async function talk(...answers: string[]): Promise<string[]> {
     nonce,
   )(async (message) => {
     sent.push(Buffer.from(message).toString());
-    return Buffer.from(answers[sent.length - 1] ?? '');
+    return Buffer.from(responses[sent.length - 1] ?? '');
   });
   return sent;
 }

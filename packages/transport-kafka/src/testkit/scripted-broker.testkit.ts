@@ -23,7 +23,7 @@ export interface SeenRequest {
   readonly correlationId: number;
   /** Everything after the header. */
   readonly body: Buffer;
-  /** Answers with this body (the flexible header's empty tags are the caller's). */
+  /** Responds with this body (the flexible header's empty tags are the caller's). */
   reply(...pieces: Buffer[]): void;
   readonly socket: Socket;
 }
@@ -34,7 +34,7 @@ export interface ScriptedBroker extends AsyncDisposable {
   /** Requests other than ApiVersions, in the order of arrival. */
   readonly seen: readonly SeenRequest[];
   readonly connections: number;
-  /** What to do with the next requests. Default: nothing, so that tests answer by hand. */
+  /** What to do with the next requests. Default: nothing, so that tests respond by hand. */
   onRequest: (request: SeenRequest) => void;
   /** Resolves with the n-th request (from 0), once it has arrived. */
   request(n: number): Promise<SeenRequest>;
@@ -56,13 +56,13 @@ export const int64 = (value: bigint) => {
   bytes.writeBigInt64BE(value);
   return bytes;
 };
-/** An answer as `reply` takes it. */
-export function answerBytes<R extends Fields>(api: Api<Fields, R>, version: number, body: Given<ValueOf<R>>): Buffer {
+/** A response as `reply` takes it. */
+export function responseBytes<R extends Fields>(api: Api<Fields, R>, version: number, body: Given<ValueOf<R>>): Buffer {
   const sizeAndIdBytes = 8;
   return Buffer.concat(api.encodeResponse(version, 0, body)).subarray(sizeAndIdBytes);
 }
 
-/** ApiVersions: the requests that tests answer, all with these highest versions. */
+/** ApiVersions: the requests that tests serve, all with these highest versions. */
 function versionsReply(version: number, produceVersion: number, metadataVersion: number): Buffer {
   const highest = new Map<Api, number>([
     [produce, produceVersion],
@@ -73,21 +73,21 @@ function versionsReply(version: number, produceVersion: number, metadataVersion:
     [saslAuthenticate, 1],
   ]);
   const apiKeys = [...highest].map(([{ key }, maxVersion]) => ({ apiKey: key, maxVersion }));
-  return answerBytes(apiVersions, version, { apiKeys });
+  return responseBytes(apiVersions, version, { apiKeys });
 }
 
 /** Produce reply 12 for partition 0 of one topic. */
 export function produceReply(topic: string, { errorCode = 0, baseOffset = 0n, throttleTimeMs = 0 } = {}): Buffer {
   const partitionResponses = [{ index: 0, errorCode, baseOffset, logStartOffset: 0n }];
-  return answerBytes(produce, 12, { responses: [{ name: topic, partitionResponses }], throttleTimeMs });
+  return responseBytes(produce, 12, { responses: [{ name: topic, partitionResponses }], throttleTimeMs });
 }
 
 /** Metadata reply 12 that names these brokers, with ids from 1 on, and no topic. */
 export function metadataReply(...brokers: readonly { host: string; port: number }[]): Buffer {
-  return answerBytes(metadata, 12, { brokers: brokers.map(({ host, port }, i) => ({ nodeId: i + 1, host, port })) });
+  return responseBytes(metadata, 12, { brokers: brokers.map(({ host, port }, i) => ({ nodeId: i + 1, host, port })) });
 }
 
-/** A TCP server that answers ApiVersions by itself and leaves everything else to the test. */
+/** A TCP server that serves ApiVersions by itself and leaves everything else to the test. */
 export async function startScriptedBroker({
   produceVersion = 12,
   metadataVersion = 12,

@@ -56,7 +56,7 @@ export interface NewPartitions {
 }
 
 /** A partition's target replicas; null cancels its reassignment. */
-export interface NewPlace extends PartitionName {
+export interface Reassignment extends PartitionName {
   readonly replicas: readonly number[] | null;
 }
 
@@ -97,7 +97,7 @@ export type AdminRequest =
   /** `mayResize`: whether the replication factor may change. */
   | {
       readonly api: 'alterPartitionReassignments';
-      readonly partitions: readonly NewPlace[];
+      readonly partitions: readonly Reassignment[];
       readonly mayResize: boolean;
     }
   | { readonly api: 'listPartitionReassignments'; readonly partitions: readonly PartitionName[] };

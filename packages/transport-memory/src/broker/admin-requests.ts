@@ -33,9 +33,9 @@ export function handleAdminRequest(controller: Controller, brokerId: number, req
     case 'alterPartitionReassignments':
       return {
         api,
-        partitions: request.partitions.map((place) => ({
-          ...place,
-          ...movePartition(controller, place, request.mayResize),
+        partitions: request.partitions.map((position) => ({
+          ...position,
+          ...movePartition(controller, position, request.mayResize),
         })),
       };
     case 'listPartitionReassignments':

@@ -90,10 +90,10 @@ it('a session does not read a recreated topic under the old ID', async () => {
   expect((await request({ sessionId, sessionEpoch: 1 }, 13)).partitions).toEqual([[0, UNKNOWN_TOPIC_ID, false]]);
 });
 
-it('a fault for a topic strikes an incremental fetch that does not name it', async () => {
+it('a fault for a topic hits an incremental fetch that does not name it', async () => {
   const { cluster, request } = setUp();
   const { sessionId } = await request({ sessionEpoch: 0, topics });
-  cluster.faults.answerWith(29, { api: 'fetch', topic: 'payments' });
+  cluster.faults.injectError(29, { api: 'fetch', topic: 'payments' });
   expect((await request({ sessionId, sessionEpoch: 1 })).partitions).toEqual(
     [0, 1, 2].map((each) => [each, 29, false]),
   );

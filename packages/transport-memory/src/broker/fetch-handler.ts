@@ -5,7 +5,7 @@ import { failedFetch } from './fetching.ts';
 import type { ClusterReply, ClusterRequest, FetchRequest } from './requests.ts';
 
 /** What is left to do for a Fetch request. */
-export interface BegunFetch {
+export interface OpenFetch {
   /** What to read: all partitions of its session, within the quota's limit. */
   readonly read: FetchRequest;
   /** Turns what was read, or an injected error, into the response. */
@@ -24,7 +24,7 @@ export class FetchHandler {
     this.#nowMs = () => runtime.monotonicMs();
   }
 
-  begin(request: FetchRequest): BegunFetch {
+  begin(request: FetchRequest): OpenFetch {
     const session = this.#sessions.begin(request, this.#nowMs());
     if (typeof session === 'number')
       return { read: { ...request, partitions: [] }, complete: () => ({ api: 'error', errorCode: session }) };

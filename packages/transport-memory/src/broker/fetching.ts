@@ -151,7 +151,7 @@ export class WaitingFetches {
   fetch(request: FetchRequest, isRunning: () => boolean, done: (found: readonly FetchedPartition[]) => void): void {
     // A flag rather than the clock: platform timers can fire slightly early.
     let isOver = request.maxWaitMs === 0;
-    const isAnswered = (): boolean => {
+    const tryRespond = (): boolean => {
       const { found, bytes } = readNow(this.#brokerId, this.#cluster, request);
       const mayWait =
         found.length > 0 && found.every((each) => each.errorCode === NONE && each.preferredReadReplica === undefined);
@@ -164,7 +164,7 @@ export class WaitingFetches {
     let unwatch: (() => void)[] = [];
     const look = (): void => {
       // A paused broker rechecks on resume.
-      if (isRunning()) isAnswered();
+      if (isRunning()) tryRespond();
     };
     const waitNoLonger = (): void => {
       isOver = true;
@@ -176,7 +176,7 @@ export class WaitingFetches {
       for (const each of unwatch) each();
       this.#waiting.delete(waiting);
     };
-    if (isAnswered()) return;
+    if (tryRespond()) return;
     this.#waiting.add(waiting);
     timer = scheduleQuietly(this.#runtime, request.maxWaitMs, waitNoLonger);
     unwatch = request.partitions.map(({ topic, partition }) => this.#cluster.partition(topic, partition)!.watch(look));

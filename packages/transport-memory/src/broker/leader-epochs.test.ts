@@ -5,24 +5,24 @@ import { simulateCluster } from '../testkit/simulated-cluster.testkit.ts';
 
 it('a reader learns where a leader’s term ended, and that it has read what is lost', async () => {
   const { cluster, runtime, transport, produce } = simulateCluster({ brokers: 2, replicationDelayMs: 50 });
-  const ask = async (leaderEpoch: number, currentLeaderEpoch = -1) => {
+  const send = async (leaderEpoch: number, currentLeaderEpoch = -1) => {
     const { leader } = cluster.partition('payments', 0);
     const topics = [{ topic: 'payments', partitions: [{ partition: 0, currentLeaderEpoch, leaderEpoch }] }];
     const options = { timeoutMs: 5_000, connection: 'reader' };
-    const asked = (transport as ProtocolTransport).request(leader, offsetForLeaderEpoch, { topics }, options);
-    const [found] = (await runtime.runUntilSettled(asked)).body.topics[0]!.partitions;
+    const requested = (transport as ProtocolTransport).request(leader, offsetForLeaderEpoch, { topics }, options);
+    const [found] = (await runtime.runUntilSettled(requested)).body.topics[0]!.partitions;
     return [found!.errorCode, found!.leaderEpoch, Number(found!.endOffset)];
   };
   await produce({ producerId: 1, count: 3 });
-  expect(await ask(0)).toEqual([0, 0, 3]);
+  expect(await send(0)).toEqual([0, 0, 3]);
   await produce({ producerId: 1, baseSequence: 3, count: 2, acks: 'leader' });
-  expect(await ask(0)).toEqual([0, 0, 5]);
+  expect(await send(0)).toEqual([0, 0, 5]);
   cluster.broker(1).kill();
-  expect(await ask(0)).toEqual([0, 0, 3]);
-  expect(await ask(1)).toEqual([0, 1, 3]);
-  expect(await ask(9)).toEqual([0, -1, -1]);
-  expect(await ask(0, 0)).toEqual([74, -1, -1]);
-  expect(await ask(0, 2)).toEqual([75, -1, -1]);
+  expect(await send(0)).toEqual([0, 0, 3]);
+  expect(await send(1)).toEqual([0, 1, 3]);
+  expect(await send(9)).toEqual([0, -1, -1]);
+  expect(await send(0, 0)).toEqual([74, -1, -1]);
+  expect(await send(0, 2)).toEqual([75, -1, -1]);
 });
 
 it('ListOffsets gives the epoch of the record that it finds, and the leader’s own for the end of the log', async () => {
@@ -31,8 +31,8 @@ it('ListOffsets gives the epoch of the record that it finds, and the leader’s 
   const epochAt = async (timestamp: bigint) => {
     const request = { replicaId: -1, topics: [{ name: 'payments', partitions: [{ partitionIndex: 0, timestamp }] }] };
     const options = { timeoutMs: 5_000, connection: 'reader' };
-    const asked = (transport as ProtocolTransport).request(partition.leader, listOffsets, request, options);
-    return (await runtime.runUntilSettled(asked)).body.topics[0]!.partitions[0]!.leaderEpoch;
+    const requested = (transport as ProtocolTransport).request(partition.leader, listOffsets, request, options);
+    return (await runtime.runUntilSettled(requested)).body.topics[0]!.partitions[0]!.leaderEpoch;
   };
   await produce({ producerId: 1, count: 3 });
   partition.moveLeader();

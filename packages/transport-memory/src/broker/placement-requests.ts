@@ -2,7 +2,7 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Controller } from '../replication/controller.ts';
 import { noLeader } from '../replication/leadership.ts';
 import { isMoving } from '../replication/placement.ts';
-import { type MovingPartition, type NewPlace, type Outcome, outcome } from './admin-messages.ts';
+import { type MovingPartition, type Outcome, outcome, type Reassignment } from './admin-messages.ts';
 import type { PartitionName } from './requests.ts';
 
 const { NONE, UNKNOWN_TOPIC_OR_PARTITION } = protocolErrorCodes;
@@ -55,7 +55,7 @@ export function electLeader(controller: Controller, { topic, partition }: Partit
 /** Starts a partition reassignment, or cancels one (`replicas: null`). */
 export function movePartition(
   controller: Controller,
-  { topic, partition, replicas }: NewPlace,
+  { topic, partition, replicas }: Reassignment,
   mayResize: boolean,
 ): Outcome {
   const found = controller.partition(topic, partition);

@@ -14,20 +14,20 @@ it('the last ten thousand events are kept, twice as many at most, and all are co
 
 it('an unsubscribed listener gets no more events', () => {
   const log = new EventLog(() => 0);
-  const heard: string[] = [];
-  const stop = log.listen(({ type }) => void heard.push(type));
+  const reported: string[] = [];
+  const stop = log.listen(({ type }) => void reported.push(type));
   log.record({ type: 'controller-restarted' });
   stop();
   log.record({ type: 'controller-restarted' });
-  expect([heard, log.hasListener('controller-restarted')]).toEqual([['controller-restarted'], false]);
+  expect([reported, log.hasListener('controller-restarted')]).toEqual([['controller-restarted'], false]);
 });
 
 it('a listener gets only the types it names, and events without a listener are not built', () => {
   const log = new EventLog(() => 0);
-  const heard: string[] = [];
-  log.listen(({ type }) => void heard.push(type), ['controller-restarted']);
+  const reported: string[] = [];
+  log.listen(({ type }) => void reported.push(type), ['controller-restarted']);
   log.record({ type: 'controller-restarted' });
   log.record({ type: 'broker-killed', brokerId: 1 });
-  expect(heard).toEqual(['controller-restarted']);
+  expect(reported).toEqual(['controller-restarted']);
   expect([log.hasListener('controller-restarted'), log.hasListener('batch-stored')]).toEqual([true, false]);
 });

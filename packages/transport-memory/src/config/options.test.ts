@@ -79,7 +79,7 @@ describe('C15: what is wrong is called what it is', () => {
   const { cluster } = simulateCluster({ brokers: 2, topics: { payments: { partitions: 2 } } });
   const partition = cluster.partition('payments', 0);
 
-  it.each<[what: string, message: string, ask: () => unknown]>([
+  it.each<[what: string, message: string, request: () => unknown]>([
     [
       'a broker by text',
       'brokerId must be a whole number from 1 to 9007199254740991, not "#1"',
@@ -126,9 +126,11 @@ describe('C15: what is wrong is called what it is', () => {
       'topics must be a plain object that maps topic names to options, not an object (Map)',
       () => createMemoryCluster({ topics: new Map() as never }),
     ],
-    ['an error code by text', 'not "3"', () => cluster.faults.answerWith('3' as never)],
-  ])('%s: %s', (_what, message, ask) => {
-    expect(ask).toThrow(expect.objectContaining({ name: 'ConfigError', message: expect.stringContaining(message) }));
+    ['an error code by text', 'not "3"', () => cluster.faults.injectError('3' as never)],
+  ])('%s: %s', (_what, message, request) => {
+    expect(request).toThrow(
+      expect.objectContaining({ name: 'ConfigError', message: expect.stringContaining(message) }),
+    );
   });
 });
 
@@ -158,8 +160,8 @@ describe('what does not exist', () => {
     ['a replica', () => cluster.partition('payments', 0).log(2)],
     ['a topic to delete', () => cluster.deleteTopic('refunds')],
     ['a topic to grow', () => cluster.addPartitions('refunds', 3)],
-  ])('%s is a ConfigError', (_, ask) => {
-    expect(ask).toThrow(expect.objectContaining({ name: 'ConfigError' }));
+  ])('%s is a ConfigError', (_, request) => {
+    expect(request).toThrow(expect.objectContaining({ name: 'ConfigError' }));
   });
 });
 
@@ -195,7 +197,7 @@ describe('topics', () => {
     expect(await runtime.runUntilSettled(sent)).toMatchObject({ errorCode: 6 });
   });
 
-  it('nothing is acknowledged after a topic’s end, whatever its brokers had heard by then', async () => {
+  it('nothing is acknowledged after a topic’s end, whatever its brokers knew by then', async () => {
     const { runtime, cluster, send } = simulateCluster({
       brokers: 3,
       topics: { payments: { replicationFactor: 3 } },

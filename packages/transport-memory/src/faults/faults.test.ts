@@ -119,7 +119,7 @@ describe('a fault', () => {
     }
   });
 
-  it('answerWith: any error, before or after the batch is stored, for the partitions that match', async () => {
+  it('injectError: any error, before or after the batch is stored, for the partitions that match', async () => {
     const { runtime, cluster, transport, eventsOf } = simulateCluster({ topics: { payments: { partitions: 3 } } });
     const { batchOf } = await import('../testkit/batches.testkit.ts');
     cluster.faults.answerWith(7, { partition: 0 }, { logStartOffset: 44n });
@@ -142,7 +142,7 @@ describe('a fault', () => {
     ]);
   });
 
-  it('answerWith: for a request as a whole', async () => {
+  it('injectError: for a request as a whole', async () => {
     const { runtime, cluster, transport } = simulateCluster();
     cluster.faults.answerWith(31, { api: 'initProducerId' });
     cluster.faults.answerWith(29, { api: 'metadata' });
@@ -159,22 +159,22 @@ describe('a fault', () => {
 describe('a match', () => {
   it('by topic affects only Metadata requests for that topic', async () => {
     const { cluster, runtime, transport, eventsOf } = simulateCluster({ topics: { payments: {}, refunds: {} } });
-    const ask = (...topics: string[]) => runtime.runUntilSettled(transport.metadata(topics));
+    const request = (...topics: string[]) => runtime.runUntilSettled(transport.metadata(topics));
     const armed = cluster.faults.loseReply({ api: 'metadata', topic: 'refunds', times: Number.POSITIVE_INFINITY });
-    expect((await ask('payments')).topics).toMatchObject([{ topic: 'payments', errorCode: 0 }]);
+    expect((await request('payments')).topics).toMatchObject([{ topic: 'payments', errorCode: 0 }]);
     expect(armed.strikes).toBe(0);
-    await expect(ask('payments', 'refunds')).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
+    await expect(request('payments', 'refunds')).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
     expect(armed.strikes).toBe(1);
     armed.cancel();
     cluster.faults.answerWith(29, { api: 'metadata', topic: 'refunds', times: 2 });
-    expect((await ask('payments')).topics).toMatchObject([{ errorCode: 0 }]);
-    expect((await ask('payments', 'refunds')).topics).toMatchObject([
+    expect((await request('payments')).topics).toMatchObject([{ errorCode: 0 }]);
+    expect((await request('payments', 'refunds')).topics).toMatchObject([
       { topic: 'payments', errorCode: 0, partitions: [{ partition: 0 }] },
       { topic: 'refunds', errorCode: 29, partitions: [] },
     ]);
     expect(eventsOf('error-injected')).toMatchObject([{ errorCode: 29, api: 'metadata' }]);
-    await ask('refunds');
-    expect((await ask('refunds')).topics).toMatchObject([{ errorCode: 0 }]);
+    await request('refunds');
+    expect((await request('refunds')).topics).toMatchObject([{ errorCode: 0 }]);
   });
 
   it.each([
@@ -192,9 +192,9 @@ describe('a match', () => {
   it('triggers once, or `times` times, from the nth request on', async () => {
     const { cluster, produce } = simulateCluster();
     const armed = cluster.faults.answerWith(7, { nth: 2, times: 2 });
-    const answers = [];
-    for (let n = 0; n < 4; n++) answers.push((await produce({ producerId: -1 })).errorCode);
-    expect(answers).toEqual([0, 7, 7, 0]);
+    const responses = [];
+    for (let n = 0; n < 4; n++) responses.push((await produce({ producerId: -1 })).errorCode);
+    expect(responses).toEqual([0, 7, 7, 0]);
     expect(armed.strikes).toBe(2);
   });
 
@@ -281,7 +281,7 @@ describe('rates', () => {
 describe('events', () => {
   it('a listener gets every event, and one that throws does not disturb the broker', async () => {
     const { cluster, produce } = simulateCluster();
-    const heard: string[] = [];
+    const reported: string[] = [];
     const uncaught: unknown[] = [];
     const collect = (error: unknown) => void uncaught.push(error);
     const others = process.listeners('uncaughtException');
@@ -291,14 +291,14 @@ describe('events', () => {
       const stop = cluster.onEvent(() => {
         throw new Error('broken listener');
       });
-      cluster.onEvent(({ type }) => void heard.push(type));
+      cluster.onEvent(({ type }) => void reported.push(type));
       expect(await produce({ producerId: 1 })).toMatchObject({ errorCode: 0 });
       stop();
     } finally {
       process.removeAllListeners('uncaughtException');
       for (const listener of others) process.on('uncaughtException', listener);
     }
-    expect(heard).toEqual(['connection-opened', 'request-sent', 'batch-stored']);
+    expect(reported).toEqual(['connection-opened', 'request-sent', 'batch-stored']);
     expect(uncaught).toHaveLength(3);
   });
 });

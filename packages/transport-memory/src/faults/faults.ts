@@ -108,7 +108,7 @@ type ReadRates = { readonly [K in keyof FaultRates]-?: K extends `${string}Ms` ?
 
 interface Armed {
   readonly match: ReadFaultMatch;
-  readonly strike: (plan: FaultPlan, targets: readonly FaultTarget[]) => void;
+  readonly trigger: (plan: FaultPlan, targets: readonly FaultTarget[]) => void;
   seen: number;
   strikes: number;
 }
@@ -337,7 +337,7 @@ export class Faults {
       const targets = matching(armed.match, brokerId, request);
       if (targets === null || ++armed.seen < armed.match.nth) continue;
       plan ??= emptyPlan();
-      armed.strike(plan, targets);
+      armed.trigger(plan, targets);
       if (++armed.strikes >= armed.match.times) this.#armed = this.#armed.filter((other) => other !== armed);
     }
     if (this.#chance === null) return plan;
@@ -361,8 +361,8 @@ export class Faults {
     return plan;
   }
 
-  #arm(match: FaultMatch, strike: Armed['strike']): Required<ArmedFault> {
-    const armed: Armed = { match: readFaultMatch(match), strike, seen: 0, strikes: 0 };
+  #arm(match: FaultMatch, trigger: Armed['trigger']): Required<ArmedFault> {
+    const armed: Armed = { match: readFaultMatch(match), trigger, seen: 0, strikes: 0 };
     this.#armed.push(armed);
     return {
       get timesTriggered() {
@@ -379,8 +379,8 @@ export class Faults {
 }
 
 function planErrors(plan: FaultPlan, targets: readonly FaultTarget[], error: Omit<InjectedError, 'where'>): void {
-  if (targets.length === 0) plan.answers.push({ ...error, where: null });
-  for (const where of targets) plan.answers.push({ ...error, where });
+  if (targets.length === 0) plan.errors.push({ ...error, where: null });
+  for (const where of targets) plan.errors.push({ ...error, where });
 }
 
 const readErrorCode: FieldReader<number> = (given, field) => {

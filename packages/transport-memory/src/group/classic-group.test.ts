@@ -22,7 +22,7 @@ function join(memberId = '', { needsId = false, rebalanceTimeoutMs = 60_000 } = 
   const times = { sessionTimeoutMs: 10_000, rebalanceTimeoutMs };
   const identity = { memberId, instanceId: null, clientId: 'c' };
   const request = { ...identity, needsId, canSkipAssignment: false, ...times, protocolType: 'consumer', protocols };
-  group.join(request, (answer) => joined.push(answer));
+  group.join(request, (response) => joined.push(response));
 }
 
 it('a member that shows no sign of life is removed, and who waits for it goes on', async () => {
@@ -60,7 +60,7 @@ it('who waits for a leader that died has to join again', async () => {
   join('c-1');
   const synced: SyncResponse[] = [];
   const sync = { ...member('c-2'), generation: 2, protocolType: null, protocol: null, assignments: [] };
-  group.sync(sync, (answer) => synced.push(answer));
+  group.sync(sync, (response) => synced.push(response));
   await runtime.advance(10_000);
   expect(synced).toMatchObject([{ errorCode: 27 }]);
   join('c-2');

@@ -2,7 +2,7 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { type Assignment, areSame, isWithin, noPartitions } from './assignment.ts';
 import { type ConsumerGroup, type ConsumerMember, findInstance, newMember, withMember } from './consumer-group.ts';
 import { changeRegex, parseRegex } from './regexes.ts';
-import { assignAndReconcile, heldIn, type TopicDirectory, takePlace } from './target-assignment.ts';
+import { assignAndReconcile, heldIn, replaceMember, type TopicDirectory } from './target-assignment.ts';
 
 /** A ConsumerGroupHeartbeat request; null fields are unchanged. */
 export interface HeartbeatRequest {
@@ -93,7 +93,7 @@ function findMember(
   const instance = findInstance(group, instanceId);
   if (isJoining && instance !== undefined) {
     if (instance.classic === null && instance.epoch !== goesAway) return UNRELEASED_INSTANCE_ID;
-    return takePlace(group, request, instance);
+    return replaceMember(group, request, instance);
   }
   if (instanceId !== null && !isJoining) {
     if (instance === undefined) return UNKNOWN_MEMBER_ID;

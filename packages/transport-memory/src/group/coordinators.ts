@@ -156,11 +156,11 @@ export class GroupCoordinators {
 
   /** Notifies waiting members when the coordinator changes. */
   #followLeader(partition: Partition): void {
-    let toldOf = this.#leaderOf(partition);
+    let reportedLeader = this.#leaderOf(partition);
     partition.watch(() => {
       const leader = this.#leaderOf(partition);
-      if (leader === toldOf) return;
-      toldOf = leader;
+      if (leader === reportedLeader) return;
+      reportedLeader = leader;
       for (const groupId of this.#residents.keys())
         if (offsetsPartitionOf(groupId) === partition.index) this.#notify(groupId);
     });

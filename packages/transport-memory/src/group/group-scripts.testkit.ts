@@ -65,27 +65,27 @@ export type GroupStep =
   | readonly ['createTopic', readonly [topic: string, partitions: number]]
   | readonly ['deleteTopic', readonly [topic: string]];
 
-/** Sends a request on a connection of its own for each name, and brings the answer's body. */
-export type Ask = <Q extends Fields, R extends Fields>(
+/** Sends a request on a connection of its own for each name, and brings the response's body. */
+export type SendRequest = <Q extends Fields, R extends Fields>(
   connection: string,
   api: Api<Q, R>,
   version: number,
   body: Given<ValueOf<Q>>,
 ) => Promise<ValueOf<R>>;
 
-/** Waits until the broker has done what it does after it answered; a real one needs about so long. */
+/** Waits until the broker has done what it does after it responded; a real one needs about so long. */
 export type Settle = (realMs: number) => Promise<void>;
 
 /** A cluster of one broker in virtual time, and how to ask it. */
-export function askInVirtualTime(topics: Readonly<Record<string, TopicOptions>>) {
+export function requestInVirtualTime(topics: Readonly<Record<string, TopicOptions>>) {
   const runtime = createSimulatedRuntime({ seed: 1 });
   const transport = createMemoryCluster({ topics, runtime }).transport();
-  const ask: Ask = async (connection, api, version, body) => {
+  const request: SendRequest = async (connection, api, version, body) => {
     const options = { timeoutMs: 60_000, connection, versions: { min: version, max: version } };
     return (await transport.request(1, api, body, options)).body;
   };
   const settle = () => new Promise<void>((resolve) => void runtime.schedule(1, resolve));
-  return { runtime, ask, settle };
+  return { runtime, request, settle };
 }
 
 const inOrderMs = 15;
@@ -96,11 +96,11 @@ const topicsMs = 400;
 const offsetsTopic = 't';
 
 /**
- * Plays the steps of a script against a broker, a real one or ours, and tells its answers in the words of the recordings. Members of KIP-848
- * choose their ids, and have their names for it; those that a broker gives to classic members are told as the members' names.
+ * Plays the steps of a script against a broker, a real one or ours, and returns its responses in the words of the recordings. Members of KIP-848
+ * choose their ids, and have their names for it; those that a broker gives to classic members are shown as the members' names.
  */
 export class GroupScriptPlayer {
-  readonly #ask: Ask;
+  readonly #request: SendRequest;
   readonly #groupId: string;
   readonly #settle: Settle;
   readonly #classicIds = new Map<string, string>();
@@ -109,9 +109,9 @@ export class GroupScriptPlayer {
   #leader = '';
   readonly #generations = new Map<string, number>();
 
-  constructor(groupId: string, ask: Ask, settle: Settle) {
+  constructor(groupId: string, request: SendRequest, settle: Settle) {
     this.#groupId = groupId;
-    this.#ask = ask;
+    this.#request = request;
     this.#settle = settle;
   }
 
@@ -129,7 +129,7 @@ export class GroupScriptPlayer {
         return this.#sync(args);
       case 'beat': {
         const [member, generationId] = args;
-        const { errorCode } = await this.#ask(member, heartbeat, 4, { ...this.#identity(member), generationId });
+        const { errorCode } = await this.#request(member, heartbeat, 4, { ...this.#identity(member), generationId });
         return { error: errorCode };
       }
       case 'quit':
@@ -141,18 +141,18 @@ export class GroupScriptPlayer {
       case 'deleteOffsets':
         return this.#deleteOffsets(args);
       case 'deleteGroup': {
-        const { results } = await this.#ask('', deleteGroups, 2, { groupsNames: [this.#groupId] });
+        const { results } = await this.#request('', deleteGroups, 2, { groupsNames: [this.#groupId] });
         return { error: results[0]!.errorCode };
       }
       case 'createTopic': {
         const [name, numPartitions] = args;
-        const asked = { topics: [{ name, numPartitions, replicationFactor: 1 }], timeoutMs: 10_000 };
-        const { topics } = await this.#ask('', createTopics, 7, asked);
+        const requested = { topics: [{ name, numPartitions, replicationFactor: 1 }], timeoutMs: 10_000 };
+        const { topics } = await this.#request('', createTopics, 7, requested);
         await this.#settle(topicsMs);
         return { error: topics[0]!.errorCode };
       }
       case 'deleteTopic': {
-        const { responses } = await this.#ask('', deleteTopics, 6, {
+        const { responses } = await this.#request('', deleteTopics, 6, {
           topics: [{ name: args[0] }],
           timeoutMs: 10_000,
         });
@@ -166,7 +166,7 @@ export class GroupScriptPlayer {
 
   async #heartbeat(memberId: string, said: Said): Promise<unknown> {
     if (said.epoch === 0 || said.owned !== undefined) await this.#learnTopics();
-    const answer = await this.#ask(memberId, consumerGroupHeartbeat, 1, {
+    const response = await this.#request(memberId, consumerGroupHeartbeat, 1, {
       groupId: this.#groupId,
       memberId,
       memberEpoch: said.epoch,
@@ -184,14 +184,14 @@ export class GroupScriptPlayer {
             })),
     });
     if (said.regex !== undefined) await this.#settle(patternMs);
-    if (answer.errorCode !== 0) return { error: answer.errorCode };
-    const { memberEpoch, assignment } = answer;
-    const told = assignment === null ? {} : { assignment: this.#byName(assignment.topicPartitions) };
-    return { error: 0, epoch: memberEpoch, ...told };
+    if (response.errorCode !== 0) return { error: response.errorCode };
+    const { memberEpoch, assignment } = response;
+    const reported = assignment === null ? {} : { assignment: this.#byName(assignment.topicPartitions) };
+    return { error: 0, epoch: memberEpoch, ...reported };
   }
 
   async #describe(): Promise<unknown> {
-    const { groups } = await this.#ask('', consumerGroupDescribe, 1, { groupIds: [this.#groupId] });
+    const { groups } = await this.#request('', consumerGroupDescribe, 1, { groupIds: [this.#groupId] });
     const group = groups[0]!;
     if (group.errorCode !== 0) return { error: group.errorCode };
     const named = (parts: readonly { readonly topicName: string; readonly partitions: readonly number[] }[]) =>
@@ -219,9 +219,9 @@ export class GroupScriptPlayer {
 
   /** As tools for classic groups see it, and in the list of all groups. */
   async #state(): Promise<unknown> {
-    const { groups } = await this.#ask('', describeGroups, 6, { groups: [this.#groupId] });
+    const { groups } = await this.#request('', describeGroups, 6, { groups: [this.#groupId] });
     const { errorCode, groupState, protocolData, members } = groups[0]!;
-    const listed = (await this.#ask('', listGroups, 5, {})).groups.find(({ groupId }) => groupId === this.#groupId);
+    const listed = (await this.#request('', listGroups, 5, {})).groups.find(({ groupId }) => groupId === this.#groupId);
     return {
       error: errorCode,
       state: groupState,
@@ -240,20 +240,20 @@ export class GroupScriptPlayer {
       // The order in which they come decides who leads.
       await this.#settle(inOrderMs);
     }
-    const answers = await Promise.all(joins);
-    for (const [index, { leader, generationId, errorCode, skipAssignment }] of answers.entries()) {
+    const replies = await Promise.all(joins);
+    for (const [index, { leader, generationId, errorCode, skipAssignment }] of replies.entries()) {
       if (errorCode !== 0) continue;
       this.#leader = skipAssignment ? '' : leader;
       this.#generations.set(joining[index]!.member, generationId);
     }
-    return answers.map((answer, index) => ({
+    return replies.map((response, index) => ({
       member: joining[index]!.member,
-      error: answer.errorCode,
-      generation: answer.generationId,
-      protocol: answer.protocolName,
-      leader: this.#nameOf(answer.leader),
-      skipAssignment: answer.skipAssignment,
-      members: answer.members.map(({ memberId }) => this.#nameOf(memberId)).toSorted(),
+      error: response.errorCode,
+      generation: response.generationId,
+      protocol: response.protocolName,
+      leader: this.#nameOf(response.leader),
+      skipAssignment: response.skipAssignment,
+      members: response.members.map(({ memberId }) => this.#nameOf(memberId)).toSorted(),
     }));
   }
 
@@ -273,11 +273,11 @@ export class GroupScriptPlayer {
     };
     this.#joined.set(member, joining);
     if (joining.hasRestarted) this.#classicIds.delete(member);
-    const join = () => this.#ask(member, joinGroup, 9, { ...body, memberId: this.#classicIds.get(member) ?? '' });
-    const answer = await join();
-    const { errorCode, memberId } = answer;
+    const join = () => this.#request(member, joinGroup, 9, { ...body, memberId: this.#classicIds.get(member) ?? '' });
+    const response = await join();
+    const { errorCode, memberId } = response;
     if (errorCode === 0 || errorCode === memberIdRequired) this.#classicIds.set(member, memberId);
-    return errorCode === memberIdRequired ? join() : answer;
+    return errorCode === memberIdRequired ? join() : response;
   }
 
   /** The leader, where there is one, gives each partition to the next of those who sync. */
@@ -285,18 +285,20 @@ export class GroupScriptPlayer {
     await this.#learnTopics();
     const leader = this.#nameOf(this.#leader);
     const leaderLast = members.toSorted((some, others) => Number(some === leader) - Number(others === leader));
-    const answers = await Promise.all(
+    const replies = await Promise.all(
       leaderLast.map(async (member) => {
-        const answer = await this.#ask(member, syncGroup, 5, {
+        const response = await this.#request(member, syncGroup, 5, {
           ...this.#identity(member),
           generationId: this.#generations.get(member) ?? -1,
           protocolType: 'consumer',
           protocolName: this.#joined.get(member)?.protocols?.[0] ?? 'range',
           assignments: member === leader ? this.#deal(members) : [],
         });
-        if (answer.errorCode !== 0) return { member, error: answer.errorCode };
+        if (response.errorCode !== 0) return { member, error: response.errorCode };
         const { assignedPartitions } =
-          answer.assignment.length === 0 ? { assignedPartitions: [] } : consumerAssignment.decode(answer.assignment);
+          response.assignment.length === 0
+            ? { assignedPartitions: [] }
+            : consumerAssignment.decode(response.assignment);
         return {
           member,
           error: 0,
@@ -304,7 +306,7 @@ export class GroupScriptPlayer {
         };
       }),
     );
-    return answers.toSorted(byMember);
+    return replies.toSorted(byMember);
   }
 
   #deal(members: readonly string[]) {
@@ -320,18 +322,18 @@ export class GroupScriptPlayer {
 
   async #quit(member: string): Promise<unknown> {
     const { memberId, groupInstanceId } = this.#identity(member);
-    const answer = await this.#ask(member, leaveGroup, 5, {
+    const response = await this.#request(member, leaveGroup, 5, {
       groupId: this.#groupId,
       members: [{ memberId, groupInstanceId }],
     });
     this.#classicIds.delete(member);
-    return { error: answer.errorCode || (answer.members[0]?.errorCode ?? 0) };
+    return { error: response.errorCode || (response.members[0]?.errorCode ?? 0) };
   }
 
   // ---- offsets
 
   async #commit(member: string, epoch: number, partition: number, offset: number, version = 9): Promise<unknown> {
-    const { topics } = await this.#ask(member, offsetCommit, version, {
+    const { topics } = await this.#request(member, offsetCommit, version, {
       groupId: this.#groupId,
       memberId: this.#idOf(member),
       generationIdOrMemberEpoch: epoch,
@@ -347,8 +349,8 @@ export class GroupScriptPlayer {
 
   async #offsets(member: string | null, memberEpoch: number): Promise<unknown> {
     const memberId = member === null ? null : this.#idOf(member);
-    const asked = { groupId: this.#groupId, memberId, memberEpoch, topics: null };
-    const { groups } = await this.#ask(member ?? '', offsetFetch, 9, { groups: [asked], requireStable: true });
+    const requested = { groupId: this.#groupId, memberId, memberEpoch, topics: null };
+    const { groups } = await this.#request(member ?? '', offsetFetch, 9, { groups: [requested], requireStable: true });
     const { errorCode, topics } = groups[0]!;
     if (errorCode !== 0) return { error: errorCode };
     const offsets = topics.flatMap(({ partitions }) => partitions);
@@ -356,7 +358,7 @@ export class GroupScriptPlayer {
   }
 
   async #deleteOffsets(partitions: readonly number[]): Promise<unknown> {
-    const { errorCode, topics } = await this.#ask('', offsetDelete, 0, {
+    const { errorCode, topics } = await this.#request('', offsetDelete, 0, {
       groupId: this.#groupId,
       topics: [{ name: offsetsTopic, partitions: partitions.map((partitionIndex) => ({ partitionIndex })) }],
     });
@@ -382,7 +384,7 @@ export class GroupScriptPlayer {
   }
 
   async #learnTopics(): Promise<void> {
-    const { topics } = await this.#ask('', metadata, 12, { topics: null });
+    const { topics } = await this.#request('', metadata, 12, { topics: null });
     for (const { name, topicId } of topics) this.#topicIds.set(name!, topicId);
   }
 

@@ -12,9 +12,9 @@ import {
 import { expect, it, vi } from 'vitest';
 import type * as classic from './classic-group.ts';
 import type { StoredClassicGroup } from './classic-members.ts';
-import { type Ask, askInVirtualTime } from './group-scripts.testkit.ts';
+import { requestInVirtualTime, type SendRequest } from './group-scripts.testkit.ts';
 
-type Step = readonly [operation: string, args: readonly unknown[], answer: unknown];
+type Step = readonly [operation: string, args: readonly unknown[], response: unknown];
 type Settle = () => Promise<void>;
 
 const { scripts } = JSON.parse(
@@ -36,17 +36,17 @@ vi.mock('./classic-group.ts', async (importOriginal) => {
 const groupId = 'group';
 const topic = 't';
 
-/** Plays a script's steps against the broker, each member on a connection of its own, and tells the answers in the words of the recording. */
+/** Plays a script's steps against the broker, each member on a connection of its own, and returns the responses in the words of the recording. */
 class Player {
-  readonly #ask: Ask;
+  readonly #request: SendRequest;
   readonly #settle: Settle;
   readonly #ids = new Map<string, string>();
   readonly #protocols = new Map<string, readonly string[]>();
   #leader = '';
   #generation = 0;
 
-  constructor(ask: Ask, settle: Settle) {
-    this.#ask = ask;
+  constructor(request: SendRequest, settle: Settle) {
+    this.#request = request;
     this.#settle = settle;
   }
 
@@ -59,11 +59,11 @@ class Player {
     const [connection, generation, member] = args as [string, number, string];
     const identity = { groupId, memberId: this.#idOf(member) };
     if (operation === 'heartbeat') {
-      const { errorCode } = await this.#ask(connection, heartbeat, 4, { ...identity, generationId: generation });
+      const { errorCode } = await this.#request(connection, heartbeat, 4, { ...identity, generationId: generation });
       return { error: errorCode };
     }
     const [partitionIndex, offset] = args.slice(3) as [number, number];
-    const { topics } = await this.#ask(connection, offsetCommit, 8, {
+    const { topics } = await this.#request(connection, offsetCommit, 8, {
       ...identity,
       generationIdOrMemberEpoch: generation,
       topics: [{ name: topic, partitions: [{ partitionIndex, committedOffset: BigInt(offset) }] }],
@@ -71,10 +71,12 @@ class Player {
     return { error: topics[0]!.partitions[0]!.errorCode };
   }
 
-  /** Which of these members the recording's later answers name as their leader. */
+  /** Which of these members the recording's later responses name as their leader. */
   leaderAmong(memberIds: readonly string[], later: readonly Step[]): string {
-    const answers = later.flatMap(([, , answer]) => (Array.isArray(answer) ? answer : [])) as { leader?: string }[];
-    const id = this.#idOf(answers.find(({ leader }) => leader)?.leader ?? '');
+    const responses = later.flatMap(([, , response]) => (Array.isArray(response) ? response : [])) as {
+      leader?: string;
+    }[];
+    const id = this.#idOf(responses.find(({ leader }) => leader)?.leader ?? '');
     return memberIds.includes(id) ? id : memberIds[0]!;
   }
 
@@ -100,27 +102,27 @@ class Player {
       joins.push(this.#joinOne(name, this.#idOf(name)));
       await this.#settle();
     }
-    const answers = await Promise.all(joins);
-    if (answers[0]!.errorCode !== 0 && before) this.#protocols.set(member, before);
-    for (const { errorCode, leader, generationId } of answers) {
+    const responses = await Promise.all(joins);
+    if (responses[0]!.errorCode !== 0 && before) this.#protocols.set(member, before);
+    for (const { errorCode, leader, generationId } of responses) {
       if (errorCode !== 0) continue;
       this.#leader = this.#nameOf(leader);
       this.#generation = generationId;
     }
-    const told = answers.map((answer, index) => ({
+    const reported = responses.map((response, index) => ({
       member: names[index]!,
-      error: answer.errorCode,
-      generation: answer.generationId,
-      protocol: answer.protocolName,
-      leader: this.#nameOf(answer.leader),
-      members: answer.members.map(({ memberId }) => this.#nameOf(memberId)).sort(),
+      error: response.errorCode,
+      generation: response.generationId,
+      protocol: response.protocolName,
+      leader: this.#nameOf(response.leader),
+      members: response.members.map(({ memberId }) => this.#nameOf(memberId)).sort(),
     }));
-    return told.toSorted(byMember);
+    return reported.toSorted(byMember);
   }
 
   #joinOne(member: string, memberId: string) {
     const protocols = this.#protocols.get(member)!.map((name) => ({ name, metadata: Buffer.from(member) }));
-    return this.#ask(member, joinGroup, 7, {
+    return this.#request(member, joinGroup, 7, {
       groupId,
       memberId,
       sessionTimeoutMs: 30_000,
@@ -138,7 +140,7 @@ class Player {
       assignment: Buffer.from(`for ${member}`),
     }));
     const syncs = leaderLast.map(async (member) => {
-      const { errorCode, assignment } = await this.#ask(member, syncGroup, 4, {
+      const { errorCode, assignment } = await this.#request(member, syncGroup, 4, {
         groupId,
         memberId: this.#idOf(member),
         generationId: this.#generation,
@@ -151,13 +153,13 @@ class Player {
 
   async #leave(member: string): Promise<unknown> {
     const members = [{ memberId: this.#idOf(member) }];
-    const { errorCode } = await this.#ask(member, leaveGroup, 4, { groupId, members });
+    const { errorCode } = await this.#request(member, leaveGroup, 4, { groupId, members });
     this.#ids.delete(member);
     return { error: errorCode };
   }
 
   async #offsets(): Promise<unknown> {
-    const { groups } = await this.#ask('', offsetFetch, 8, {
+    const { groups } = await this.#request('', offsetFetch, 8, {
       groups: [{ groupId, topics: null }],
       requireStable: true,
     });
@@ -166,7 +168,7 @@ class Player {
   }
 
   async #state(): Promise<unknown> {
-    const { groups } = await this.#ask('', describeGroups, 5, { groups: [groupId] });
+    const { groups } = await this.#request('', describeGroups, 5, { groups: [groupId] });
     const { errorCode, groupState, protocolData, members } = groups[0]!;
     return {
       error: errorCode,
@@ -182,12 +184,12 @@ const memberIdRequired = 79;
 const byMember = (one: { readonly member: string }, other: { readonly member: string }): number =>
   one.member < other.member ? -1 : 1;
 
-/** Answers to several connections come in no order. */
-const inOrder = (answer: unknown): unknown => (Array.isArray(answer) ? answer.toSorted(byMember) : answer);
+/** Responses to several connections come in no order. */
+const inOrder = (response: unknown): unknown => (Array.isArray(response) ? response.toSorted(byMember) : response);
 
 it.each(scripts)('script $seed gets the responses of Kafka 4.1', async ({ steps }) => {
-  const { runtime, ask, settle } = askInVirtualTime({ [topic]: { partitions: 2 } });
-  const player = new Player(ask, settle);
+  const { runtime, request, settle } = requestInVirtualTime({ [topic]: { partitions: 2 } });
+  const player = new Player(request, settle);
   for (const [index, step] of steps.entries()) {
     nextLeader = (memberIds) => player.leaderAmong(memberIds, steps.slice(index + 1));
     const played = await runtime.runUntilSettled(player.play(step));

@@ -3,21 +3,21 @@ import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/produce
 import { beforeEach, describe, expect, it } from 'vitest';
 import { createMemoryCluster, type MemoryCluster } from '../index.ts';
 import { groupId, TransactionClient, topic } from '../transaction/transaction-client.testkit.ts';
-import { type Ask, GroupScriptPlayer, type GroupStep } from './group-scripts.testkit.ts';
+import { GroupScriptPlayer, type GroupStep, type SendRequest } from './group-scripts.testkit.ts';
 
 const join = { epoch: 0, timeoutMs: 60_000, topics: ['t'], owned: {} };
 const day = 24 * 60 * 60 * 1000;
 
 let runtime: SimulatedRuntime;
 let cluster: MemoryCluster;
-let ask: Ask;
+let send: SendRequest;
 let play: (...step: GroupStep) => Promise<unknown>;
 
 beforeEach(() => {
   runtime = createSimulatedRuntime({ seed: 1 });
   cluster = createMemoryCluster({ brokers: 3, topics: { t: { partitions: 4 } }, runtime });
   const transport = cluster.transport();
-  ask = async (connection, api, version, body) => {
+  send = async (connection, api, version, body) => {
     const options = { timeoutMs: 60_000, connection, versions: { min: version, max: version } };
     return (await transport.request(await coordinator(), api, body, options)).body;
   };
@@ -27,7 +27,7 @@ beforeEach(() => {
     return body.coordinators[0]!.nodeId;
   };
   const settle = () => new Promise<void>((resolve) => void runtime.schedule(1, resolve));
-  const player = new GroupScriptPlayer('g', ask, settle);
+  const player = new GroupScriptPlayer('g', send, settle);
   play = (...step) => runtime.runUntilSettled(player.play(step));
 });
 
@@ -45,7 +45,7 @@ describe('M9: when its coordinator dies', () => {
     expect(before).toMatchObject({ epoch: 2, state: 'Reconciling', members: [{ epoch: 1 }, { epoch: 2 }] });
     cluster.broker(logOfGroup().leader).kill();
     expect(await play('describe', [])).toEqual(before);
-    // The answer to its join was lost: it comes again.
+    // The response to its join was lost: it comes again.
     expect(await play('heartbeat', ['N', join])).toMatchObject({ error: 0, epoch: 2 });
     expect(await play('heartbeat', ['M', { epoch: 1, owned: { t: [0, 1] } }])).toEqual({ error: 0, epoch: 2 });
     expect(await play('heartbeat', ['N', { epoch: 2 }])).toEqual({ error: 0, epoch: 2, assignment: { t: [2, 3] } });
@@ -71,11 +71,11 @@ describe('M9: when its coordinator dies', () => {
     await begin();
     const protocols = [{ name: 'range', metadata: Buffer.alloc(10) }];
     const request = { groupId: 'g', sessionTimeoutMs: 10_000, protocolType: 'consumer', protocols };
-    const askForId = async () => (await runtime.runUntilSettled(ask('new', joinGroup, 5, request))).memberId;
-    const ids = new Set([await askForId()]);
+    const requestId = async () => (await runtime.runUntilSettled(send('new', joinGroup, 5, request))).memberId;
+    const ids = new Set([await requestId()]);
     for (const _ of ['once', 'twice']) {
       cluster.broker(logOfGroup().leader).kill();
-      ids.add(await askForId());
+      ids.add(await requestId());
     }
     expect(ids.size).toBe(3);
   });
@@ -99,7 +99,8 @@ describe('M9: when its coordinator dies', () => {
     alone.broker(1).kill();
     alone.broker(1).restart();
     const groups = [{ groupId, topics: [{ name: topic, partitionIndexes: [0] }] }];
-    const read = async () => (await client.ask(offsetFetch, 8, { groups, requireStable: true })).groups[0]!.topics[0]!;
+    const read = async () =>
+      (await client.request(offsetFetch, 8, { groups, requireStable: true })).groups[0]!.topics[0]!;
     expect((await read()).partitions).toMatchObject([{ committedOffset: -1n, errorCode: 88 }]);
     await client.end('billing-1', me, true);
     expect((await read()).partitions).toMatchObject([{ committedOffset: 7n, errorCode: 0 }]);

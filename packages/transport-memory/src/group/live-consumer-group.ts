@@ -23,7 +23,7 @@ import {
 } from './consumer-heartbeat.ts';
 import { consumerProtocolType, encodeAssignment, readSubscription, toClassicGroup } from './conversion.ts';
 import { resolveRegexes } from './regexes.ts';
-import { assignAndReconcile, heldIn, removeMembers, type TopicDirectory, takePlace } from './target-assignment.ts';
+import { assignAndReconcile, heldIn, removeMembers, replaceMember, type TopicDirectory } from './target-assignment.ts';
 
 const {
   FENCED_INSTANCE_ID,
@@ -189,7 +189,7 @@ export class LiveConsumerGroup {
     const instance = findInstance(group, instanceId);
     if (instance === undefined && (instanceId === null || isNew))
       return { group, member: group.members.get(memberId) ?? newMember(memberId) };
-    if (isNew) return takePlace(group, identity, instance!);
+    if (isNew) return replaceMember(group, identity, instance!);
     if (instance === undefined) return UNKNOWN_MEMBER_ID;
     return instance.memberId === memberId ? { group, member: instance } : FENCED_INSTANCE_ID;
   }

@@ -2,12 +2,12 @@ import { findCoordinator } from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { expect, it } from 'vitest';
 import { createMemoryCluster, type MemoryConsumer } from '../index.ts';
-import { type Ask, type Assignment, GroupScriptPlayer, type GroupStep } from './group-scripts.testkit.ts';
+import { type Assignment, GroupScriptPlayer, type GroupStep, type SendRequest } from './group-scripts.testkit.ts';
 
 const partitions = 7;
 const steps = 120;
 
-interface Told {
+interface Reported {
   epoch: number;
   owned: readonly number[];
 }
@@ -18,40 +18,40 @@ async function play(seed: number): Promise<{ readonly story: string; readonly is
   const pick = <T>(from: readonly T[]): T => from[Math.floor(runtime.random() * from.length)]!;
   const cluster = createMemoryCluster({ brokers: 3, topics: { t: { partitions } }, runtime });
   const transport = cluster.transport();
-  const ask: Ask = async (connection, api, version, body) => {
+  const request: SendRequest = async (connection, api, version, body) => {
     const options = { timeoutMs: 60_000, connection };
     const { body: found } = await transport.request(null, findCoordinator, { coordinatorKeys: ['g'] }, options);
     const versions = { min: version, max: version };
     return (await transport.request(found.coordinators[0]!.nodeId, api, body, { ...options, versions })).body;
   };
   const settle = () => new Promise<void>((resolve) => void runtime.schedule(1, resolve));
-  const player = new GroupScriptPlayer('g', ask, settle);
+  const player = new GroupScriptPlayer('g', request, settle);
   const run = <T>(step: GroupStep) => runtime.runUntilSettled(player.play(step)) as Promise<T>;
 
-  const told = new Map<string, Told>();
+  const reported = new Map<string, Reported>();
   const residents: MemoryConsumer[] = [];
   const heartbeat = async (member: string): Promise<void> => {
-    const { epoch, owned } = told.get(member) ?? { epoch: 0, owned: [] };
+    const { epoch, owned } = reported.get(member) ?? { epoch: 0, owned: [] };
     const whole = epoch === 0 ? { topics: ['t'], timeoutMs: 60_000 } : {};
     const said = { epoch, owned: owned.length > 0 ? { t: owned } : {}, ...whole };
-    type Answer = { error: number; epoch: number; assignment?: Assignment };
-    const answer = await run<Answer>(['heartbeat', [member, said]]);
-    if (answer.error !== 0) told.delete(member);
+    type Response = { error: number; epoch: number; assignment?: Assignment };
+    const response = await run<Response>(['heartbeat', [member, said]]);
+    if (response.error !== 0) reported.delete(member);
     else
-      told.set(member, {
-        epoch: answer.epoch,
-        owned: answer.assignment ? Object.values(answer.assignment).flat() : owned,
+      reported.set(member, {
+        epoch: response.epoch,
+        owned: response.assignment ? Object.values(response.assignment).flat() : owned,
       });
   };
   const owners = (): number[] => [
-    ...[...told.values()].flatMap(({ owned }) => owned),
+    ...[...reported.values()].flatMap(({ owned }) => owned),
     ...residents.flatMap(({ assignment }) => assignment.map(({ partition }) => partition)),
   ];
   const acts: readonly (() => Promise<void> | void)[] = [
     ...Array.from({ length: 8 }, () => () => heartbeat(pick(['M', 'N', 'O']))),
     async () => {
       const member = pick(['M', 'N', 'O']);
-      if (!told.delete(member)) return;
+      if (!reported.delete(member)) return;
       await run(['heartbeat', [member, { epoch: -1 }]]);
     },
     () => void (residents.length < 3 && residents.push(cluster.consumer({ groupId: 'g', topics: ['t'] }))),
@@ -68,7 +68,7 @@ async function play(seed: number): Promise<{ readonly story: string; readonly is
     expect(new Set(all).size, `seed ${seed}, step ${step}: ${all}`).toBe(all.length);
   }
   for (let round = 0; round < 4; round++) for (const member of ['M', 'N', 'O']) await heartbeat(member);
-  return { story: JSON.stringify([cluster.events, [...told]]), isWhole: owners().length === partitions };
+  return { story: JSON.stringify([cluster.events, [...reported]]), isWhole: owners().length === partitions };
 }
 
 it.each(Array.from({ length: 30 }, (_, index) => index + 1))(

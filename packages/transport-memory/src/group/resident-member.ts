@@ -58,7 +58,7 @@ export class ResidentMember implements Resident {
       if (after?.member === before?.member) break;
       before = after;
     }
-    for (const goOn of this.#waiting.splice(0)) goOn();
+    for (const resume of this.#waiting.splice(0)) resume();
   }
 
   /** Waits for a coordinator and resolves once its log has the offsets, without waiting for replication. */

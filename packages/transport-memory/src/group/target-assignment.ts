@@ -121,7 +121,7 @@ export interface Joining {
 }
 
 /** Adds a member. One with an existing instance ID replaces that member and inherits its assignment. */
-export function takePlace(
+export function replaceMember(
   group: ConsumerGroup,
   { memberId }: Joining,
   replaced: ConsumerMember,

@@ -87,14 +87,14 @@ describe('T3: order', () => {
   it('a response never arrives in the turn of the call', async () => {
     const { runtime, transport } = simulateCluster();
     await runtime.runUntilSettled(transport.connect());
-    let isAnswered = false;
+    let tryRespond = false;
     void produceOne(transport, { producerId: 1 }).then(() => {
-      isAnswered = true;
+      tryRespond = true;
     });
     for (let microtask = 0; microtask < 20; microtask++) await undefined;
-    expect(isAnswered).toBe(false);
+    expect(tryRespond).toBe(false);
     await runtime.settle();
-    expect(isAnswered).toBe(true);
+    expect(tryRespond).toBe(true);
     expect(runtime.monotonicMs()).toBe(0);
   });
 

@@ -17,7 +17,8 @@ async function take(consumer: MemoryConsumer, count: number): Promise<ConsumedRe
 }
 
 const offsets = (records: readonly ConsumedRecord[]) => records.map(({ offset }) => Number(offset));
-const places = (records: readonly ConsumedRecord[]) => records.map(({ partition, offset }) => `${partition}@${offset}`);
+const positions = (records: readonly ConsumedRecord[]) =>
+  records.map(({ partition, offset }) => `${partition}@${offset}`);
 
 async function fill({ produce }: SimulatedCluster, perPartition: number, partitions = 1): Promise<void> {
   for (let partition = 0; partition < partitions; partition++) {
@@ -95,7 +96,7 @@ describe('a consumer', () => {
     expect(offsets(await take(cluster.consumer({ ...group, groupId: 'others' }), 2))).toEqual([0, 1]);
   });
 
-  it('leaving the loop keeps the place; the next loop goes on', async () => {
+  it('leaving the loop keeps the position; the next loop goes on', async () => {
     const { cluster, produce } = simulateCluster();
     await produce({ producerId: 1, count: 5 });
     const consumer = cluster.consumer(group);
@@ -208,9 +209,9 @@ describe('a group', () => {
     const simulated = simulateCluster({ topics: { payments: { partitions: 2 } } });
     await fill(simulated, 3, 2);
     const one = simulated.cluster.consumer(group);
-    expect(places(await take(one, 2)).sort()).toEqual(['0@0', '1@0']);
+    expect(positions(await take(one, 2)).sort()).toEqual(['0@0', '1@0']);
     await one.commit();
-    expect(places(await take(one, 2)).sort()).toEqual(['0@1', '1@1']);
+    expect(positions(await take(one, 2)).sort()).toEqual(['0@1', '1@1']);
     const two = simulated.cluster.consumer(group);
     await expect(one.commit()).rejects.toMatchObject({
       code: 'CONSUMER_REBALANCED',
@@ -218,8 +219,8 @@ describe('a group', () => {
     });
     expect(simulated.cluster.committedOffset('billing', 'payments', 0)).toBe(2);
     expect(simulated.cluster.committedOffset('billing', 'payments', 1)).toBe(1);
-    expect(places(await take(one, 1))).toEqual(['0@2']);
-    expect(places(await take(two, 2))).toEqual(['1@1', '1@2']);
+    expect(positions(await take(one, 1))).toEqual(['0@2']);
+    expect(positions(await take(two, 2))).toEqual(['1@1', '1@2']);
     await one.commit();
   });
 
@@ -229,9 +230,9 @@ describe('a group', () => {
     const one = cluster.consumer(group);
     await take(one, 1);
     const two = cluster.consumer(group);
-    expect(places(await take(two, 10))).toHaveLength(10);
+    expect(positions(await take(two, 10))).toHaveLength(10);
     await produce({ producerId: 1, partition: 0 });
-    expect(places(await take(one, 1))).toEqual(['0@0']);
+    expect(positions(await take(one, 1))).toEqual(['0@0']);
   });
 
   it('takes new partitions in, and lets those of a deleted topic go', async () => {
@@ -241,13 +242,13 @@ describe('a group', () => {
     cluster.addPartitions('payments', 3);
     expect(partitionsOf(consumer)).toEqual([0, 1, 2]);
     await simulated.produce({ producerId: 1, partition: 2 });
-    expect(places(await take(consumer, 1))).toEqual(['2@0']);
+    expect(positions(await take(consumer, 1))).toEqual(['2@0']);
     await consumer.commit();
     cluster.deleteTopic('payments');
     expect(consumer.assignment).toEqual([]);
     cluster.createTopic('payments', { partitions: 3 });
     await simulated.produce({ producerId: 1, partition: 2 });
-    expect(places(await take(consumer, 1))).toEqual(['2@0']);
+    expect(positions(await take(consumer, 1))).toEqual(['2@0']);
   });
 
   it('a topic that does not exist yet is consumed from when it does', async () => {

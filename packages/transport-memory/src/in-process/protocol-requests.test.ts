@@ -36,7 +36,7 @@ test('a request that waits at the broker holds up those of its own connection on
   onTestFinished(() => transport.close());
   const { body } = await transport.request(null, findCoordinator, { coordinatorKeys: ['ledger'] }, options);
   expect(body.coordinators).toMatchObject([{ key: 'ledger', nodeId: 1 }]);
-  const answers: string[] = [];
+  const responses: string[] = [];
   const waiting = transport
     .request(
       1,
@@ -48,7 +48,7 @@ test('a request that waits at the broker holds up those of its own connection on
       },
       { ...options, connection: 'fetch', versions: { min: 4, max: 12 } },
     )
-    .then(() => answers.push('fetch'));
+    .then(() => responses.push('fetch'));
   const join = {
     groupId: 'ledger',
     protocolType: 'consumer',
@@ -56,9 +56,9 @@ test('a request that waits at the broker holds up those of its own connection on
     protocols: [{ name: 'range' }],
   };
   await transport.request(1, joinGroup, join, { ...options, connection: 'group' });
-  answers.push('join');
+  responses.push('join');
   await waiting;
-  expect(answers).toEqual(['join', 'fetch']);
+  expect(responses).toEqual(['join', 'fetch']);
 });
 
 test('a version that the broker does not know is refused before anything is sent', async () => {

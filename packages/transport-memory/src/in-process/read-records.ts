@@ -65,7 +65,7 @@ function withParsedValue(record: TextRecord): TextRecord<unknown> {
   try {
     return { ...record, value: record.value === null ? null : JSON.parse(record.value) };
   } catch (cause) {
-    const place = `${record.topic}-${record.partition} at offset ${record.offset}`;
-    throw new ConfigError(`The value in ${place} is not JSON. Use format 'text' or 'bytes'.`, ['format'], { cause });
+    const position = `${record.topic}-${record.partition} at offset ${record.offset}`;
+    throw new ConfigError(`The value in ${position} is not JSON. Use format 'text' or 'bytes'.`, ['format'], { cause });
   }
 }

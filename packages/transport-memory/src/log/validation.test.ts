@@ -84,13 +84,13 @@ describe.each(['tutorial', 'kafka-4'] as const)('profile %s', (profile) => {
   it.each(rows)('M2: knows $knows, gets $batch', ({ entry, batch, tutorial, kafka4 = tutorial }) => {
     const [producerEpoch, baseSequence, lastSequence] = batch;
     const validation = validateBatch(entry, { producerEpoch, baseSequence, lastSequence }, profiles[profile]);
-    const answer =
+    const response =
       validation.kind === 'accept'
         ? 'accept'
         : validation.kind === 'duplicate'
           ? `duplicate of ${validation.batch.baseOffset}-${validation.batch.lastOffset}`
           : `${validation.errorCode} expected ${validation.expectedSequence}`;
-    expect(answer).toBe(profile === 'tutorial' ? tutorial : kafka4);
+    expect(response).toBe(profile === 'tutorial' ? tutorial : kafka4);
   });
 });
 

@@ -4,7 +4,7 @@ import { Faults } from '../faults/faults.ts';
 import { controlHelp, handleControlRequest } from './control-requests.ts';
 
 /** `loseReply` is asked for as `lose-reply`. */
-const asked = (method: string): string => method.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
+const requested = (method: string): string => method.replaceAll(/[A-Z]/g, (letter) => `-${letter.toLowerCase()}`);
 
 const faults = Object.getOwnPropertyNames(Faults.prototype).filter(
   (name) => !['constructor', 'plan', 'planRequest', 'clear', 'answerWith'].includes(name),
@@ -12,10 +12,12 @@ const faults = Object.getOwnPropertyNames(Faults.prototype).filter(
 
 it.each(faults)('%s can be requested, and the help shows how', (method) => {
   const cluster = createMemoryCluster({ topics: { payments: {} } });
-  const path = `/faults/${asked(method)}`;
+  const path = `/faults/${requested(method)}`;
   const line = new RegExp(`^curl http://x${path} -d '([^']+)'`, 'm').exec(controlHelp('http://x'));
   expect(line, `a line with ${path}`).not.toBeNull();
-  expect(handleControlRequest(cluster, 'POST', path, JSON.parse(line![1]!))).toMatchObject({ fault: asked(method) });
+  expect(handleControlRequest(cluster, 'POST', path, JSON.parse(line![1]!))).toMatchObject({
+    fault: requested(method),
+  });
 });
 
 it('an injected error can carry a log start offset', () => {

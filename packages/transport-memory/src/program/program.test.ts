@@ -36,16 +36,16 @@ async function sendWithKafkajs(brokers: string[]) {
 
 it('a fault injected over HTTP makes kafkajs write twice; Ctrl-C stops the broker even with clients connected', async () => {
   await using program = await running('--topic', 'payments:1');
-  const ask = (path: string, body?: object) =>
+  const send = (path: string, body?: object) =>
     fetch(`${program.control}${path}`, body && { method: 'POST', body: JSON.stringify(body) });
-  expect(await (await ask('/faults/lose-reply', { topic: 'payments' })).json()).toEqual({
+  expect(await (await send('/faults/lose-reply', { topic: 'payments' })).json()).toEqual({
     fault: 'lose-reply',
     topic: 'payments',
   });
   const producer = await sendWithKafkajs(program.brokers);
-  const stored = await (await ask('/topics/payments/0')).text();
+  const stored = await (await send('/topics/payments/0')).text();
   expect(stored.trim().split('\n')).toHaveLength(2);
-  const events = await (await ask('/events')).text();
+  const events = await (await send('/events')).text();
   expect(
     events
       .trim()
@@ -77,39 +77,45 @@ it('events can be followed', async () => {
   // At once: Node cancels a body that nobody reads when its response is collected.
   const texts = body!.pipeThrough(new TextDecoderStream());
   await fetch(`${program.control}/brokers/1/pause`, { method: 'POST' });
-  let heard = '';
+  let reported = '';
   for await (const chunk of texts) {
-    heard += chunk;
-    if (heard.includes('broker-paused')) break;
+    reported += chunk;
+    if (reported.includes('broker-paused')) break;
   }
-  expect(JSON.parse(heard.trim().split('\n').at(-1)!)).toMatchObject({ type: 'broker-paused', brokerId: 1 });
+  expect(JSON.parse(reported.trim().split('\n').at(-1)!)).toMatchObject({ type: 'broker-paused', brokerId: 1 });
 });
 
 it('invalid requests get an error, and web pages are rejected', async () => {
   await using program = await running('--topic', 'payments:1');
-  const ask = async (path: string, headers: Record<string, string>, body = '') => {
-    const asking = request(`${program.control}${path}`, { method: 'POST', headers }).end(body);
-    const [response] = await once(asking, 'response');
+  const send = async (path: string, headers: Record<string, string>, body = '') => {
+    const requesting = request(`${program.control}${path}`, { method: 'POST', headers }).end(body);
+    const [response] = await once(requesting, 'response');
     let text = '';
     for await (const chunk of response) text += chunk;
     return [response.statusCode, text];
   };
-  expect(await ask('/faults/lose-reply', {}, '{"topik":"payments"}')).toEqual([
+  expect(await send('/faults/lose-reply', {}, '{"topik":"payments"}')).toEqual([
     400,
     expect.stringContaining('has no option \\"topik\\"'),
   ]);
-  expect(await ask('/faults/lose-reply', {}, 'topic=payments')).toEqual([400, expect.stringContaining('must be JSON')]);
-  expect(await ask('/topics/%', {})).toEqual([400, expect.stringContaining('%25')]);
-  expect(await ask('/faults/answer-with', {}, '{"errorCode":99999}')).toEqual([400, expect.stringContaining('16-bit')]);
-  expect(await ask('/brokers/7/kill', {})).toEqual([400, expect.stringContaining('broker 7 does not exist')]);
-  expect(await ask('/faults/toString', {})).toEqual([404, expect.stringContaining('faults/lose-reply')]);
-  expect(await ask('/faults/lose-reply', {}, 'x'.repeat(70_000))).toEqual([400, expect.stringContaining('larger')]);
+  expect(await send('/faults/lose-reply', {}, 'topic=payments')).toEqual([
+    400,
+    expect.stringContaining('must be JSON'),
+  ]);
+  expect(await send('/topics/%', {})).toEqual([400, expect.stringContaining('%25')]);
+  expect(await send('/faults/answer-with', {}, '{"errorCode":99999}')).toEqual([
+    400,
+    expect.stringContaining('16-bit'),
+  ]);
+  expect(await send('/brokers/7/kill', {})).toEqual([400, expect.stringContaining('broker 7 does not exist')]);
+  expect(await send('/faults/toString', {})).toEqual([404, expect.stringContaining('faults/lose-reply')]);
+  expect(await send('/faults/lose-reply', {}, 'x'.repeat(70_000))).toEqual([400, expect.stringContaining('larger')]);
   for (const headers of [
     { origin: 'https://example.org' },
     { 'sec-fetch-site': 'cross-site' },
     { host: 'example.org' },
   ])
-    expect((await ask('/brokers/1/kill', headers as Record<string, string>))[0]).toBe(403);
+    expect((await send('/brokers/1/kill', headers as Record<string, string>))[0]).toBe(403);
   expect(await (await fetch(`${program.control}/events`)).text()).not.toContain('broker-killed');
 });
 
@@ -119,10 +125,10 @@ it('a port that is taken, and a line that makes no sense, end it with a word on 
   const { port } = other.address() as { port: number };
   const outcome = async (...args: string[]) => {
     const program = start(...args);
-    let told = '';
-    program.stderr!.on('data', (chunk: Buffer) => (told += chunk.toString()));
+    let received = '';
+    program.stderr!.on('data', (chunk: Buffer) => (received += chunk.toString()));
     const [code] = await once(program, 'close');
-    return [code, told];
+    return [code, received];
   };
   expect(await outcome('--port', String(port))).toEqual([
     1,

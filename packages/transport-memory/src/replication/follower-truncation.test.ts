@@ -31,9 +31,9 @@ it('M6: a follower drops what its leader does not have before it copies, althoug
 
 it('an error injected after the append does not replace a real rejection', async () => {
   const { cluster, produce } = simulateCluster();
-  cluster.faults.answerWith(46, {}, { when: 'after' });
+  cluster.faults.injectError(46, {}, { when: 'after' });
   await produce({ producerId: 1, baseSequence: 0 });
-  cluster.faults.answerWith(46, {}, { when: 'after' });
+  cluster.faults.injectError(46, {}, { when: 'after' });
   expect(await produce({ producerId: 1, baseSequence: 9 })).toMatchObject({ errorCode: 45 });
   cluster.faults.clear();
   expect(await produce({ producerId: 1, baseSequence: 1 })).toMatchObject({ errorCode: 0, baseOffset: 1n });

@@ -47,15 +47,15 @@ const logAppendTimeBit = 0b1000;
 export function appendAsLeader(
   { replica, verifications }: PartitionMember,
   sent: Uint8Array,
-  place: Place,
+  position: Place,
   options: LeaderAppendOptions,
 ): AppendOutcome {
   const bytes = Buffer.from(sent.buffer, sent.byteOffset, sent.byteLength);
   const { topic, index: partition, decompress } = options;
   const { config } = replica;
-  const header = checkBatch(bytes, { maxMessageBytes: config.maxMessageBytes, decompress }, place.isInTransaction);
+  const header = checkBatch(bytes, { maxMessageBytes: config.maxMessageBytes, decompress }, position.isInTransaction);
   if (isFault(header)) return { kind: 'refused', header: null, ...header, expectedSequence: null };
-  const violation = findRuleViolation(bytes, header, decompress, { topic, partition, config, nowMs: place.nowMs });
+  const violation = findRuleViolation(bytes, header, decompress, { topic, partition, config, nowMs: position.nowMs });
   if (violation !== null) return { kind: 'refused', header, ...violation, expectedSequence: null };
   if (hasProducerId(header)) {
     const entry = replica.findProducer(header.producerId);
@@ -78,7 +78,7 @@ export function appendAsLeader(
     if (validation.kind === 'refuse') return { ...validation, kind: 'refused', header };
     verifications.forget(header.producerId);
   }
-  const batch = placed(bytes, header, replica, place);
+  const batch = placed(bytes, header, replica, position);
   return { kind: 'stored', header, batch, rolled: replica.append(batch) };
 }
 

@@ -20,7 +20,7 @@ interface AckWaiter {
 
 export type AckEnd = 'replicated' | 'timed-out' | 'not-leader';
 
-const nothingHeard: Leadership = { leader: noLeader, leaderEpoch: -1, isr: [] };
+const noLeadership: Leadership = { leader: noLeader, leaderEpoch: -1, isr: [] };
 
 /**
  * One broker's state for a partition: its replica, its view of the leadership and, as leader, the delayed Produce
@@ -29,7 +29,7 @@ const nothingHeard: Leadership = { leader: noLeader, leaderEpoch: -1, isr: [] };
 export class PartitionMember {
   readonly process: BrokerProcess;
   readonly replica: Replica;
-  view: Leadership = nothingHeard;
+  view: Leadership = noLeadership;
   /** Whether a fetch from the leader is under way. */
   isFetching = false;
   /** The leader epoch for which the log was truncated. Replication must wait for truncation. */
@@ -117,7 +117,7 @@ export class PartitionMember {
     for (const { timer } of this.#waiters) this.#runtime.cancel(timer);
     this.#waiters = [];
     this.verifications.clear();
-    this.view = nothingHeard;
+    this.view = noLeadership;
     this.truncatedInEpoch = -1;
   }
 

@@ -162,8 +162,13 @@ export class Partition {
       return;
     }
     const nowMs = this.#options.runtime.wallClockMs();
-    const place = { leaderEpoch: member.view.leaderEpoch, nowMs, isInTransaction: transaction !== undefined, isOwned };
-    const outcome = appendAsLeader(member, sent, place, this.#options);
+    const position = {
+      leaderEpoch: member.view.leaderEpoch,
+      nowMs,
+      isInTransaction: transaction !== undefined,
+      isOwned,
+    };
+    const outcome = appendAsLeader(member, sent, position, this.#options);
     this.#report(member, outcome);
     if (outcome.kind === 'refused') {
       const { errorCode, reason, recordErrors } = outcome;

@@ -124,14 +124,14 @@ describe('M6: acks=all', () => {
   it('responds when every in-sync replica has the batch, which then becomes readable', async () => {
     const { runtime, cluster, send } = simulateCluster({ ...three, replicationDelayMs: 20 });
     const sent = send({ producerId: 1 });
-    let isAnswered = false;
+    let tryRespond = false;
     void sent.then(() => {
-      isAnswered = true;
+      tryRespond = true;
     });
     await runtime.advance(19);
-    expect([isAnswered, cluster.partition('payments', 0).highWatermark]).toEqual([false, 0]);
+    expect([tryRespond, cluster.partition('payments', 0).highWatermark]).toEqual([false, 0]);
     await runtime.advance(1);
-    expect([isAnswered, cluster.partition('payments', 0).highWatermark]).toEqual([true, 1]);
+    expect([tryRespond, cluster.partition('payments', 0).highWatermark]).toEqual([true, 1]);
   });
 
   it('a repeat of a batch that is still on its way to the followers waits for them as well', async () => {
@@ -142,12 +142,12 @@ describe('M6: acks=all', () => {
     const other = cluster.transport();
     const { produceOne } = await import('../testkit/batches.testkit.ts');
     const repeat = produceOne(other, { producerId: 1 });
-    let answeredAtMs = -1;
+    let respondedAtMs = -1;
     void repeat.then(() => {
-      answeredAtMs = runtime.monotonicMs();
+      respondedAtMs = runtime.monotonicMs();
     });
     await runtime.runUntilSettled(repeat);
-    expect(answeredAtMs).toBe(20);
+    expect(respondedAtMs).toBe(20);
     expect(await repeat).toMatchObject({ errorCode: 0, baseOffset: 0n });
   });
 

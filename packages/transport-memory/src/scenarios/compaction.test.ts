@@ -42,7 +42,7 @@ function scene(configs: TopicOptions['configs'] = {}, options: MemoryClusterOpti
       const identity = await client.start(transactionalId);
       const records = [batchOf({ ...identity, records: recordsOf(text), isTransactional: true })];
       const topicData = [{ name: 'payments', partitionData: [{ records }] }];
-      await client.ask(produce, 12, { transactionalId, acks: -1, timeoutMs: 1_000, topicData }, partition.leader);
+      await client.request(produce, 12, { transactionalId, acks: -1, timeoutMs: 1_000, topicData }, partition.leader);
       return async (isCommit: boolean) => {
         await client.end(transactionalId, identity, isCommit);
         await runtime.advance(1);
@@ -135,7 +135,7 @@ describe('with transactions', () => {
     await (await begin('one', 'c=1'))(true);
     const aborted = async () => {
       const topics = [{ topic: 'payments', partitions: [{ partitionMaxBytes: 10_000 }] }];
-      return (await client.ask(fetch, 12, { isolationLevel: 1, topics })).responses[0]!.partitions[0]!
+      return (await client.request(fetch, 12, { isolationLevel: 1, topics })).responses[0]!.partitions[0]!
         .abortedTransactions;
     };
     partition.compact();
@@ -275,7 +275,7 @@ it('never changes the latest value of a key, through transactions, restarts and 
         broker.kill();
         broker.restart();
       } else {
-        client.coordinator = (await client.ask(findCoordinator, 3, { key: 'c', keyType: 1 })).nodeId;
+        client.coordinator = (await client.request(findCoordinator, 3, { key: 'c', keyType: 1 })).nodeId;
         await (await begin('c', records.join(' ')))(action === 'commit');
       }
       if (action === 'write' || action === 'commit') applied(expected, recordsOf(records.join(' '))!);

@@ -72,7 +72,7 @@ describe.each(codecs)('M3: $name', (codec) => {
     expect(await store(cluster(), Buffer.concat([sent, Buffer.alloc(1)]))).toEqual([87]);
   });
 
-  it('an offset delta that is not the record’s place is refused, unlike in a plain batch', async () => {
+  it('an offset delta that is not the record’s position is refused, unlike in a plain batch', async () => {
     const damaged = Buffer.from(plain);
     // The first record has 23 bytes; the offset delta comes after length, attributes and timestamp delta.
     const deltaAt = batchHeaderBytes + 23 + 3;

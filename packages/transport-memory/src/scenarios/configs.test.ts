@@ -24,12 +24,13 @@ function scene(options: MemoryClusterOptions = {}) {
       validateOnly = false,
     ) {
       const resources = [{ ...resource, configs: [{ name, value, configOperation }] }];
-      return (await client.ask(kafka.incrementalAlterConfigs, 1, { resources, validateOnly })).responses[0]!.errorCode;
+      return (await client.request(kafka.incrementalAlterConfigs, 1, { resources, validateOnly })).responses[0]!
+        .errorCode;
     },
     async config(resource: typeof payments, name: string, brokerId = 1) {
       const resources = [{ ...resource, configurationKeys: [name] }];
-      return (await client.ask(kafka.describeConfigs, 4, { resources, includeSynonyms: true }, brokerId)).results[0]!
-        .configs[0];
+      return (await client.request(kafka.describeConfigs, 4, { resources, includeSynonyms: true }, brokerId))
+        .results[0]!.configs[0];
     },
   };
 }
@@ -67,7 +68,7 @@ it('keeps the options of a topic in IncrementalAlterConfigs, and replaces them i
   const { alter, config, client } = scene({ topics: { payments: { segmentBytes: 100 } } });
   expect(await alter(payments, 'retention.ms', '5')).toBe(0);
   expect(await config(payments, 'segment.bytes')).toMatchObject({ value: '100', configSource: 1 });
-  await client.ask(kafka.alterConfigs, 2, {
+  await client.request(kafka.alterConfigs, 2, {
     resources: [{ ...payments, configs: [{ name: 'preallocate', value: 'TRUE' }] }],
   });
   expect(await config(payments, 'segment.bytes')).toMatchObject({ value: '16777216', configSource: 5 });
@@ -92,7 +93,7 @@ describe('a changed config takes effect:', () => {
     await produce({ count: 3 });
     await alter(payments, 'retention.ms', '1000');
     await runtime.advance(300_000);
-    const { topics } = await client.ask(kafka.listOffsets, 7, {
+    const { topics } = await client.request(kafka.listOffsets, 7, {
       topics: [{ name: 'payments', partitions: [{ timestamp: -2n }] }],
     });
     expect(topics[0]!.partitions[0]!.offset).toBe(3n);
@@ -150,7 +151,9 @@ describe('a changed config takes effect:', () => {
 
 it("gives Kafka's retention only to the topics that Kafka clients create", async () => {
   const { client, config } = scene();
-  await client.ask(kafka.createTopics, 7, { topics: [{ name: 'refunds', numPartitions: -1, replicationFactor: -1 }] });
+  await client.request(kafka.createTopics, 7, {
+    topics: [{ name: 'refunds', numPartitions: -1, replicationFactor: -1 }],
+  });
   expect((await config({ ...payments, resourceName: 'refunds' }, 'retention.ms'))?.value).toBe('604800000');
   expect((await config(payments, 'retention.ms'))?.value).toBe('-1');
 });
@@ -161,9 +164,9 @@ it('adds partitions on the given brokers, with the configs of the topic', async 
     topics: { payments: { replicationFactor: 2, maxMessageBytes: 10 } },
   });
   const topics = [{ name: 'payments', count: 2, assignments: [{ brokerIds: [3, 1] }] }];
-  await client.ask(kafka.createPartitions, 3, { topics, validateOnly: true });
+  await client.request(kafka.createPartitions, 3, { topics, validateOnly: true });
   expect(() => cluster.partition('payments', 1)).toThrow();
-  await client.ask(kafka.createPartitions, 3, { topics });
+  await client.request(kafka.createPartitions, 3, { topics });
   expect(cluster.partition('payments', 1).replicas).toEqual([3, 1]);
   expect((await produce({ partition: 1, broker: 3 })).errorCode).toBe(10);
 });
@@ -172,8 +175,14 @@ it('deletes records on the leader only, and never moves the log start back', asy
   const { client, produce } = scene({ brokers: 2 });
   await produce({ count: 5 });
   const deleteBefore = async (offset: bigint, brokerId = 1) =>
-    (await client.ask(kafka.deleteRecords, 2, { topics: [{ name: 'payments', partitions: [{ offset }] }] }, brokerId))
-      .topics[0]!.partitions[0];
+    (
+      await client.request(
+        kafka.deleteRecords,
+        2,
+        { topics: [{ name: 'payments', partitions: [{ offset }] }] },
+        brokerId,
+      )
+    ).topics[0]!.partitions[0];
   expect(await deleteBefore(2n, 2)).toMatchObject({ errorCode: 6, lowWatermark: -1n });
   for (const [offset, lowWatermark] of [
     [2n, 2n],

@@ -4,7 +4,7 @@ import { createMemoryCluster } from '../cluster.ts';
 import { produceOne } from '../testkit/batches.testkit.ts';
 
 /** Three clients and everything that can go wrong, for a while; returns all that could be seen of it. */
-async function storm(seed: number): Promise<string[]> {
+async function runChaos(seed: number): Promise<string[]> {
   const runtime = createSimulatedRuntime({ seed });
   const cluster = createMemoryCluster({
     runtime,
@@ -90,18 +90,18 @@ async function storm(seed: number): Promise<string[]> {
 }
 
 it('M7: the same seed gives the same run, to the last event', async () => {
-  for (const seed of [1, 2, 3]) expect(await storm(seed)).toEqual(await storm(seed));
+  for (const seed of [1, 2, 3]) expect(await runChaos(seed)).toEqual(await runChaos(seed));
 });
 
 it('M7: another seed gives another run', async () => {
-  expect(await storm(1)).not.toEqual(await storm(2));
+  expect(await runChaos(1)).not.toEqual(await runChaos(2));
 });
 
 // Ten seeds a test: the time limit of one would be too short for all of them on a busy machine.
 it.each([10, 20, 30, 40, 50])(
   'M6: after any storm all replicas are in sync again and hold the same: seeds from %i',
   async (first) => {
-    for (let seed = first; seed < first + 10; seed++) await storm(seed);
+    for (let seed = first; seed < first + 10; seed++) await runChaos(seed);
   },
 );
 

@@ -28,13 +28,13 @@ describe('profile kafka-4 responds as a Kafka 4.1.0 broker did', () => {
     const runtime = createSimulatedRuntime({ seed: 1 });
     const cluster = createMemoryCluster({ runtime, profile: 'kafka-4', topics: { payments: {} } });
     const transport = cluster.transport();
-    const answers: ScriptStep[] = [];
+    const responses: ScriptStep[] = [];
     for (const [producerId, epoch, baseSequence, count] of script) {
       const produced = produceOne(transport, { producerId, epoch, baseSequence, count });
       const { errorCode, baseOffset } = await runtime.runUntilSettled(produced);
-      answers.push([producerId, epoch, baseSequence, count, errorCode, Number(baseOffset)]);
+      responses.push([producerId, epoch, baseSequence, count, errorCode, Number(baseOffset)]);
     }
-    expect(answers).toEqual(script);
+    expect(responses).toEqual(script);
   });
 
   const { cases } = readVectors<{
@@ -92,7 +92,7 @@ describe('profile kafka-4 responds as a Kafka 4.1.0 broker did', () => {
       },
     };
     let phase = '';
-    const answers: RestartStep[] = [];
+    const responses: RestartStep[] = [];
     for (const { what, producerId, epoch, baseSequence, count } of steps) {
       const partition = producerId - 500;
       const nextPhase = what.split(':')[0]!;
@@ -101,7 +101,7 @@ describe('profile kafka-4 responds as a Kafka 4.1.0 broker did', () => {
       const timestampMs = producerId === 504 ? Date.UTC(2023, 10, 14) : runtime.wallClockMs();
       const produced = produceOne(transport, { partition, producerId, epoch, baseSequence, count, timestampMs });
       const { errorCode, baseOffset, logStartOffset } = await runtime.runUntilSettled(produced);
-      answers.push({
+      responses.push({
         what,
         producerId,
         epoch,
@@ -112,6 +112,6 @@ describe('profile kafka-4 responds as a Kafka 4.1.0 broker did', () => {
         logStartOffset: Number(logStartOffset),
       });
     }
-    expect(answers).toEqual(steps);
+    expect(responses).toEqual(steps);
   });
 });

@@ -10,7 +10,7 @@ async function fill({ produce }: SimulatedCluster, batches: number): Promise<voi
 }
 
 describe('M4: the log keeps what was sent', () => {
-  it('header and records as they came, with their place written in', async () => {
+  it('header and records as they came, with their offsets written in', async () => {
     const { cluster, runtime, transport } = simulateCluster({ topics: { payments: { firstOffset: 7 } } });
     const { batchOf } = await import('../testkit/batches.testkit.ts');
     const sent = batchOf({ producerId: 5, epoch: 2, baseSequence: 0, count: 3 });

@@ -57,7 +57,7 @@ export function environmentOf(
         throw new Error('Nothing lies between the client and this broker that could.');
       },
       answer: (match, { errorCode, carriedOut, logStartOffset = -1n }) =>
-        void faults.answerWith(errorCode, match, { when: carriedOut ? 'after' : 'before', logStartOffset }),
+        void faults.injectError(errorCode, match, { when: carriedOut ? 'after' : 'before', logStartOffset }),
       requestsSeen: (api) => requests.get(api) ?? 0,
       connectionsOpened: () => connections,
       clear: () => faults.clear(),

@@ -19,8 +19,8 @@ const {
 } = protocolErrorCodes;
 
 /** While the previous transaction is completing, the leader retries internally before failing the client's request. */
-const askAgainMs = 20;
-const askAgainForMs = 100;
+const retryMs = 20;
+const retryForMs = 100;
 
 /**
  * Before appending a transaction's first batch or offset to a partition, the leader verifies or adds the partition with
@@ -60,7 +60,7 @@ export class TransactionAdmission {
     }
     const name = { topic: partition.topic, partition: partition.index };
     this.verify(transaction, identity, name, (errorCode) => {
-      const isInTime = this.#runtime.monotonicMs() + askAgainMs <= sinceMs + askAgainForMs;
+      const isInTime = this.#runtime.monotonicMs() + retryMs <= sinceMs + retryForMs;
       if (errorCode === NONE) partition.produce(brokerId, batch, request, done);
       else if (errorCode === CONCURRENT_TRANSACTIONS && isInTime)
         this.#later(() => this.#appendTransactional(partition, batch, request, sinceMs, done));
@@ -84,7 +84,7 @@ export class TransactionAdmission {
 
   #later(work: () => void): void {
     const { life } = this.#process;
-    scheduleQuietly(this.#runtime, askAgainMs, () => {
+    scheduleQuietly(this.#runtime, retryMs, () => {
       if (life === this.#process.life) this.#process.whenRunning(work);
     });
   }

@@ -48,7 +48,7 @@ export function handleTransactionRequest(
 function add(
   coordinator: TransactionCoordinator,
   exists: (partition: PartitionName) => boolean,
-  { transactionalId, identity, partitions, isQuestion }: Addition,
+  { transactionalId, identity, partitions, isVerifyOnly }: Addition,
   version: 1 | 2,
   done: (errorCodes: readonly number[]) => void,
 ): void {
@@ -58,7 +58,7 @@ function add(
   }
   const completeAll = (errorCode: number): void => done(partitions.map(() => errorCode));
   if (transactionalId === '') completeAll(INVALID_REQUEST);
-  else if (isQuestion) done(partitions.map((each) => coordinator.verify(transactionalId, identity, each)));
+  else if (isVerifyOnly) done(partitions.map((each) => coordinator.verify(transactionalId, identity, each)));
   else coordinator.add(transactionalId, identity, partitions, version, completeAll);
 }
 

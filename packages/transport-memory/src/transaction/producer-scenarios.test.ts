@@ -72,7 +72,7 @@ class Scene {
 
   /** Joins a group as its only member, anew when it is one already, and returns what `tx.consumed` wants to know. */
   async join(groupId: string, memberId = ''): Promise<ConsumerGroupMetadata> {
-    const ask = <Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>) =>
+    const request = <Q extends Fields, R extends Fields>(api: Api<Q, R>, body: Given<ValueOf<Q>>) =>
       this.runtime.runUntilSettled(
         this.#group.request(1, api, body, { timeoutMs: 60_000, connection: 'member', versions: { min: 3, max: 3 } }),
       );
@@ -80,10 +80,10 @@ class Scene {
     const userData = new Uint8Array([++this.#joins]);
     const metadata = consumerSubscription.encode(0, { topics: ['orders'], userData });
     const protocols = [{ name: 'range', metadata }];
-    const asked = { groupId, memberId, protocolType: 'consumer', protocols, sessionTimeoutMs: 30_000 };
-    const joined = (await ask(joinGroup, { ...asked, rebalanceTimeoutMs: 1_000 })).body;
+    const requested = { groupId, memberId, protocolType: 'consumer', protocols, sessionTimeoutMs: 30_000 };
+    const joined = (await request(joinGroup, { ...requested, rebalanceTimeoutMs: 1_000 })).body;
     const { generationId } = joined;
-    await ask(syncGroup, { groupId, generationId, memberId: joined.memberId, assignments: [] });
+    await request(syncGroup, { groupId, generationId, memberId: joined.memberId, assignments: [] });
     return { groupId, memberId: joined.memberId, generationId };
   }
 
@@ -174,7 +174,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(scene.seen.toSorted()).toEqual(['lost', 'stored']);
   });
 
-  test('7: when every send failed before the coordinator heard of a partition, nothing is committed either', async () => {
+  test('7: when every send failed before the coordinator learned of a partition, nothing is committed either', async () => {
     const scene = new Scene(version);
     const producer = await scene.producer({ requestTimeoutMs: 500, deliveryTimeoutMs: 2_000 });
     scene.cluster.faults.loseRequest({ api: version === 1 ? 'addPartitionsToTxn' : 'produce', times: 100 });
@@ -208,7 +208,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     const scene = new Scene(version);
     const producer = await scene.producer();
     await scene.run(producer, (tx) => tx.send(payment('a')));
-    scene.cluster.faults.answerWith(87, {});
+    scene.cluster.faults.injectError(87, {});
     expect(await scene.run(producer, (tx) => void tx.send(payment('refused')))).toBe('TRANSACTION_ABORTED aborted');
     for (const value of ['b', 'c']) expect(await scene.run(producer, (tx) => tx.send(payment(value)))).toEqual(ok);
     await scene.runtime.settle();
@@ -216,25 +216,25 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
   });
 
   test('21: a batch of an aborted transaction that is refused late fails nothing of the next one', async () => {
-    const heard: string[] = [];
+    const reported: string[] = [];
     const scene = new Scene(version);
     const producer = await scene.producer({
       hooks: {
-        onAttemptEnded: (_, { errorName }) => heard.push(errorName ?? 'stored'),
-        onTransactionEnded: (_, { outcome }) => heard.push(outcome),
+        onAttemptEnded: (_, { errorName }) => reported.push(errorName ?? 'stored'),
+        onTransactionEnded: (_, { outcome }) => reported.push(outcome),
       },
     });
-    scene.cluster.faults.answerWith(87, {});
+    scene.cluster.faults.injectError(87, {});
     scene.cluster.faults.delay({}, { replyMs: 300 });
     const failing = scene.run(producer, async (tx) => {
-      tx.signal.addEventListener('abort', () => heard.push('given up'));
+      tx.signal.addEventListener('abort', () => reported.push('given up'));
       tx.send(payment('late'));
       await new Promise((resolve) => scene.runtime.schedule(100, () => resolve(null)));
       throw new Error('mine');
     });
     expect(await failing).toBe('mine');
     expect(await scene.run(producer, (tx) => tx.send(payment('next')))).toEqual(ok);
-    expect(heard).toEqual(['given up', 'INVALID_RECORD', 'aborted', 'stored', 'committed']);
+    expect(reported).toEqual(['given up', 'INVALID_RECORD', 'aborted', 'stored', 'committed']);
     await scene.runtime.settle();
     expect(scene.seen).toEqual(['next']);
   });
@@ -385,7 +385,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
   test('32: EndTxn is retried after an invalid response', async () => {
     const scene = new Scene(version);
     const producer = await scene.producer();
-    scene.cluster.faults.answerWith(-1, { api: 'endTxn' }, { when: 'after' });
+    scene.cluster.faults.injectError(-1, { api: 'endTxn' }, { when: 'after' });
     expect(await scene.run(producer, (tx) => tx.send(payment('a')))).toEqual(ok);
     await scene.runtime.settle();
     expect(scene.seen).toEqual(['a']);

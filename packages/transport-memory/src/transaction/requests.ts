@@ -8,7 +8,7 @@ export interface Addition {
   readonly transactionalId: string;
   readonly identity: ProducerIdentity;
   readonly partitions: readonly PartitionName[];
-  readonly isQuestion: boolean;
+  readonly isVerifyOnly: boolean;
 }
 
 /** A request to the coordinator of a transactional id. */

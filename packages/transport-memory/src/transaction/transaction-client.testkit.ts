@@ -18,7 +18,7 @@ import { batchOf } from '../testkit/batches.testkit.ts';
 export const topic = 'payments';
 export const groupId = 'billing';
 
-/** Asks a cluster as a client with transactions does, one request at a time, and gives the answers as they are. */
+/** Sends requests to a cluster as a client with transactions does, one request at a time, and gives the responses as they are. */
 export class TransactionClient {
   readonly #cluster: MemoryCluster;
   readonly #runtime: SimulatedRuntime;
@@ -34,7 +34,7 @@ export class TransactionClient {
     this.#version = version;
   }
 
-  ask<Q extends Fields, R extends Fields>(
+  request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     version: number,
     body: Given<ValueOf<Q>>,
@@ -43,7 +43,7 @@ export class TransactionClient {
     return this.#runtime.runUntilSettled(this.send(api, version, body, brokerId));
   }
 
-  /** Without waiting for the answer. */
+  /** Without waiting for the response. */
   async send<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     version: number,
@@ -56,22 +56,22 @@ export class TransactionClient {
 
   init(transactionalId: string, identity: ProducerIdentity | null = null, transactionTimeoutMs = 60_000) {
     const { producerId, epoch } = identity ?? { producerId: -1n, epoch: -1 };
-    return this.ask(initProducerId, 4, { transactionalId, transactionTimeoutMs, producerId, producerEpoch: epoch });
+    return this.request(initProducerId, 4, { transactionalId, transactionTimeoutMs, producerId, producerEpoch: epoch });
   }
 
   /** A new instance, which comes again while the transaction of the one before is aborted. */
   async start(transactionalId: string, transactionTimeoutMs = 60_000): Promise<ProducerIdentity> {
     for (;;) {
-      const answer = await this.init(transactionalId, null, transactionTimeoutMs);
-      if (answer.errorCode === 0) return { producerId: answer.producerId, epoch: answer.producerEpoch };
-      if (answer.errorCode !== 51) throw new Error(`InitProducerId was answered ${answer.errorCode}`);
+      const response = await this.init(transactionalId, null, transactionTimeoutMs);
+      if (response.errorCode === 0) return { producerId: response.producerId, epoch: response.producerEpoch };
+      if (response.errorCode !== 51) throw new Error(`InitProducerId was answered ${response.errorCode}`);
       await this.#runtime.advance(20);
     }
   }
 
   /** Returns an error code, as do those below that say nothing else. */
   async add(transactionalId: string, { producerId, epoch }: ProducerIdentity, partition = 0): Promise<number> {
-    const { resultsByTopicV3AndBelow: results } = await this.ask(addPartitionsToTxn, 3, {
+    const { resultsByTopicV3AndBelow: results } = await this.request(addPartitionsToTxn, 3, {
       v3AndBelowTransactionalId: transactionalId,
       v3AndBelowProducerId: producerId,
       v3AndBelowProducerEpoch: epoch,
@@ -86,7 +86,7 @@ export class TransactionClient {
     { partition = 0, baseSequence = 0, count = 1, value = 'x' } = {},
   ) {
     const batch = batchOf({ producerId, epoch, baseSequence, count, value, isTransactional: true });
-    const { responses } = await this.ask(
+    const { responses } = await this.request(
       produce,
       this.#version === 1 ? 11 : 12,
       {
@@ -102,7 +102,7 @@ export class TransactionClient {
 
   async addOffsets(transactionalId: string, { producerId, epoch }: ProducerIdentity): Promise<number> {
     const body = { transactionalId, producerId, producerEpoch: epoch, groupId };
-    return (await this.ask(addOffsetsToTxn, 3, body)).errorCode;
+    return (await this.request(addOffsetsToTxn, 3, body)).errorCode;
   }
 
   async commitOffset(
@@ -111,7 +111,7 @@ export class TransactionClient {
     partitionIndex: number,
     offset: number,
   ): Promise<number> {
-    const { topics } = await this.ask(txnOffsetCommit, this.#version === 1 ? 4 : 5, {
+    const { topics } = await this.request(txnOffsetCommit, this.#version === 1 ? 4 : 5, {
       transactionalId,
       groupId,
       producerId,
@@ -123,6 +123,6 @@ export class TransactionClient {
 
   end(transactionalId: string, { producerId, epoch }: ProducerIdentity, committed: boolean) {
     const body = { transactionalId, producerId, producerEpoch: epoch, committed };
-    return this.ask(endTxn, this.#version === 1 ? 4 : 5, body);
+    return this.request(endTxn, this.#version === 1 ? 4 : 5, body);
   }
 }

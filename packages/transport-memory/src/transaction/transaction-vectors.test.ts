@@ -6,7 +6,7 @@ import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../cluster.ts';
 import { groupId, TransactionClient, topic } from './transaction-client.testkit.ts';
 
-type Step = readonly [operation: string, args: readonly unknown[], answer: unknown];
+type Step = readonly [operation: string, args: readonly unknown[], response: unknown];
 
 const { scripts } = JSON.parse(
   readFileSync(new URL('../../vectors/transactions-kafka-4.1.json', import.meta.url), 'utf8'),
@@ -16,7 +16,7 @@ const partitions = [0, 1];
 const readCommitted = 1;
 const concurrentTransactions = 51;
 
-/** Plays a script's steps against a cluster, and tells what it answered in the words of the recording. */
+/** Plays a script's steps against a cluster, and returns its responses in the words of the recording. */
 class Player {
   readonly #version: 1 | 2;
   readonly #client: TransactionClient;
@@ -50,10 +50,10 @@ class Player {
 
   async #init(id: string, given: [number, number] | null) {
     const identity = given && this.#identity(...given);
-    let answer = await this.#client.init(id, identity);
+    let response = await this.#client.init(id, identity);
     // A transaction that was open is aborted first, and the client comes again.
-    if (answer.errorCode === concurrentTransactions) answer = await this.#client.init(id, identity);
-    return { error: answer.errorCode, producer: this.#numberOf(answer.producerId), epoch: answer.producerEpoch };
+    if (response.errorCode === concurrentTransactions) response = await this.#client.init(id, identity);
+    return { error: response.errorCode, producer: this.#numberOf(response.producerId), epoch: response.producerEpoch };
   }
 
   async #end(id: string, identity: ProducerIdentity, isCommit: boolean) {
@@ -63,12 +63,12 @@ class Player {
   }
 
   async #read() {
-    const fetched = await this.#client.ask(fetch, 12, {
+    const fetched = await this.#client.request(fetch, 12, {
       maxWaitMs: 0,
       isolationLevel: readCommitted,
       topics: [{ topic, partitions: partitions.map((partition) => ({ partition, partitionMaxBytes: 1_000_000 })) }],
     });
-    const committed = await this.#client.ask(offsetFetch, 7, {
+    const committed = await this.#client.request(offsetFetch, 7, {
       groupId,
       topics: [{ name: topic, partitionIndexes: partitions }],
       requireStable: true,
@@ -89,7 +89,7 @@ class Player {
   }
 
   async #state(id: string) {
-    const { transactionStates } = await this.#client.ask(describeTransactions, 0, { transactionalIds: [id] });
+    const { transactionStates } = await this.#client.request(describeTransactions, 0, { transactionalIds: [id] });
     const { errorCode, transactionState, producerId, producerEpoch, topics } = transactionStates[0]!;
     return {
       error: errorCode,

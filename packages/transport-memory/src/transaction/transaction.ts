@@ -80,7 +80,7 @@ export function initialise(
   nowMs: number,
 ): Decision {
   if (current !== undefined && isEnding(current)) return CONCURRENT_TRANSACTIONS;
-  if (current !== undefined && identity !== null && !mayGoOn(current, identity)) return PRODUCER_FENCED;
+  if (current !== undefined && identity !== null && !mayContinue(current, identity)) return PRODUCER_FENCED;
   if (current?.state === 'Ongoing') return fence(current, nextProducerId, nowMs);
   const isNewId =
     current === undefined || (isExhausted(current.epoch) && (identity === null || identity.epoch === current.epoch));
@@ -108,7 +108,7 @@ export function initialise(
   return identity.epoch === lastEpoch ? { ...same, epoch, lastEpoch } : PRODUCER_FENCED;
 }
 
-function mayGoOn({ producerId, previousProducerId }: Transaction, identity: ProducerIdentity): boolean {
+function mayContinue({ producerId, previousProducerId }: Transaction, identity: ProducerIdentity): boolean {
   return (
     identity.producerId === producerId || (identity.producerId === previousProducerId && isExhausted(identity.epoch))
   );

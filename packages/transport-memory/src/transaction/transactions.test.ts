@@ -85,7 +85,7 @@ describe('M8: what is read', () => {
     await client.produce(id, me, { count: 3 });
     const endFor = async (isolationLevel: number) => {
       const topics = [{ name: topic, partitions: [{ partitionIndex: 0, timestamp: -1n }] }];
-      return (await client.ask(listOffsets, 7, { isolationLevel, topics })).topics[0]!.partitions[0]!.offset;
+      return (await client.request(listOffsets, 7, { isolationLevel, topics })).topics[0]!.partitions[0]!.offset;
     };
     expect([await endFor(0), await endFor(readCommitted)]).toEqual([3n, 0n]);
   });
@@ -103,7 +103,7 @@ describe('M8: while markers are on their way', () => {
     expect(await client.addOffsets(id, me)).toBe(51);
     expect(await client.end(id, me, true)).toMatchObject({ errorCode: 51 });
     expect(await client.init(id)).toMatchObject({ errorCode: 51 });
-    const { transactionStates } = await client.ask(describeTransactions, 0, { transactionalIds: [id] });
+    const { transactionStates } = await client.request(describeTransactions, 0, { transactionalIds: [id] });
     expect(transactionStates[0]).toMatchObject({ transactionState: 'PrepareCommit', topics: [{ topic }] });
     expect(seen).toEqual([]);
     await runtime.advance(1_000);
@@ -158,7 +158,8 @@ it('a transaction ends though its topic is deleted while a marker waits for a le
   cluster.broker(cluster.partition(topic, 0).leader).kill();
   me = { ...me, epoch: (await client.end(other, me, true)).producerEpoch };
   const state = async () =>
-    (await client.ask(describeTransactions, 0, { transactionalIds: [other] })).transactionStates[0]!.transactionState;
+    (await client.request(describeTransactions, 0, { transactionalIds: [other] })).transactionStates[0]!
+      .transactionState;
   expect(await state()).toBe('PrepareCommit');
   cluster.deleteTopic(topic);
   await runtime.settle();
@@ -227,17 +228,21 @@ it('an ID that is unused for seven days expires', async () => {
 
 it('the transaction version is advertised to clients, also when it changes', async () => {
   const { client, cluster } = scene(2, { transactionVersion: 1 });
-  const told = async (version: number) => {
-    const { finalizedFeatures, finalizedFeaturesEpoch, supportedFeatures } = await client.ask(apiVersions, version, {
-      clientSoftwareName: 'test',
-      clientSoftwareVersion: '1',
-    });
+  const reported = async (version: number) => {
+    const { finalizedFeatures, finalizedFeaturesEpoch, supportedFeatures } = await client.request(
+      apiVersions,
+      version,
+      {
+        clientSoftwareName: 'test',
+        clientSoftwareVersion: '1',
+      },
+    );
     return [finalizedFeaturesEpoch, finalizedFeatures.map((each) => each.maxVersionLevel), supportedFeatures.length];
   };
-  expect(await told(4)).toEqual([0n, [1], 1]);
+  expect(await reported(4)).toEqual([0n, [1], 1]);
   cluster.setTransactionVersion(2);
-  expect(await told(4)).toEqual([1n, [2], 1]);
-  expect(await told(3)).toEqual([1n, [2], 0]);
+  expect(await reported(4)).toEqual([1n, [2], 1]);
+  expect(await reported(3)).toEqual([1n, [2], 0]);
   expect(() => cluster.setTransactionVersion(3 as never)).toThrow('version must be 1 or 2, not 3');
 });
 
@@ -247,7 +252,7 @@ describe('M8: with three brokers', () => {
   async function findCoordinators({ client, runtime }: Scene): Promise<void> {
     await runtime.settle();
     const contact = [1, 2, 3].find((brokerId) => brokerId !== client.coordinator)!;
-    const { coordinators } = await client.ask(findCoordinator, 4, { keyType: 1, coordinatorKeys: [id] }, contact);
+    const { coordinators } = await client.request(findCoordinator, 4, { keyType: 1, coordinatorKeys: [id] }, contact);
     client.coordinator = coordinators[0]!.nodeId;
   }
 
@@ -281,7 +286,7 @@ describe('M8: with three brokers', () => {
     await runtime.advance(1);
     expect(seen).toEqual(['promised']);
     await findCoordinators(here);
-    // Its answer may have been lost: the repeat gets the same.
+    // Its response may have been lost: the repeat gets the same.
     expect(await client.end(id, me, true)).toMatchObject({ errorCode: 0, producerEpoch });
   });
 
@@ -370,7 +375,7 @@ it('transactions are listed by state, producer and duration', async () => {
   await client.produce(id, me);
   await runtime.advance(5_000);
   const list = async (filters: object) => {
-    const { transactionStates, unknownStateFilters } = await client.ask(listTransactions, 1, filters);
+    const { transactionStates, unknownStateFilters } = await client.request(listTransactions, 1, filters);
     return [...transactionStates.map(({ transactionalId }) => transactionalId), ...unknownStateFilters];
   };
   expect(await list({})).toEqual([id, 'other']);
@@ -384,12 +389,14 @@ it('an administrator sees whose transaction holds a partition back, and can end 
   const { client, cluster } = scene(2);
   const me = await client.start(id);
   await client.produce(id, me, { count: 2 });
-  const { topics } = await client.ask(describeProducers, 0, { topics: [{ name: topic, partitionIndexes: [0, 7] }] });
+  const { topics } = await client.request(describeProducers, 0, {
+    topics: [{ name: topic, partitionIndexes: [0, 7] }],
+  });
   const { producerId, epoch: producerEpoch } = me;
   const open = { producerId, producerEpoch, lastSequence: 1, currentTxnStartOffset: 0n, coordinatorEpoch: -1 };
   expect(topics[0]!.partitions).toMatchObject([{ errorCode: 0, activeProducers: [open] }, { errorCode: 3 }]);
   const marker = { producerId, producerEpoch, topics: [{ name: topic, partitionIndexes: [0, 7] }] };
-  const abort = async () => (await client.ask(writeTxnMarkers, 1, { markers: [marker] })).markers[0]!.topics[0];
+  const abort = async () => (await client.request(writeTxnMarkers, 1, { markers: [marker] })).markers[0]!.topics[0];
   expect(await abort()).toMatchObject({ partitions: [{ errorCode: 0 }, { errorCode: 3 }] });
   expect(cluster.partition(topic, 0)).toMatchObject({ highWatermark: 3, lastStableOffset: 3 });
   await client.start(id);

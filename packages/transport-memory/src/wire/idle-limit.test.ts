@@ -32,17 +32,17 @@ function connect() {
   const cluster = createMemoryCluster({ runtime });
   const socket = new QuietSocket();
   cluster.serve(1, socket);
-  const ask = () => {
+  const request = () => {
     for (const piece of apiVersions.encodeRequest(0, { correlationId: 1, clientId: 'raw' }, {}))
       socket.emit('data', piece);
   };
-  return { runtime, cluster, socket, ask };
+  return { runtime, cluster, socket, request };
 }
 
 it('after ten minutes without a word a connection ends, and an event says why', async () => {
-  const { runtime, cluster, socket, ask } = connect();
+  const { runtime, cluster, socket, request } = connect();
   await runtime.advance(9 * minuteMs);
-  ask();
+  request();
   await runtime.advance(9 * minuteMs);
   expect(socket.destroyed).toBe(false);
   await runtime.advance(minuteMs);
@@ -63,8 +63,8 @@ it('half a request and silence is refused when that time is over', async () => {
 });
 
 it('so is a client that does not read its responses', async () => {
-  const { runtime, cluster, socket, ask } = connect();
-  ask();
+  const { runtime, cluster, socket, request } = connect();
+  request();
   socket.writableLength = 100;
   await runtime.advance(10 * minuteMs);
   expect(socket.destroyed).toBe(true);
@@ -77,10 +77,10 @@ it('so is a client that does not read its responses', async () => {
 });
 
 it('a client that waits for a response is not idle', async () => {
-  const { runtime, cluster, socket, ask } = connect();
+  const { runtime, cluster, socket, request } = connect();
   await runtime.advance(minuteMs);
   cluster.broker(1).pause();
-  ask();
+  request();
   await runtime.advance(60 * minuteMs);
   expect(socket.destroyed).toBe(false);
   cluster.broker(1).resume();

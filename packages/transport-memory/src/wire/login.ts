@@ -14,7 +14,7 @@ const iterations = 4_096;
 type State =
   | { readonly name: 'nobody' }
   | { readonly name: 'chosen'; readonly mechanism: string }
-  | { readonly name: 'challenged'; readonly check: (answer: string) => Buffer | null }
+  | { readonly name: 'challenged'; readonly check: (response: string) => Buffer | null }
   | { readonly name: 'known' }
   | { readonly name: 'refused' };
 
@@ -46,7 +46,7 @@ export class Login {
   }
 
   /** Handles the client's next SASL message. */
-  hear(message: Buffer): LoginResponse {
+  receive(message: Buffer): LoginResponse {
     const state = this.#state;
     if (state.name === 'challenged') return this.#end(state.check(message.toString()));
     if (state.name !== 'chosen') return { errorCode: ILLEGAL_SASL_STATE, authBytes: Buffer.alloc(0) };

@@ -38,7 +38,7 @@ it('a stalled partial request blocks neither other clients nor close', async () 
   using silent = new RawClient(address.brokers[0]!);
   silent.socket.write(Buffer.from([0, 0, 1, 0, 0, 3]));
   using other = new RawClient(address.brokers[0]!);
-  await other.ask(apiVersions, 0, {});
+  await other.request(apiVersions, 0, {});
   await address.close();
   await silent.closed;
 });
@@ -48,7 +48,7 @@ it('a thousand clients are served, the next one is refused, and comes in when an
   await using address = await cluster.listen();
   const clients = Array.from({ length: 1_000 }, () => new RawClient(address.brokers[0]!));
   try {
-    await Promise.all(clients.map((client) => client.ask(apiVersions, 0, {})));
+    await Promise.all(clients.map((client) => client.request(apiVersions, 0, {})));
     using refused = new RawClient(address.brokers[0]!);
     await refused.closed;
     expect(cluster.events.at(-1)).toMatchObject({
@@ -58,10 +58,10 @@ it('a thousand clients are served, the next one is refused, and comes in when an
   } finally {
     for (const client of clients) client[Symbol.dispose]();
   }
-  // The broker hears of it when it comes to that.
+  // The broker learns of it when it comes to that.
   for (let isIn = false; !isIn; ) {
     using next = new RawClient(address.brokers[0]!);
-    isIn = await Promise.race([next.ask(apiVersions, 0, {}).then(() => true), next.closed.then(() => false)]);
+    isIn = await Promise.race([next.request(apiVersions, 0, {}).then(() => true), next.closed.then(() => false)]);
   }
 });
 
@@ -71,15 +71,15 @@ it('a client that never reads is not listened to for long, and others are', asyn
   using other = new RawClient(address.brokers[0]!);
   const value = 'x'.repeat(500_000);
   const topicData = [{ name: 'payments', partitionData: [{ index: 0, records: [batchOf({ value })] }] }];
-  await other.ask(produce, 3, { acks: 1, topicData });
+  await other.request(produce, 3, { acks: 1, topicData });
   using deaf = new RawClient(address.brokers[0]!);
-  await deaf.ask(apiVersions, 0, {});
+  await deaf.request(apiVersions, 0, {});
   deaf.socket.pause();
   const requests = 5_000;
   for (let id = 0; id < requests; id++) deaf.send(fetch, 4, id, fetchOf(0));
   await sentTo(cluster, 50);
-  for (let turn = 0; turn < 100; turn++) await other.ask(metadata, 1, { topics: null });
-  // What it would hold, had everything been answered, is more than two gigabytes.
+  for (let turn = 0; turn < 100; turn++) await other.request(metadata, 1, { topics: null });
+  // What it would hold, had every request been served, is more than two gigabytes.
   expect(cluster.eventCounts['request-sent']).toBeLessThan(500);
 });
 
@@ -90,13 +90,13 @@ it.each([
   const cluster = createMemoryCluster({ brokers: 2, topics: { payments: { replicationFactor: 1 } } });
   await using address = await cluster.listen();
   using hasty = new RawClient(address.brokers[0]!);
-  await hasty.ask(apiVersions, 0, {});
+  await hasty.request(apiVersions, 0, {});
   slowDown(cluster);
   const topicData = [{ name: 'payments', partitionData: [{ index: 0, records: [batchOf({})] }] }];
   for (let id = 0; id < 1_000; id++) hasty.send(produce, 3, id, { acks: 0, topicData });
   await sentTo(cluster, 50);
   using other = new RawClient(address.brokers[1]!);
-  for (let turn = 0; turn < 100; turn++) await other.ask(metadata, 1, { topics: null });
+  for (let turn = 0; turn < 100; turn++) await other.request(metadata, 1, { topics: null });
   expect(cluster.eventCounts['request-sent']).toBeLessThan(500);
   if (cluster.broker(1).state === 'paused') {
     cluster.broker(1).resume();
@@ -114,7 +114,7 @@ it('killing a broker during a fetch closes the connection, and the next leader r
   cluster.broker(1).kill();
   await waiting.closed;
   using next = new RawClient(address.brokers[1]!);
-  const { responses } = await next.ask(fetch, 4, fetchOf(0));
+  const { responses } = await next.request(fetch, 4, fetchOf(0));
   expect(responses[0]!.partitions[0]!.errorCode).toBe(0);
 });
 
@@ -136,17 +136,17 @@ it('corrupt requests get a response or close their connection, and the broker su
     damaged[Symbol.dispose]();
   }
   using sound = new RawClient(address.brokers[0]!);
-  await sound.ask(apiVersions, 0, {});
+  await sound.request(apiVersions, 0, {});
 });
 
 it('a member whose subscription makes no sense is refused by a group of KIP-848, and the broker lives', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  const { brokers } = await client.ask(metadata, 1, { topics: null });
+  const { brokers } = await client.request(metadata, 1, { topics: null });
   expect(brokers).toHaveLength(1);
   const heartbeat = { groupId: 'g', memberId: 'M', memberEpoch: 0, rebalanceTimeoutMs: 30_000, topicPartitions: [] };
-  const joined = await client.ask(consumerGroupHeartbeat, 1, { ...heartbeat, subscribedTopicNames: ['payments'] });
+  const joined = await client.request(consumerGroupHeartbeat, 1, { ...heartbeat, subscribedTopicNames: ['payments'] });
   expect(joined.errorCode).toBe(0);
   const join = {
     groupId: 'g',
@@ -155,8 +155,8 @@ it('a member whose subscription makes no sense is refused by a group of KIP-848,
     protocolType: 'consumer',
     protocols: [{ name: 'range', metadata: Buffer.from('x') }],
   };
-  const { memberId } = await client.ask(joinGroup, 7, join);
-  expect(await client.ask(joinGroup, 7, { ...join, memberId })).toMatchObject({ errorCode: -1 });
+  const { memberId } = await client.request(joinGroup, 7, join);
+  expect(await client.request(joinGroup, 7, { ...join, memberId })).toMatchObject({ errorCode: -1 });
 });
 
 const commitOf = (groupId: string, committedOffset: bigint, committedMetadata = '') => ({
@@ -165,8 +165,11 @@ const commitOf = (groupId: string, committedOffset: bigint, committedMetadata = 
 });
 
 async function committedOf(client: RawClient, groupId: string): Promise<bigint> {
-  const answer = await client.ask(offsetFetch, 1, { groupId, topics: [{ name: 'payments', partitionIndexes: [0] }] });
-  return answer.topics[0]!.partitions[0]!.committedOffset;
+  const response = await client.request(offsetFetch, 1, {
+    groupId,
+    topics: [{ name: 'payments', partitionIndexes: [0] }],
+  });
+  return response.topics[0]!.partitions[0]!.committedOffset;
 }
 
 it('retention takes neither committed offsets nor transactional ids', async () => {
@@ -174,25 +177,25 @@ it('retention takes neither committed offsets nor transactional ids', async () =
   await using address = await cluster.listen();
   using before = new RawClient(address.brokers[0]!);
   const quiet = { transactionalId: 'quiet', transactionTimeoutMs: 1_000 };
-  const { producerId } = await before.ask(initProducerId, 1, quiet);
-  await before.ask(offsetCommit, 2, commitOf('a', 7n));
+  const { producerId } = await before.request(initProducerId, 1, quiet);
+  await before.request(offsetCommit, 2, commitOf('a', 7n));
   const long = 'x'.repeat(4_000);
   for (let round = 0; round < 100; round++) {
     // Groups a and d share a partition.
-    await before.ask(offsetCommit, 2, commitOf('d', 1n, long));
-    await before.ask(initProducerId, 1, { ...quiet, transactionalId: long });
+    await before.request(offsetCommit, 2, commitOf('d', 1n, long));
+    await before.request(initProducerId, 1, { ...quiet, transactionalId: long });
   }
   cluster.broker(1).restart();
   await before.closed;
   using after = new RawClient(address.brokers[0]!);
   expect(await committedOf(after, 'a')).toBe(7n);
-  expect(await after.ask(initProducerId, 1, quiet)).toMatchObject({ producerId, producerEpoch: 1 });
+  expect(await after.request(initProducerId, 1, quiet)).toMatchObject({ producerId, producerEpoch: 1 });
 });
 
 it('an offset that is committed with a retention time is there', async () => {
   await using address = await createMemoryCluster({ topics }).listen();
   using client = new RawClient(address.brokers[0]!);
-  await client.ask(offsetCommit, 2, { ...commitOf('g', 7n), retentionTimeMs: 86_400_000n });
+  await client.request(offsetCommit, 2, { ...commitOf('g', 7n), retentionTimeMs: 86_400_000n });
   expect(await committedOf(client, 'g')).toBe(7n);
 });
 
@@ -200,7 +203,7 @@ it('the largest offset is committed for the longest time, and the broker lives',
   await using address = await createMemoryCluster({ topics }).listen();
   using client = new RawClient(address.brokers[0]!);
   const largest = 2n ** 63n - 1n;
-  await client.ask(offsetCommit, 2, { ...commitOf('g', largest), retentionTimeMs: largest });
+  await client.request(offsetCommit, 2, { ...commitOf('g', largest), retentionTimeMs: largest });
   expect(await committedOf(client, 'g')).toBe(largest);
 });
 
@@ -224,8 +227,8 @@ it('a marker in the log of transactions does not keep its coordinator from start
   const cluster = createMemoryCluster();
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  await client.ask(initProducerId, 1, { transactionalId: 't', transactionTimeoutMs: 1_000 });
-  await client.ask(writeTxnMarkers, 1, {
+  await client.request(initProducerId, 1, { transactionalId: 't', transactionTimeoutMs: 1_000 });
+  await client.request(writeTxnMarkers, 1, {
     markers: [{ topics: [{ name: '__transaction_state', partitionIndexes: [0] }] }],
   });
   expect(() => cluster.broker(1).restart()).not.toThrow();

@@ -36,7 +36,7 @@ export class RawClient implements Disposable {
     return this.#arrived.shift()!;
   }
 
-  async ask<Q extends Fields, R extends Fields>(
+  async request<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     version: number,
     body: Given<ValueOf<Q>>,

@@ -1,9 +1,9 @@
 import { describe, expect, it } from 'vitest';
 import { ReadyBuffer } from './ready-buffer.ts';
 
-function after(...answered: number[]): ReadyBuffer {
+function after(...responded: number[]): ReadyBuffer {
   const ready = new ReadyBuffer();
-  for (const bytes of answered) ready.expect(bytes);
+  for (const bytes of responded) ready.expect(bytes);
   return ready;
 }
 

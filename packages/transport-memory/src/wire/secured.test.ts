@@ -93,9 +93,9 @@ describe('who has not logged in', () => {
     const cluster = createMemoryCluster({ topics });
     await using address = await cluster.listen({ users });
     using client = new RawClient(address.brokers[0]!);
-    const choose = async (mechanism: string) => (await client.ask(saslHandshake, 1, { mechanism })).errorCode;
+    const choose = async (mechanism: string) => (await client.request(saslHandshake, 1, { mechanism })).errorCode;
     const say = async (text: string) =>
-      (await client.ask(saslAuthenticate, 1, { authBytes: Buffer.from(text) })).errorCode;
+      (await client.request(saslAuthenticate, 1, { authBytes: Buffer.from(text) })).errorCode;
     expect([await say('\0payments\0s=e,cret'), await choose('GSSAPI'), await choose('PLAIN')]).toEqual([34, 33, 0]);
     expect([await choose('PLAIN'), await say('nonsense'), await say('\0payments\0s=e,cret')]).toEqual([34, 58, 34]);
   });
@@ -103,8 +103,8 @@ describe('who has not logged in', () => {
   it('needs not, where there are no users', async () => {
     await using address = await createMemoryCluster().listen();
     using client = new RawClient(address.brokers[0]!);
-    expect(await client.ask(saslHandshake, 1, { mechanism: 'PLAIN' })).toEqual({ errorCode: 34, mechanisms: [] });
-    expect(await client.ask(produce, 3, { acks: 1 })).toMatchObject({ responses: [] });
+    expect(await client.request(saslHandshake, 1, { mechanism: 'PLAIN' })).toEqual({ errorCode: 34, mechanisms: [] });
+    expect(await client.request(produce, 3, { acks: 1 })).toMatchObject({ responses: [] });
   });
 });
 

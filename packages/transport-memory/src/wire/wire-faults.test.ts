@@ -15,13 +15,13 @@ it('a fault matches any API by the topic in its request', async () => {
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
   cluster.faults.answerWith(6, { api: 'listOffsets', topic: 'refunds' });
-  const ask = async (name: string) => {
-    const answer = await client.ask(listOffsets, 3, { topics: [{ name, partitions: [{ timestamp: -1n }] }] });
-    return answer.topics[0]!.partitions[0]!.errorCode;
+  const request = async (name: string) => {
+    const response = await client.request(listOffsets, 3, { topics: [{ name, partitions: [{ timestamp: -1n }] }] });
+    return response.topics[0]!.partitions[0]!.errorCode;
   };
-  expect([await ask('payments'), await ask('refunds'), await ask('refunds')]).toEqual([0, 6, 0]);
+  expect([await request('payments'), await request('refunds'), await request('refunds')]).toEqual([0, 6, 0]);
   const lost = cluster.faults.resetConnection({ api: 'offsetCommit', topic: 'refunds' }, 'after');
-  await client.ask(offsetCommit, 2, commitTo('payments'));
+  await client.request(offsetCommit, 2, commitTo('payments'));
   expect(lost.strikes).toBe(0);
   client.send(offsetCommit, 2, 1, commitTo('refunds'));
   await client.closed;
@@ -38,7 +38,7 @@ it('an error can be injected after processing, for APIs other than Produce too',
   using client = new RawClient(address.brokers[0]!);
   cluster.faults.answerWith(7, { api: 'createTopics', topic: 'payments' }, { when: 'after' });
   const create = async () =>
-    (await client.ask(createTopics, 4, { topics: [{ name: 'payments', numPartitions: 1, replicationFactor: 1 }] }))
+    (await client.request(createTopics, 4, { topics: [{ name: 'payments', numPartitions: 1, replicationFactor: 1 }] }))
       .topics[0]!.errorCode;
   expect([await create(), await create()]).toEqual([7, 36]);
 });
@@ -50,8 +50,8 @@ it('an error for a fetch reaches the client with each partition, in old versions
   const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: 1_000 }];
   const fetched = async (errorCode: number, version: number) => {
     cluster.faults.answerWith(errorCode, { api: 'fetch', topic: 'payments' });
-    const answer = await client.ask(fetch, version, { topics: [{ topic: 'payments', partitions }] });
-    return [answer.errorCode, answer.responses.map((topic) => topic.partitions.map((each) => each.errorCode))];
+    const response = await client.request(fetch, version, { topics: [{ topic: 'payments', partitions }] });
+    return [response.errorCode, response.responses.map((topic) => topic.partitions.map((each) => each.errorCode))];
   };
   for (const version of [4, 11, 12]) expect(await fetched(29, version)).toEqual([0, [[29]]]);
   expect(await fetched(70, 11)).toEqual([70, []]);
@@ -62,7 +62,7 @@ it('the connections of a broker that dies end in order, as the system ends them;
     const cluster = createMemoryCluster({ topics });
     await using address = await cluster.listen();
     using client = new RawClient(address.brokers[0]!);
-    await client.ask(metadata, 1, { topics: null });
+    await client.request(metadata, 1, { topics: null });
     const errors: (string | undefined)[] = [];
     client.socket.on('error', ({ code }: NodeJS.ErrnoException) => errors.push(code));
     cause(cluster, client);
@@ -82,20 +82,20 @@ it('rates may concern some requests only', async () => {
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
   cluster.faults.rates({ resetBefore: 1 }, { topic: 'refunds' });
-  await client.ask(metadata, 1, { topics: null });
+  await client.request(metadata, 1, { topics: null });
   expect(await produceOne(cluster.transport(), { topic: 'payments' })).toMatchObject({ errorCode: 0 });
   await expect(produceOne(cluster.transport(), { topic: 'refunds' })).rejects.toThrow('reset');
 });
 
 it('a requested topic is auto-created if the cluster allows it, unless the client opts out', async () => {
-  const ask = async (autoCreateTopics: boolean, allowAutoTopicCreation: boolean, name = 'payments') => {
+  const request = async (autoCreateTopics: boolean, allowAutoTopicCreation: boolean, name = 'payments') => {
     const cluster = createMemoryCluster({ autoCreateTopics });
     await using address = await cluster.listen();
     using client = new RawClient(address.brokers[0]!);
-    return (await client.ask(metadata, 4, { topics: [{ name }], allowAutoTopicCreation })).topics[0]!.errorCode;
+    return (await client.request(metadata, 4, { topics: [{ name }], allowAutoTopicCreation })).topics[0]!.errorCode;
   };
-  expect([await ask(true, true), await ask(true, false), await ask(false, true)]).toEqual([0, 3, 3]);
-  expect(await ask(true, true, 'not a name')).toBe(17);
+  expect([await request(true, true), await request(true, false), await request(false, true)]).toEqual([0, 3, 3]);
+  expect(await request(true, true, 'not a name')).toBe(17);
 });
 
 it('what a topic keeps is bounded by retentionBytes, however much is produced', async () => {
@@ -110,6 +110,6 @@ it('what a topic keeps is bounded by retentionBytes, however much is produced', 
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
   const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: 1000 }];
-  const { responses } = await client.ask(fetch, 4, { topics: [{ topic: 'payments', partitions }] });
+  const { responses } = await client.request(fetch, 4, { topics: [{ topic: 'payments', partitions }] });
   expect(responses[0]!.partitions[0]!.errorCode).toBe(1);
 });

@@ -23,7 +23,7 @@ describe('every request that is announced', () => {
     await using address = await cluster.listen();
     using client = new RawClient(address.brokers[0]!);
     const body = api.key === produce.key ? { acks: -1 } : {};
-    await expect(client.ask(api, version, body)).resolves.toBeDefined();
+    await expect(client.request(api, version, body)).resolves.toBeDefined();
   });
 });
 
@@ -31,23 +31,23 @@ it('topics are identified by ID in versions that support it, and an unknown ID i
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  const { topics: found } = await client.ask(metadata, 12, { topics: [{ name: 'payments' }] });
+  const { topics: found } = await client.request(metadata, 12, { topics: [{ name: 'payments' }] });
   const { topicId } = found[0]!;
   const strange = 'abcdefghijklmnopqrstuw';
   const partitionData = [{ index: 1, records: [batchOf({})] }];
-  const produced = await client.ask(produce, 13, {
+  const produced = await client.request(produce, 13, {
     acks: -1,
     timeoutMs: 100,
     topicData: [topicId, strange].map((id) => ({ topicId: id, partitionData })),
   });
   expect(produced.responses.map((each) => each.partitionResponses[0]!.errorCode)).toEqual([0, 100]);
   const partitions = [{ partition: 1, fetchOffset: 0n, partitionMaxBytes: 1000 }];
-  const fetched = await client.ask(fetch, 18, {
+  const fetched = await client.request(fetch, 18, {
     topics: [topicId, strange].map((id) => ({ topicId: id, partitions })),
   });
   expect(fetched.responses.map((each) => each.partitions[0]!.errorCode)).toEqual([0, 100]);
   expect(fetched.responses[0]!.partitions[0]).toMatchObject({ highWatermark: 1n, records: [expect.any(Buffer)] });
-  const again = await client.ask(metadata, 12, {
+  const again = await client.request(metadata, 12, {
     topics: [
       { name: null, topicId },
       { name: null, topicId: strange },
@@ -67,7 +67,7 @@ it('the log keeps the bytes of a request that is all batch, and no whole request
     index,
     records: [batchOf({ value: 'x'.repeat(bytes) })],
   }));
-  await client.ask(produce, 3, { acks: 1, topicData: [{ name: 'payments', partitionData }] });
+  await client.request(produce, 3, { acks: 1, topicData: [{ name: 'payments', partitionData }] });
   const heldBytes = [0, 1].map((index) => cluster.partition('payments', index).batches()[0]!.buffer.byteLength);
   expect(heldBytes[0]).toBeLessThan(250_000);
   // Node cuts small buffers out of larger ones.
@@ -80,9 +80,9 @@ it('without tiered storage there is no newest record in it', async () => {
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
   const topicData = [{ name: 'payments', partitionData: [{ index: 0, records: [batchOf({})] }] }];
-  await client.ask(produce, 3, { acks: 1, topicData });
+  await client.request(produce, 3, { acks: 1, topicData });
   const find = [{ name: 'payments', partitions: [{ partitionIndex: 0, timestamp: -5n }] }];
-  const { topics: found } = await client.ask(listOffsets, 9, { topics: find });
+  const { topics: found } = await client.request(listOffsets, 9, { topics: find });
   expect(found[0]!.partitions[0]).toMatchObject({ errorCode: 0, offset: -1n, timestamp: -1n, leaderEpoch: -1 });
 });
 
@@ -95,7 +95,7 @@ it('a fetch waits for records, and what comes behind it on the connection waits 
   consumer.send(fetch, 4, 1, { minBytes: 1, maxWaitMs: 60_000, topics: [{ topic: 'payments', partitions }] });
   consumer.send(initProducerId, 0, 2, { transactionalId: null });
   const topicData = [{ name: 'payments', partitionData: [{ index: 0, records: [batchOf({})] }] }];
-  await producer.ask(produce, 3, { acks: 1, timeoutMs: 100, topicData });
+  await producer.request(produce, 3, { acks: 1, timeoutMs: 100, topicData });
   const { header, body } = fetch.decodeResponse(4, await consumer.answer());
   expect(header.correlationId).toBe(1);
   expect(body.responses[0]!.partitions[0]!.records).toHaveLength(1);
@@ -106,16 +106,16 @@ it('a paused broker responds when it resumes, to a fetch too', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  await client.ask(apiVersions, 0, {});
+  await client.request(apiVersions, 0, {});
   const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: 1000 }];
   client.send(fetch, 4, 1, { minBytes: 1, maxWaitMs: 20, topics: [{ topic: 'payments', partitions }] });
   const passedOn = new Promise<void>((resolve) => cluster.onEvent(({ type }) => type === 'request-sent' && resolve()));
   await passedOn;
   cluster.broker(1).pause();
-  const answer = client.answer();
-  expect(await Promise.race([answer, after(60, 'silence')])).toBe('silence');
+  const response = client.answer();
+  expect(await Promise.race([response, after(60, 'silence')])).toBe('silence');
   cluster.broker(1).resume();
-  expect(await answer).toBeInstanceOf(Buffer);
+  expect(await response).toBeInstanceOf(Buffer);
 });
 
 it('a client that is newer than the broker learns which versions there are', async () => {
@@ -157,7 +157,7 @@ describe('bytes that make no sense end their connection, and an event says why',
     const refused = cluster.events.filter(({ type }) => type === 'connection-refused');
     expect(refused).toEqual([expect.objectContaining({ brokerId: 1, reason: expect.stringContaining(reason) })]);
     using next = new RawClient(address.brokers[0]!);
-    await next.ask(apiVersions, 3, {});
+    await next.request(apiVersions, 3, {});
   });
 });
 
@@ -183,7 +183,7 @@ it('a broker that is down refuses connections, before and after listen, and has 
     expect(error).toMatchObject({ code: 'ECONNREFUSED' });
     cluster.broker(index + 1).restart();
     using accepted = new RawClient(broker);
-    await accepted.ask(apiVersions, 0, {});
+    await accepted.request(apiVersions, 0, {});
   }
 });
 
@@ -191,7 +191,7 @@ it('closing ends connections, frees the ports, and may be done twice; the cluste
   const cluster = createMemoryCluster();
   const address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  await client.ask(apiVersions, 0, {});
+  await client.request(apiVersions, 0, {});
   const ended = once(client.socket, 'close');
   await address.close();
   await address.close();
@@ -199,7 +199,7 @@ it('closing ends connections, frees the ports, and may be done twice; the cluste
   cluster.broker(1).restart();
   await using next = await cluster.listen();
   using again = new RawClient(next.brokers[0]!);
-  await again.ask(apiVersions, 0, {});
+  await again.request(apiVersions, 0, {});
 });
 
 it.each(['before', 'after'] as const)(
@@ -208,7 +208,7 @@ it.each(['before', 'after'] as const)(
     const cluster = createMemoryCluster();
     const address = await cluster.listen();
     using client = new RawClient(address.brokers[0]!);
-    await client.ask(apiVersions, 0, {});
+    await client.request(apiVersions, 0, {});
     if (when === 'before') cluster.broker(1).restart();
     const closed = address.close();
     if (when === 'after') cluster.broker(1).restart();
@@ -223,10 +223,10 @@ it('events without a listener are not built for each request', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  await client.ask(apiVersions, 0, {});
-  const told = vi.spyOn(EventLog.prototype, 'emit');
+  await client.request(apiVersions, 0, {});
+  const reported = vi.spyOn(EventLog.prototype, 'emit');
   const topicData = [{ name: 'payments', partitionData: [{ index: 0, records: [batchOf({})] }] }];
-  await client.ask(produce, 3, { acks: 1, topicData });
-  expect(told).not.toHaveBeenCalled();
+  await client.request(produce, 3, { acks: 1, topicData });
+  expect(reported).not.toHaveBeenCalled();
   expect(cluster.eventCounts).toMatchObject({ 'request-sent': 2, 'batch-stored': 1 });
 });

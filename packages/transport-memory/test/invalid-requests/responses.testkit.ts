@@ -31,7 +31,7 @@ async function untilReady<T>(send: () => Promise<T>, errorOf: (response: T) => n
 
 async function setUp(address: string): Promise<Fixture> {
   using client = new RawClient(address);
-  const created = await client.ask(kafka.createTopics, 7, {
+  const created = await client.request(kafka.createTopics, 7, {
     topics: Object.entries(topics).map(([name, configs]) => ({
       name,
       numPartitions: 1,
@@ -42,20 +42,21 @@ async function setUp(address: string): Promise<Fixture> {
   const topicIds = Object.fromEntries(created.topics.map(({ name, topicId }) => [name, topicId]));
   for (const name of Object.keys(topics))
     await untilReady(
-      () => client.ask(kafka.listOffsets, 1, { replicaId: -1, topics: [{ name, partitions: [{ timestamp: -1n }] }] }),
+      () =>
+        client.request(kafka.listOffsets, 1, { replicaId: -1, topics: [{ name, partitions: [{ timestamp: -1n }] }] }),
       (response) => response.topics[0]?.partitions[0]?.errorCode,
     );
   const records = [batchOf({ producerId: 7_777, epoch: 1, count: 3, timestampMs: Date.now() })];
-  await client.ask(kafka.produce, 9, { acks: 1, topicData: [{ name: 'plain', partitionData: [{ records }] }] });
+  await client.request(kafka.produce, 9, { acks: 1, topicData: [{ name: 'plain', partitionData: [{ records }] }] });
   const succeed = <T extends { readonly errorCode: number }>(send: () => Promise<T>) =>
     untilReady(send, ({ errorCode }) => errorCode);
-  for (const keyType of [0, 1]) await succeed(() => client.ask(kafka.findCoordinator, 3, { key: 'any', keyType }));
+  for (const keyType of [0, 1]) await succeed(() => client.request(kafka.findCoordinator, 3, { key: 'any', keyType }));
   const initialize = () =>
-    succeed(() => client.ask(kafka.initProducerId, 4, { transactionalId: 'idle', transactionTimeoutMs: 60_000 }));
+    succeed(() => client.request(kafka.initProducerId, 4, { transactionalId: 'idle', transactionTimeoutMs: 60_000 }));
   await initialize();
   const { producerId } = await initialize();
   const { memberId } = await succeed(() =>
-    client.ask(kafka.joinGroup, 3, {
+    client.request(kafka.joinGroup, 3, {
       groupId: 'classic',
       sessionTimeoutMs: 600_000,
       rebalanceTimeoutMs: 600_000,
@@ -63,9 +64,9 @@ async function setUp(address: string): Promise<Fixture> {
       protocols: [{ name: 'range', metadata: kafka.consumerSubscription.encode(0, { topics: ['plain'] }) }],
     }),
   );
-  await succeed(() => client.ask(kafka.syncGroup, 3, { groupId: 'classic', generationId: 1, memberId }));
+  await succeed(() => client.request(kafka.syncGroup, 3, { groupId: 'classic', generationId: 1, memberId }));
   await succeed(() =>
-    client.ask(kafka.consumerGroupHeartbeat, 1, {
+    client.request(kafka.consumerGroupHeartbeat, 1, {
       groupId: 'modern',
       memberId: 'member',
       instanceId: 'instance',
@@ -74,7 +75,7 @@ async function setUp(address: string): Promise<Fixture> {
       topicPartitions: [],
     }),
   );
-  const { sessionId } = await client.ask(kafka.fetch, 12, {
+  const { sessionId } = await client.request(kafka.fetch, 12, {
     sessionEpoch: 0,
     topics: [{ topic: 'plain', partitions: [{ partitionMaxBytes: 1_000 }] }],
   });
@@ -116,7 +117,7 @@ export async function responsesOf(address: string): Promise<Map<InvalidRequest, 
     for (let version = Math.max(api.versions.min, announced.min); version <= announced.max; version++) {
       const body = request.body(fixture, version);
       if (body === null) continue;
-      const response = await Promise.race([client.ask(api, version, body), client.closed]);
+      const response = await Promise.race([client.request(api, version, body), client.closed]);
       responses[`v${version}`] = response === undefined ? 'connection closed' : normalized(response, fixture);
       if (response === undefined) client = new RawClient(address);
     }

@@ -1,7 +1,7 @@
 import { once } from 'node:events';
 import { connect, type Socket } from 'node:net';
 import { FrameSplitter } from '@sendonce/kafka-protocol';
-import type { Ask } from '../../src/group/group-scripts.testkit.ts';
+import type { SendRequest } from '../../src/group/group-scripts.testkit.ts';
 
 interface Connection {
   readonly socket: Socket;
@@ -20,7 +20,7 @@ export class BrokerClient implements Disposable {
     this.#port = port;
   }
 
-  readonly ask: Ask = async (name, api, version, body) => {
+  readonly ask: SendRequest = async (name, api, version, body) => {
     const { socket, waiting } = await this.#connection(name);
     const responded = new Promise<Buffer>((resolve) => waiting.push(resolve));
     const clientId = name || 'tool';

@@ -85,7 +85,7 @@ function readFrameHeader(frame: Buffer): Frame {
   };
 }
 
-/** Calls `onBlock` with each block's place, and returns where the frame ends. */
+/** Calls `onBlock` with each block's position, and returns where the frame ends. */
 function walkBlocks(
   frame: Buffer,
   { blocksAt, hasBlockChecksums, hasContentChecksum }: Frame,

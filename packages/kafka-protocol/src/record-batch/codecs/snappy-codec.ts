@@ -34,7 +34,7 @@ function framed(compressed: readonly Uint8Array[]): Buffer {
   return Buffer.concat(parts);
 }
 
-/** Calls `onBlock` with the place of each compressed block, with either framing. */
+/** Calls `onBlock` with the position of each compressed block, with either framing. */
 function walkBlocks(buffer: Buffer, onBlock: (start: number, end: number) => void): void {
   if (!buffer.subarray(0, magic.length).equals(magic)) {
     onBlock(0, buffer.length);

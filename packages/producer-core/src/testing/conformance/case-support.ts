@@ -11,7 +11,7 @@ import type { ConformanceCapability, ConformanceCase, ConformanceEnvironment } f
 import { encodeRawBatch } from './raw-batch.ts';
 
 /** Long enough that it only passes when something hangs. */
-export const patientTimeoutMs = 20_000;
+export const longTimeoutMs = 20_000;
 
 export function defineCase(
   rules: readonly string[],
@@ -76,7 +76,7 @@ export async function eventually(
   environment: ConformanceEnvironment,
   what: string,
   check: () => boolean | Promise<boolean>,
-  withinMs = patientTimeoutMs,
+  withinMs = longTimeoutMs,
 ): Promise<void> {
   const giveUpAtMs = environment.runtime.monotonicMs() + withinMs;
   while (!(await check())) {
@@ -155,13 +155,13 @@ export class RawProducer {
   request(batch: Uint8Array, options: Partial<Pick<ProduceRequest, 'acks' | 'timeoutMs'>> = {}): ProduceRequest {
     return {
       acks: 'all',
-      timeoutMs: patientTimeoutMs,
+      timeoutMs: longTimeoutMs,
       ...options,
       partitions: [{ topic: this.topic, partition: this.partition, batch }],
     };
   }
 
-  /** Sends one batch, and returns the answer for it. */
+  /** Sends one batch, and returns the response for it. */
   async send(
     batch: Uint8Array,
     options: Partial<Pick<ProduceRequest, 'acks' | 'timeoutMs'>> = {},

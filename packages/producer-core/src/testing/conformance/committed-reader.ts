@@ -2,10 +2,10 @@ import assert from 'node:assert/strict';
 import { fetch, offsetFetch } from '@sendonce/kafka-protocol';
 import { decodeRecords, readBatches } from '@sendonce/kafka-protocol/record-batch';
 import { lookUpCoordinator, type ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { eventually, leaderOf, patientTimeoutMs } from './case-support.ts';
+import { eventually, leaderOf, longTimeoutMs } from './case-support.ts';
 import type { ConformanceEnvironment } from './environment.ts';
 
-const options = { timeoutMs: patientTimeoutMs, connection: 'committed' };
+const options = { timeoutMs: longTimeoutMs, connection: 'committed' };
 /** The last one that knows topics by their names. */
 const fetchVersions = { min: 4, max: 12 };
 const readCommitted = 1;
@@ -70,9 +70,9 @@ export class CommittedReader {
         { groupId, topics: [{ name: this.#topic, partitionIndexes: [0] }], requireStable: true },
         { ...options, versions: { min: 7, max: 7 } },
       );
-      const answer = body.topics[0]?.partitions[0];
-      committed = answer?.committedOffset ?? -1n;
-      return body.errorCode === 0 && answer?.errorCode === 0;
+      const response = body.topics[0]?.partitions[0];
+      committed = response?.committedOffset ?? -1n;
+      return body.errorCode === 0 && response?.errorCode === 0;
     });
     assert.ok(committed >= -1n);
     return committed;

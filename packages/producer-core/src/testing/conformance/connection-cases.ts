@@ -6,7 +6,7 @@ import {
   defineTransportCase,
   delay,
   hasRequest,
-  patientTimeoutMs,
+  longTimeoutMs,
   RawProducer,
   rejectsAsTransportError,
 } from './case-support.ts';
@@ -20,7 +20,7 @@ const callsToAnyBroker = (transport: Transport): (readonly [string, () => Promis
     ? [
         [
           'request',
-          () => transport.request(null, metadata, {}, { timeoutMs: patientTimeoutMs, connection: 'any' }),
+          () => transport.request(null, metadata, {}, { timeoutMs: longTimeoutMs, connection: 'any' }),
         ] as const,
       ]
     : []),
@@ -161,7 +161,7 @@ export const connectionCases: readonly ConformanceCase[] = [
         ['metadata', transport.metadata([producer.topic])],
         ['initProducerId', transport.initProducerId()],
       ];
-      // All at once: a rejection that nobody hears while another is awaited would end the process.
+      // All at once: a rejection that nobody handles while another is awaited would end the process.
       const errors = await Promise.all(
         attempts.map(([what, attempt]) => rejectsAsTransportError(attempt, `${what} after close`)),
       );
@@ -184,7 +184,7 @@ export const connectionCases: readonly ConformanceCase[] = [
       await transport.close();
       const errors = await outcomes;
       assert.ok(
-        environment.runtime.monotonicMs() - closedAtMs < patientTimeoutMs / 2 + environment.slackMs,
+        environment.runtime.monotonicMs() - closedAtMs < longTimeoutMs / 2 + environment.slackMs,
         'does not wait for their timeouts',
       );
       assert.equal(errors[0]!.sent, 'maybe');

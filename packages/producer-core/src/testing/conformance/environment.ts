@@ -95,7 +95,7 @@ export interface ConformanceFaults {
    */
   stallConnections?(): StalledConnections;
   /** Replaces the responses to these requests. Needs `answer-errors`. */
-  answer(match: RequestMatch, answer: ForgedAnswer): void;
+  answer(match: RequestMatch, response: ForgedAnswer): void;
   /** Requests of this kind that reached the cluster or were lost on the way since the environment was made. Needs `count-traffic`. */
   requestsSeen(api: ConformanceApi): number;
   /** Connections opened since the environment was made. Needs `count-traffic`. */

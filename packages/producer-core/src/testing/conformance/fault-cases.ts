@@ -3,7 +3,7 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import {
   defineTransportCase,
   eventually,
-  patientTimeoutMs,
+  longTimeoutMs,
   RawProducer,
   rejectsAsTransportError,
 } from './case-support.ts';
@@ -97,14 +97,14 @@ export const faultCases: readonly ConformanceCase[] = [
       environment.faults.loseReplies({ api: 'produce', times: 3 });
       const startMs = environment.runtime.monotonicMs();
       const errors = await Promise.all(
-        [timeoutMs, patientTimeoutMs, patientTimeoutMs].map((requestTimeoutMs, sequence) =>
+        [timeoutMs, longTimeoutMs, longTimeoutMs].map((requestTimeoutMs, sequence) =>
           rejectsAsTransportError(
             producer.send(producer.batch(sequence, [`v${sequence}`]), { timeoutMs: requestTimeoutMs }),
             `request ${sequence}`,
           ),
         ),
       );
-      assert.ok(environment.runtime.monotonicMs() - startMs < patientTimeoutMs / 2 + environment.slackMs);
+      assert.ok(environment.runtime.monotonicMs() - startMs < longTimeoutMs / 2 + environment.slackMs);
       assert.deepEqual(
         errors.map(({ sent }) => sent),
         ['maybe', 'maybe', 'maybe'],
@@ -123,7 +123,7 @@ export const faultCases: readonly ConformanceCase[] = [
       const startMs = environment.runtime.monotonicMs();
       const error = await rejectsAsTransportError(producer.send(producer.batch(0, ['cut off'])), 'produce');
       assert.equal(error.sent, 'maybe');
-      assert.ok(environment.runtime.monotonicMs() - startMs < patientTimeoutMs / 2 + environment.slackMs, 'at once');
+      assert.ok(environment.runtime.monotonicMs() - startMs < longTimeoutMs / 2 + environment.slackMs, 'at once');
       assert.equal((await producer.send(producer.batch(0, ['through']))).baseOffset, 0n);
       assert.deepEqual(await producer.values(), ['through']);
     },

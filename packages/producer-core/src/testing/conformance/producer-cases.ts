@@ -1,6 +1,6 @@
 import assert from 'node:assert/strict';
 import { BufferFullError, DeliveryError, ProducerClosedError, RecordTooLargeError } from '../../errors.ts';
-import { delay, eventually, patientTimeoutMs } from './case-support.ts';
+import { delay, eventually, longTimeoutMs } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 import {
   assertAcknowledgedStoredOnceInOrder,
@@ -293,7 +293,7 @@ export const producerCases: readonly ConformanceCase[] = [
     ['C13', 'P15', 'P17'],
     'close ends within its limit although no answer comes, and reports each record with its fate',
     ['lose-replies'],
-    { requestTimeoutMs: patientTimeoutMs, deliveryTimeoutMs: 2 * patientTimeoutMs },
+    { requestTimeoutMs: longTimeoutMs, deliveryTimeoutMs: 2 * longTimeoutMs },
     async (producer, environment) => {
       const topic = await environment.createTopic({ partitions: 1 });
       await sendEach(producer, topic, ['first']);

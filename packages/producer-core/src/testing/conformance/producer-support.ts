@@ -10,7 +10,7 @@ export type CaseProducerOptions = Omit<ProducerOptions, 'transport' | 'runtime' 
 
 export const quiet = { info: () => {}, warn: () => {} };
 
-/** Timeouts short enough that a case with lost answers takes a second or two of real time. */
+/** Timeouts short enough that a case with lost responses takes a second or two of real time. */
 export const briskly: CaseProducerOptions = {
   requestTimeoutMs: 500,
   deliveryTimeoutMs: 30_000,
@@ -76,7 +76,7 @@ export function valuesFrom(first: number, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `v${first + index}`);
 }
 
-/** Every outcome is an acknowledgement, and the partitions hold exactly these records, each where its answer said, in order. */
+/** Every outcome is an acknowledgement, and the partitions hold exactly these records, each where its response said, in order. */
 export async function assertStoredOnceInOrder(
   environment: ConformanceEnvironment,
   topic: string,
@@ -99,25 +99,25 @@ export async function assertAcknowledgedStoredOnceInOrder(
   outcomes: readonly SendOutcome[],
 ): Promise<void> {
   const partitions = new Set(outcomes.flatMap(({ metadata }) => (metadata === undefined ? [] : [metadata.partition])));
-  const places = new Map<string, { partition: number; offset: bigint }>();
+  const positions = new Map<string, { partition: number; offset: bigint }>();
   for (const partition of partitions) {
     for (const { offset, value } of await environment.readPartition(topic, partition)) {
       const text = value === null ? 'null' : Buffer.from(value).toString();
-      assert.ok(!places.has(text), `${text} is stored twice`);
-      places.set(text, { partition, offset });
+      assert.ok(!positions.has(text), `${text} is stored twice`);
+      positions.set(text, { partition, offset });
     }
   }
   const newest = new Map<number, bigint>();
   for (const { value, metadata } of outcomes) {
     if (metadata === undefined) continue;
-    const place = places.get(value);
-    assert.ok(place !== undefined, `${value} was acknowledged and is not stored`);
-    assert.equal(place.partition, metadata.partition, `${value} is in the partition that its answer named`);
+    const position = positions.get(value);
+    assert.ok(position !== undefined, `${value} was acknowledged and is not stored`);
+    assert.equal(position.partition, metadata.partition, `${value} is in the partition that its answer named`);
     if (metadata.offset >= 0n) {
-      assert.equal(place.offset, metadata.offset, `${value} is at the offset that its answer named`);
+      assert.equal(position.offset, metadata.offset, `${value} is at the offset that its answer named`);
     }
-    const before = newest.get(place.partition);
-    assert.ok(before === undefined || before < place.offset, `${value} is stored in send order`);
-    newest.set(place.partition, place.offset);
+    const before = newest.get(position.partition);
+    assert.ok(before === undefined || before < position.offset, `${value} is stored in send order`);
+    newest.set(position.partition, position.offset);
   }
 }

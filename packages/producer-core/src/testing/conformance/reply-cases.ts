@@ -17,8 +17,8 @@ import {
 } from './producer-support.ts';
 
 /** The error is shown once: the record is acknowledged all the same, stored once and in order. */
-function survives(errorCode: number, answer: Omit<ForgedAnswer, 'errorCode'>): ConformanceCase {
-  const when = answer.carriedOut ? 'after the broker stored the batch' : 'and the broker did nothing';
+function survives(errorCode: number, response: Omit<ForgedAnswer, 'errorCode'>): ConformanceCase {
+  const when = response.carriedOut ? 'after the broker stored the batch' : 'and the broker did nothing';
   return defineProducerCase(
     ['C11'],
     `${protocolErrorName(errorCode)} answered once ${when}: stored once, in order`,
@@ -27,7 +27,7 @@ function survives(errorCode: number, answer: Omit<ForgedAnswer, 'errorCode'>): C
     async (producer, environment) => {
       const topic = await environment.createTopic({ partitions: 1 });
       const before = await sendEach(producer, topic, valuesFrom(0, 10));
-      environment.faults.answer({ api: 'produce', times: 1 }, { errorCode, ...answer });
+      environment.faults.answer({ api: 'produce', times: 1 }, { errorCode, ...response });
       const after = await sendEach(producer, topic, valuesFrom(10, 100));
       await assertStoredOnceInOrder(environment, topic, [...before, ...after]);
     },
@@ -98,7 +98,7 @@ const retriableBefore = [
   code.UNKNOWN_PRODUCER_ID,
 ];
 
-/** What a broker also answers for a batch that is in its log. */
+/** What a broker also returns for a batch that is in its log. */
 const retriableAfter = [
   code.NOT_LEADER_OR_FOLLOWER,
   code.LEADER_NOT_AVAILABLE,
@@ -132,7 +132,7 @@ const denied = [
   code.TRANSACTIONAL_ID_AUTHORIZATION_FAILED,
 ];
 
-/** Rule C11, row by row, as far as a broker (or somebody in between) can be made to answer so. */
+/** Rule C11, row by row, as far as a broker (or somebody in between) can be made to respond so. */
 export const replyCases: readonly ConformanceCase[] = [
   ...retriableBefore.map((errorCode) => survives(errorCode, { carriedOut: false })),
   ...retriableAfter.map((errorCode) => survives(errorCode, { carriedOut: true })),

@@ -2,25 +2,25 @@ import assert from 'node:assert/strict';
 import { fetch, listOffsets, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
-import { defineTransportCase, patientTimeoutMs, RawProducer, rejectsAsTransportError } from './case-support.ts';
+import { defineTransportCase, longTimeoutMs, RawProducer, rejectsAsTransportError } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 
 const timeoutMs = 400;
-const options = { timeoutMs: patientTimeoutMs, connection: 'questions' };
+const options = { timeoutMs: longTimeoutMs, connection: 'questions' };
 /** The last one that knows topics by their names. */
 const fetchVersions = { min: 4, max: 12 };
 const client = -1;
 const latest = -1n;
 
 async function endOf(transport: ProtocolTransport, { brokerId, topic, partition }: RawProducer): Promise<bigint> {
-  const question = {
+  const probe = {
     replicaId: client,
     topics: [{ name: topic, partitions: [{ partitionIndex: partition, timestamp: latest }] }],
   };
-  const { body } = await transport.request(brokerId, listOffsets, question, options);
-  const answer = body.topics[0]!.partitions[0]!;
-  assert.equal(answer.errorCode, 0);
-  return answer.offset;
+  const { body } = await transport.request(brokerId, listOffsets, probe, options);
+  const response = body.topics[0]!.partitions[0]!;
+  assert.equal(response.errorCode, 0);
+  return response.offset;
 }
 
 /** Waits at the broker until something is stored behind `offset`. */
@@ -28,18 +28,18 @@ async function readFrom(
   transport: ProtocolTransport,
   { brokerId, topic, partition }: RawProducer,
   offset: bigint,
-  requestTimeoutMs = patientTimeoutMs,
+  requestTimeoutMs = longTimeoutMs,
 ): Promise<Buffer> {
   const partitions = [{ partition, fetchOffset: offset, partitionMaxBytes: 1_000_000 }];
   const { body } = await transport.request(
     brokerId,
     fetch,
-    { maxWaitMs: patientTimeoutMs, minBytes: 1, topics: [{ topic, partitions }] },
+    { maxWaitMs: longTimeoutMs, minBytes: 1, topics: [{ topic, partitions }] },
     { timeoutMs: requestTimeoutMs, connection: 'records', versions: fetchVersions },
   );
-  const answer = body.responses[0]!.partitions[0]!;
-  assert.equal(answer.errorCode, 0);
-  return Buffer.concat(answer.records ?? []);
+  const response = body.responses[0]!.partitions[0]!;
+  assert.equal(response.errorCode, 0);
+  return Buffer.concat(response.records ?? []);
 }
 
 /** Requests of every kind, by their tables. */

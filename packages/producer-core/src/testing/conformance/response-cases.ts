@@ -1,14 +1,7 @@
 import assert from 'node:assert/strict';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { ProtocolError } from '@sendonce/kafka-protocol/common';
-import {
-  defineTransportCase,
-  eventually,
-  leaderOf,
-  patientTimeoutMs,
-  RawProducer,
-  readValues,
-} from './case-support.ts';
+import { defineTransportCase, eventually, leaderOf, longTimeoutMs, RawProducer, readValues } from './case-support.ts';
 import type { ConformanceCase } from './environment.ts';
 
 const code = protocolErrorCodes;
@@ -17,7 +10,7 @@ function repeat(prefix: string, count: number): string[] {
   return Array.from({ length: count }, (_, index) => `${prefix}${index}`);
 }
 
-/** What the broker answers, and that the transport hands it on as it came. */
+/** What the broker returns, and that the transport hands it on as it came. */
 export const responseCases: readonly ConformanceCase[] = [
   defineTransportCase(
     ['T3'],
@@ -65,18 +58,18 @@ export const responseCases: readonly ConformanceCase[] = [
     [],
     async (transport, environment) => {
       const producer = await RawProducer.create(environment, transport);
-      const answer = async (sequence: number, values: string[]): Promise<[number, bigint]> => {
+      const respond = async (sequence: number, values: string[]): Promise<[number, bigint]> => {
         const { errorCode, baseOffset } = await producer.send(producer.batch(sequence, values));
         return [errorCode, baseOffset];
       };
-      assert.deepEqual(await answer(0, ['a', 'b']), [code.NONE, 0n]);
-      assert.deepEqual(await answer(2, ['c']), [code.NONE, 2n]);
-      assert.deepEqual(await answer(3, ['d', 'e', 'f']), [code.NONE, 3n]);
-      assert.deepEqual(await answer(0, ['a', 'b']), [code.NONE, 0n], 'repeat of an earlier one');
-      assert.deepEqual(await answer(3, ['d', 'e', 'f']), [code.NONE, 3n], 'repeat of the last one');
-      assert.equal((await answer(8, ['h']))[0], code.OUT_OF_ORDER_SEQUENCE_NUMBER, 'a gap');
-      assert.equal((await answer(3, ['d', 'e']))[0], code.OUT_OF_ORDER_SEQUENCE_NUMBER, 'same first, other count');
-      assert.deepEqual(await answer(6, ['g']), [code.NONE, 6n], 'and goes on after refusals');
+      assert.deepEqual(await respond(0, ['a', 'b']), [code.NONE, 0n]);
+      assert.deepEqual(await respond(2, ['c']), [code.NONE, 2n]);
+      assert.deepEqual(await respond(3, ['d', 'e', 'f']), [code.NONE, 3n]);
+      assert.deepEqual(await respond(0, ['a', 'b']), [code.NONE, 0n], 'repeat of an earlier one');
+      assert.deepEqual(await respond(3, ['d', 'e', 'f']), [code.NONE, 3n], 'repeat of the last one');
+      assert.equal((await respond(8, ['h']))[0], code.OUT_OF_ORDER_SEQUENCE_NUMBER, 'a gap');
+      assert.equal((await respond(3, ['d', 'e']))[0], code.OUT_OF_ORDER_SEQUENCE_NUMBER, 'same first, other count');
+      assert.deepEqual(await respond(6, ['g']), [code.NONE, 6n], 'and goes on after refusals');
       assert.deepEqual(await producer.values(), ['a', 'b', 'c', 'd', 'e', 'f', 'g']);
     },
   ),
@@ -103,13 +96,13 @@ export const responseCases: readonly ConformanceCase[] = [
     [],
     async (transport, environment) => {
       const producer = await RawProducer.create(environment, transport);
-      const answer = async (epoch: number, sequence: number, value: string): Promise<number> =>
+      const respond = async (epoch: number, sequence: number, value: string): Promise<number> =>
         (await producer.send(producer.batch(sequence, [value], epoch))).errorCode;
-      assert.equal(await answer(0, 0, 'a'), code.NONE);
-      assert.equal(await answer(1, 1, 'x'), code.OUT_OF_ORDER_SEQUENCE_NUMBER, 'a higher epoch at 1');
-      assert.equal(await answer(1, 0, 'b'), code.NONE, 'a higher epoch at 0');
-      assert.equal(await answer(0, 1, 'y'), code.INVALID_PRODUCER_EPOCH, 'the epoch before');
-      assert.equal(await answer(1, 1, 'c'), code.NONE);
+      assert.equal(await respond(0, 0, 'a'), code.NONE);
+      assert.equal(await respond(1, 1, 'x'), code.OUT_OF_ORDER_SEQUENCE_NUMBER, 'a higher epoch at 1');
+      assert.equal(await respond(1, 0, 'b'), code.NONE, 'a higher epoch at 0');
+      assert.equal(await respond(0, 1, 'y'), code.INVALID_PRODUCER_EPOCH, 'the epoch before');
+      assert.equal(await respond(1, 1, 'c'), code.NONE);
       assert.deepEqual(await producer.values(), ['a', 'b', 'c']);
     },
   ),
@@ -152,7 +145,7 @@ export const responseCases: readonly ConformanceCase[] = [
       damaged[damaged.length - 2]! ^= 0xff;
       const results = await transport.produce(brokerId, {
         acks: 'all',
-        timeoutMs: patientTimeoutMs,
+        timeoutMs: longTimeoutMs,
         partitions: [
           ...order.map((partition) => ({
             topic,
@@ -190,7 +183,7 @@ export const responseCases: readonly ConformanceCase[] = [
       const topics = names.filter((_, index) => leaders[index] === brokerId);
       const results = await transport.produce(brokerId, {
         acks: 'all',
-        timeoutMs: patientTimeoutMs,
+        timeoutMs: longTimeoutMs,
         partitions: topics.map((topic) => ({ topic, partition: 0, batch: producer.batch(0, [topic]) })),
       });
       assert.deepEqual(

@@ -63,7 +63,7 @@ class StandingProcess implements Runtime {
     this.#stoodStillAtMs = this.monotonicMs();
   }
 
-  goOn(): void {
+  resume(): void {
     this.#stoodStillAtMs = null;
   }
 
@@ -101,7 +101,7 @@ async function failureOf(work: Promise<unknown>): Promise<TransactionError> {
   return error;
 }
 
-const everyAnswer: readonly ConformanceApi[] = [
+const everyApi: readonly ConformanceApi[] = [
   'findCoordinator',
   'initProducerId',
   'addPartitionsToTxn',
@@ -141,7 +141,7 @@ export const transactionCases: readonly ConformanceCase[] = [
     'each kind of answer is lost once, and every record and offset is committed once',
     ['lose-replies'],
     async ({ environment, reader, start, topic }) => {
-      for (const api of everyAnswer) environment.faults.loseReplies({ api, times: 1 });
+      for (const api of everyApi) environment.faults.loseReplies({ api, times: 1 });
       const producer = await start();
       const group = { groupId: topic, memberId: '', generationId: -1 };
       for (const offset of [0n, 1n]) {
@@ -182,7 +182,7 @@ export const transactionCases: readonly ConformanceCase[] = [
         await tx.send({ topic, value: 'late' });
         process.standStill();
         await reader.untilNothingIsOpen();
-        process.goOn();
+        process.resume();
       });
       const { code, outcome } = await failureOf(late);
       assert.deepEqual({ code, outcome }, { code: 'TRANSACTION_TIMEOUT', outcome: 'aborted' });
@@ -205,7 +205,7 @@ export const transactionCases: readonly ConformanceCase[] = [
         process.standStill();
         await reader.untilNothingIsOpen();
         await start();
-        process.goOn();
+        process.resume();
       });
       assert.equal((await failureOf(late)).code, 'PRODUCER_FENCED');
     },

@@ -142,11 +142,11 @@ export const servedListGroups = serve({
   read: () => ({ api: 'listGroups' }),
   respond: (reply, { statesFilter, typesFilter }) => {
     if (reply.api !== 'listGroups') return { errorCode: errorOf(reply) };
-    const isAsked = (wanted: readonly string[], value: string): boolean =>
+    const isWanted = (wanted: readonly string[], value: string): boolean =>
       wanted.length === 0 || wanted.some((each) => each.trim().toLowerCase() === value.toLowerCase());
     return {
       groups: reply.groups
-        .filter(({ state, type }) => isAsked(statesFilter, state) && isAsked(typesFilter, type))
+        .filter(({ state, type }) => isWanted(statesFilter, state) && isWanted(typesFilter, type))
         .map(({ groupId, protocolType, state, type }) => ({
           groupId,
           protocolType,

@@ -27,7 +27,7 @@ export const servedSaslAuthenticate = serve({
         errorCode: ILLEGAL_SASL_STATE,
         errorMessage: 'SaslAuthenticate request received after successful authentication',
       };
-    const response = login.hear(Buffer.from(authBytes));
+    const response = login.receive(Buffer.from(authBytes));
     const errorMessage =
       response.errorCode === NONE ? null : 'invalid username or password, or an unexpected SASL message';
     return { ...response, errorMessage };

@@ -58,14 +58,14 @@ export const servedAddPartitionsToTxn = serve({
                 transactionalId: body.v3AndBelowTransactionalId,
                 identity: { producerId: body.v3AndBelowProducerId, epoch: body.v3AndBelowProducerEpoch },
                 partitions: partitionsOf(body.v3AndBelowTopics),
-                isQuestion: false,
+                isVerifyOnly: false,
               },
             ]
           : body.transactions.map(({ transactionalId, producerId, producerEpoch, verifyOnly, topics }) => ({
               transactionalId,
               identity: { producerId, epoch: producerEpoch },
               partitions: partitionsOf(topics),
-              isQuestion: verifyOnly,
+              isVerifyOnly: verifyOnly,
             })),
     },
   }),
