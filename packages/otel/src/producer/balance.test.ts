@@ -66,7 +66,7 @@ async function runChaos(seed: number) {
 
 describe('what telemetry says adds up', () => {
   test.each(Array.from({ length: 12 }, (_, seed) => seed))(
-    'seed %i: through a storm, every span that starts ends, and every record is counted once',
+    'seed %i: under random faults, every span that starts ends, and every record is counted once',
     async (seed) => {
       const { spans, telemetry, registry, producer, collect, accepted, refused } = await runChaos(seed);
       const stats = producer.stats();

@@ -32,7 +32,7 @@ describe('health()', () => {
     expect(JSON.parse(JSON.stringify(producer.health()))).toEqual(producer.health());
   });
 
-  test('says within seconds that no broker responses, since when, why and what waits; the log gets the beginning and the end, once each', async () => {
+  test('says within seconds that no broker responds, since when, why and what waits; the log gets the beginning and the end, once each', async () => {
     const { producer, runtime, transport, log, events } = await working();
     const lost = (): never => {
       throw new TransportError('The connection was refused.', { sent: 'no' });
@@ -277,7 +277,7 @@ describe('health()', () => {
   test('metadata that can’t be had is no outage while records get through', async () => {
     const { producer, runtime, transport, log } = await working();
     transport.onMetadata = async () => {
-      throw new TransportError('no answer', { sent: 'maybe' });
+      throw new TransportError('no response', { sent: 'maybe' });
     };
     const elsewhere = watch(producer.send({ topic: 'orders', value: 'a' }));
     for (let second = 0; second < 10; second++) {
@@ -288,17 +288,17 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject(healthy);
     await runtime.advance(10_000);
     expect(log).toEqual([
-      expect.stringMatching(/^Unable to write to the cluster for 5\.\d s: no answer\. Pending records are/),
+      expect.stringMatching(/^Unable to write to the cluster for 5\.\d s: no response\. Pending records are/),
     ]);
     expect(elsewhere.error).toBeUndefined();
   });
 
   test.each([
-    ['rejects with what is no error', () => Promise.reject('no answer')],
+    ['rejects with what is no error', () => Promise.reject('no response')],
     [
       'throws',
       () => {
-        throw new Error('no answer');
+        throw new Error('no response');
       },
     ],
   ])('a transport that %s has not responded, and the request is retried', async (_, metadata) => {
@@ -313,7 +313,7 @@ describe('health()', () => {
       producer.health();
     }
     expect(requested).toBeGreaterThan(5);
-    expect(producer.health()).toMatchObject({ state: 'ready', canSend: false, reason: 'the cluster: no answer' });
+    expect(producer.health()).toMatchObject({ state: 'ready', canSend: false, reason: 'the cluster: no response' });
   });
 
   test('a producer that has stopped says why', async () => {

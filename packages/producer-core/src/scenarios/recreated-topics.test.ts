@@ -84,10 +84,10 @@ describe('a topic that is deleted and recreated', () => {
   });
 
   test.each([
-    ['answers', 5, false],
+    ['responses', 5, false],
     ['metadata', 4, true],
   ])(
-    'C11: after %s had batches given up, the next one gets into the topic that was made again',
+    'C11: after %s had batches given up, the next one gets into the recreated topic',
     async (_, refusals, hasMetadata) => {
       const { producer, runtime, transport, recreate } = await written();
       transport.topics = {};

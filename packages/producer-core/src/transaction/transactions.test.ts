@@ -138,7 +138,7 @@ describe('X1: whole or not at all', () => {
     [1, 'waited'],
     [2, 'waited'],
   ] as const)(
-    'version %i: a send that failed aborts, and is told as such, although the work %s',
+    'version %i: a send that failed aborts, and is reported as such, although the work %s',
     async (version, how) => {
       const bench = await transactionBench(version);
       bench.transport.onProduce = (request) =>
@@ -248,7 +248,7 @@ describe('X2: the end is retried, never turned round', () => {
   });
 
   test.each([1, 2] as const)(
-    'version %i: a commit that nobody answers is unknown, and settled before the next transaction',
+    'version %i: a commit without a response is unknown, and settled before the next transaction',
     async (version) => {
       const bench = await transactionBench(version, { deliveryTimeoutMs: 40_000 });
       bench.transport.next('commit', ...Array.from({ length: 200 }, () => 'lost' as const));
@@ -289,7 +289,7 @@ describe('X2: the end is retried, never turned round', () => {
 
   // A coordinator that loses its log while it writes the commit there says so, too, and its successor carries it out.
   test.each(['lost', 'NOT_COORDINATOR', 'COORDINATOR_NOT_AVAILABLE', 'UNKNOWN_SERVER_ERROR'] as const)(
-    'a fence after a commit that was answered without a decision (%s) leaves it unknown',
+    'a fence after a commit whose response had no decision (%s) leaves it unknown',
     async (first) => {
       const bench = await transactionBench(1);
       bench.transport.next('commit', first, 'PRODUCER_FENCED');

@@ -85,7 +85,7 @@ interface Scene {
 
 const waysToGiveUp: readonly [string, number, (scene: Scene) => void][] = [
   ['the request timed out', 2_000, () => {}],
-  ['the broker was silent here and answered elsewhere', 60_000, () => {}],
+  ['the broker was silent here and responded elsewhere', 60_000, () => {}],
   ['the link was closed', 60_000, ({ link }) => link.close()],
   ['what came made no sense', 60_000, ({ path }) => void path.first.write('HTTP/1.1 400 Bad Request\r\n\r\n')],
   ['the other side said its last word', 60_000, ({ path }) => void path.first.end()],

@@ -87,12 +87,12 @@ test('an event loop that was blocked is not taken for a silent broker', async ()
   await using broker = await startScriptedBroker();
   const opener = openerWith(plainOpener().open);
   // A busy machine must not be what keeps the broker silent.
-  const patientSpeed = 4;
-  const link = linkTo(broker, opener, runtimeAt(patientSpeed));
+  const slowSpeed = 4;
+  const link = linkTo(broker, opener, runtimeAt(slowSpeed));
   await link.connect();
   broker.onRequest = ({ reply }) => {
     reply(produceReply('payments', { baseOffset: 3n }));
-    const blockedUntilMs = performance.now() + 4_000 / patientSpeed;
+    const blockedUntilMs = performance.now() + 4_000 / slowSpeed;
     while (performance.now() < blockedUntilMs);
   };
   expect((await produce(link, 'a'))[0]?.baseOffset).toBe(3n);

@@ -99,7 +99,7 @@ it('M7: another seed gives another run', async () => {
 
 // Ten seeds a test: the time limit of one would be too short for all of them on a busy machine.
 it.each([10, 20, 30, 40, 50])(
-  'M6: after any storm all replicas are in sync again and hold the same: seeds from %i',
+  'M6: after any random faults all replicas are in sync again and hold the same: seeds from %i',
   async (first) => {
     for (let seed = first; seed < first + 10; seed++) await runChaos(seed);
   },

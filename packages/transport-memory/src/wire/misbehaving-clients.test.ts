@@ -132,7 +132,7 @@ it('corrupt requests get a response or close their connection, and the broker su
     for (let flips = 1 + below(4); flips > 0; flips--) bytes[8 + below(bytes.length - 8)] = below(256);
     const damaged = new RawClient(address.brokers[0]!);
     damaged.socket.end(bytes);
-    await Promise.race([damaged.closed, damaged.answer()]);
+    await Promise.race([damaged.closed, damaged.nextResponse()]);
     damaged[Symbol.dispose]();
   }
   using sound = new RawClient(address.brokers[0]!);
@@ -213,7 +213,7 @@ it.each([
     (client: RawClient) =>
       client.send(initProducerId, 4, 1, { transactionalId: 'x'.repeat(40_000), transactionTimeoutMs: 1_000 }),
   ],
-  ['an answer', (client: RawClient) => client.send(createTopics, 2, 1, { topics: [{ name: 'x'.repeat(32_767) }] })],
+  ['a response', (client: RawClient) => client.send(createTopics, 2, 1, { topics: [{ name: 'x'.repeat(32_767) }] })],
 ])('a text that is too long for %s ends its connection, and the broker lives', async (_, send) => {
   const cluster = createMemoryCluster();
   await using address = await cluster.listen();

@@ -31,7 +31,7 @@ export class RawClient implements Disposable {
     for (const piece of api.encodeRequest(version, { correlationId, clientId: 'raw' }, body)) this.socket.write(piece);
   }
 
-  async answer(): Promise<Buffer> {
+  async nextResponse(): Promise<Buffer> {
     while (this.#arrived.length === 0) await new Promise<void>((resolve) => (this.#wake = resolve));
     return this.#arrived.shift()!;
   }
@@ -42,7 +42,7 @@ export class RawClient implements Disposable {
     body: Given<ValueOf<Q>>,
   ): Promise<ValueOf<R>> {
     this.send(api, version, 1, body);
-    return api.decodeResponse(version, await this.answer()).body;
+    return api.decodeResponse(version, await this.nextResponse()).body;
   }
 
   [Symbol.dispose](): void {

@@ -14,7 +14,7 @@ it('a fault matches any API by the topic in its request', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  cluster.faults.answerWith(6, { api: 'listOffsets', topic: 'refunds' });
+  cluster.faults.injectError(6, { api: 'listOffsets', topic: 'refunds' });
   const request = async (name: string) => {
     const response = await client.request(listOffsets, 3, { topics: [{ name, partitions: [{ timestamp: -1n }] }] });
     return response.topics[0]!.partitions[0]!.errorCode;
@@ -36,7 +36,7 @@ it('an error can be injected after processing, for APIs other than Produce too',
   const cluster = createMemoryCluster();
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
-  cluster.faults.answerWith(7, { api: 'createTopics', topic: 'payments' }, { when: 'after' });
+  cluster.faults.injectError(7, { api: 'createTopics', topic: 'payments' }, { when: 'after' });
   const create = async () =>
     (await client.request(createTopics, 4, { topics: [{ name: 'payments', numPartitions: 1, replicationFactor: 1 }] }))
       .topics[0]!.errorCode;
@@ -49,7 +49,7 @@ it('an error for a fetch reaches the client with each partition, in old versions
   using client = new RawClient(address.brokers[0]!);
   const partitions = [{ partition: 0, fetchOffset: 0n, partitionMaxBytes: 1_000 }];
   const fetched = async (errorCode: number, version: number) => {
-    cluster.faults.answerWith(errorCode, { api: 'fetch', topic: 'payments' });
+    cluster.faults.injectError(errorCode, { api: 'fetch', topic: 'payments' });
     const response = await client.request(fetch, version, { topics: [{ topic: 'payments', partitions }] });
     return [response.errorCode, response.responses.map((topic) => topic.partitions.map((each) => each.errorCode))];
   };

@@ -96,10 +96,10 @@ it('a fetch waits for records, and what comes behind it on the connection waits 
   consumer.send(initProducerId, 0, 2, { transactionalId: null });
   const topicData = [{ name: 'payments', partitionData: [{ index: 0, records: [batchOf({})] }] }];
   await producer.request(produce, 3, { acks: 1, timeoutMs: 100, topicData });
-  const { header, body } = fetch.decodeResponse(4, await consumer.answer());
+  const { header, body } = fetch.decodeResponse(4, await consumer.nextResponse());
   expect(header.correlationId).toBe(1);
   expect(body.responses[0]!.partitions[0]!.records).toHaveLength(1);
-  expect(initProducerId.decodeResponse(0, await consumer.answer()).header.correlationId).toBe(2);
+  expect(initProducerId.decodeResponse(0, await consumer.nextResponse()).header.correlationId).toBe(2);
 });
 
 it('a paused broker responds when it resumes, to a fetch too', async () => {
@@ -112,7 +112,7 @@ it('a paused broker responds when it resumes, to a fetch too', async () => {
   const passedOn = new Promise<void>((resolve) => cluster.onEvent(({ type }) => type === 'request-sent' && resolve()));
   await passedOn;
   cluster.broker(1).pause();
-  const response = client.answer();
+  const response = client.nextResponse();
   expect(await Promise.race([response, after(60, 'silence')])).toBe('silence');
   cluster.broker(1).resume();
   expect(await response).toBeInstanceOf(Buffer);
@@ -125,7 +125,7 @@ it('a client that is newer than the broker learns which versions there are', asy
   const request = Buffer.concat(apiVersions.encodeRequest(0, { correlationId: 5, clientId: null }, {}));
   request.writeInt16BE(9, 6);
   client.socket.write(request);
-  const { header, body } = apiVersions.decodeResponse(0, await client.answer());
+  const { header, body } = apiVersions.decodeResponse(0, await client.nextResponse());
   expect(header.correlationId).toBe(5);
   expect(body.errorCode).toBe(35);
   expect(body.apiKeys).toContainEqual({ apiKey: 18, minVersion: 0, maxVersion: 4 });
