@@ -1,20 +1,18 @@
 import { checkFields } from '@sendonce/producer-core/option-reader';
-import { outsideCallers, type ProtocolTransport, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { outsideCallers, SendonceError } from '@sendonce/producer-core/transport';
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect } from './connect.ts';
 import { missingTopicWarnings } from './failure/missing-topics.ts';
 import { Fetcher } from './fetch/fetcher.ts';
-import { ChoosingMember } from './group/choosing-member.ts';
-import { ClassicMember } from './group/classic-member.ts';
-import { ConsumerMember } from './group/consumer-member.ts';
 import { Coordinator } from './group/coordinator.ts';
+import { createMember } from './group/create-member.ts';
 import type { GroupMember } from './group/group-member.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
 import { HandlerTrace } from './middleware/handler-trace.ts';
 import { createPipeline } from './middleware/pipeline.ts';
 import type { FailureAction } from './model/failure-policy.ts';
-import { nameOf, type TopicPartition } from './model/topic-partition.ts';
+import type { TopicPartition } from './model/topic-partition.ts';
 import type { OffsetTransaction } from './model/transaction-runner.ts';
 import { textOf } from './observe/error-text.ts';
 import { Observer } from './observe/observer.ts';
@@ -25,14 +23,13 @@ import { type ConsumerOptions, paddedIdWarnings, type ResolvedOptions, resolveOp
 import { AssignedPartitions } from './partition/assigned-partitions.ts';
 import { Committer } from './partition/committer.ts';
 import type { Partition } from './partition/partition.ts';
-import type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
-import { Seeker } from './partition/seeker.ts';
-import { StartFinder } from './partition/start-finder.ts';
-import { committedOffsets, offsetsAt, type StartPosition } from './partition/start-offsets.ts';
+import { type CommittedOffset, committedOf, lagOf, type PartitionLag } from './partition/partition-lag.ts';
+import type { StartPosition } from './partition/start-offsets.ts';
 import { StoreWatch } from './partition/store-watch.ts';
-import { AssignmentWait } from './progress/assignment-wait.ts';
-import { EndOffsets } from './progress/end-offsets.ts';
+import type { Parts } from './parts.ts';
 import { ProgressWatch } from './progress/progress-watch.ts';
+import { Seeker } from './start/seeker.ts';
+import { StartFinder } from './start/start-finder.ts';
 import { Subscription } from './subscription.ts';
 import { coalesced } from './time/coalesced.ts';
 import { Condition } from './time/condition.ts';
@@ -60,10 +57,6 @@ const leaveMaxMs = 4_000;
 const commitMaxMs = 2_000;
 /** How often `close` checks whether a handler has begun to await it. */
 const callerCheckMs = 250;
-/**
- * Added to `drainTimeoutMs` for the rebalance timeout: time to notice the rebalance and to commit.
- */
-const rebalanceGraceMs = 30_000;
 
 /**
  * A group member that handles the messages of its assigned partitions until it is closed. Created
@@ -71,15 +64,10 @@ const rebalanceGraceMs = 30_000;
  */
 export class Consumer implements AsyncDisposable {
   readonly groupId: string;
-  readonly #options: ResolvedOptions;
-  readonly #runtime: Runtime;
-  readonly #transport: ProtocolTransport;
-  readonly #observer: Observer;
-  readonly #errors: OngoingErrors;
+  readonly #parts: Parts;
   readonly #supervisor: Supervisor;
   readonly #trace = new HandlerTrace();
   readonly #unhandled: UnhandledMessages;
-  readonly #partitions = new Map<string, Partition>();
   readonly #member: GroupMember;
   readonly #subscription: Subscription;
   readonly #seeker: Seeker;
@@ -88,8 +76,6 @@ export class Consumer implements AsyncDisposable {
   readonly #starts: StartFinder;
   readonly #committer: Committer;
   readonly #group: GroupLoop;
-  readonly #cluster: ClusterView;
-  readonly #coordinator: Coordinator;
   readonly #progress: ProgressWatch;
   readonly #storeWatch: StoreWatch;
   /** Notified after a join, when a partition changes state, and on close. */
@@ -100,130 +86,51 @@ export class Consumer implements AsyncDisposable {
 
   /** @internal Use `createConsumer`. Without `commits`, offsets are committed by transactions alone. */
   constructor(given: ResolvedOptions, { commits = true }: { readonly commits?: boolean } = {}) {
-    const partitions = this.#partitions;
+    const partitions = new Map<string, Partition>();
     const observer = new Observer(given);
-    this.#errors = new OngoingErrors(given.runtime, observer, partitions);
-    const supervisor = new Supervisor(given.runtime, this.#errors, {
-      wake: () => wakeAll(),
-      stop: () => void this.close(),
-    });
-    this.#supervisor = supervisor;
+    const errors = new OngoingErrors({ ...given, observer, partitions });
+    const wake = (): void => this.#wakeAll();
+    const supervisor = new Supervisor({ runtime: given.runtime, errors, wake, stop: () => void this.close() });
     const options = { ...given, runtime: supervisor.runtime };
-    const { transport, runtime, groupId, topics, drainTimeoutMs } = options;
-    this.groupId = groupId;
-    this.#options = options;
-    this.#runtime = runtime;
-    this.#transport = transport;
-    this.#unhandled = new UnhandledMessages(runtime, observer);
-    this.#observer = observer;
-    this.#changes = new Condition(runtime);
-    const cluster = new ClusterView(transport, topics, () => this.#fetcher.wake());
+    const { transport, runtime, groupId } = options;
+    const cluster = new ClusterView(transport, options.topics);
     const coordinator = new Coordinator(transport, groupId, runtime, options.requestTimeoutMs);
-    this.#cluster = cluster;
-    this.#coordinator = coordinator;
     const subscription = new Subscription(options, cluster, coordinator, observer);
+    const parts = { ...options, observer, errors, cluster, coordinator, partitions, subscription };
+    const member = createMember(parts);
+    this.groupId = groupId;
+    this.#parts = parts;
+    this.#supervisor = supervisor;
     this.#subscription = subscription;
-    const member = {
-      groupId,
-      groupInstanceId: options.groupInstanceId ?? null,
-      subscription,
-      serverAssignor: options.serverAssignor,
-      sessionTimeoutMs: options.sessionTimeoutMs,
-      rebalanceTimeoutMs: drainTimeoutMs + rebalanceGraceMs,
-    };
-    const members = {
-      consumer: new ConsumerMember(coordinator, member, cluster, runtime),
-      classic: new ClassicMember(coordinator, member, (counted) => cluster.countPartitions(counted)),
-    };
-    const { groupProtocol } = options;
-    this.#member =
-      groupProtocol === 'auto' ? new ChoosingMember(coordinator, subscription, members) : members[groupProtocol];
-    // Every partition state change wakes all of them: one that missed a change could stall for
-    // ever.
-    const wakeAll = (): void => {
-      inBackground(runtime, this.#starts.locate());
-      this.#fetcher.wake();
-      this.#committer.schedule();
-      this.#changes.notify();
-    };
-    // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
-    const onChange = coalesced(() => outsideCallers(() => supervisor.call(wakeAll)));
-    this.#fetcher = new Fetcher(options, cluster, observer, this.#errors, partitions);
-    this.#starts = new StartFinder(
-      transport,
-      coordinator,
-      cluster,
-      runtime,
-      observer,
-      this.#errors,
-      options,
-      partitions,
-    );
-    this.#storeWatch = new StoreWatch(options, this.#starts, partitions, this.#errors);
-    const pipeline = createPipeline({
-      options,
-      observer,
-      cluster,
-      subscription,
-      storeWatch: this.#storeWatch,
-      trace: this.#trace,
-    });
-    this.#committer = new Committer(
-      coordinator,
-      groupId,
-      this.#member,
-      commits ? options.commitIntervalMs : null,
-      pipeline.transactionQueue,
-      runtime,
-      this.#errors,
-      partitions,
-      cluster,
-    );
+    this.#member = member;
+    this.#changes = new Condition(runtime);
+    this.#unhandled = new UnhandledMessages(parts);
+    this.#fetcher = new Fetcher(parts);
+    this.#starts = new StartFinder(parts);
+    this.#storeWatch = new StoreWatch(parts);
+    const pipeline = createPipeline({ ...parts, options, storeWatch: this.#storeWatch, trace: this.#trace });
+    const intervalMs = commits ? options.commitIntervalMs : null;
+    this.#committer = new Committer({ ...parts, member, intervalMs, transactions: pipeline.transactionQueue });
     const work = createWork({
+      ...parts,
       options,
       pipeline,
-      observer,
-      errors: this.#errors,
       unhandled: this.#unhandled,
       committer: this.#committer,
       onRoom: () => this.#fetcher.wake(),
       onInternalError: (error) => supervisor.stop(error),
     });
-    this.#assigned = new AssignedPartitions(
-      partitions,
-      this.#committer,
-      this.#fetcher.budget,
-      options.delays,
-      runtime,
-      observer,
-      this.#errors,
-      (partition) => this.#trace.around(work(partition)),
-      onChange,
-    );
-    this.#seeker = new Seeker(this.#assigned, this.#starts, async (where, to) =>
-      (await offsetsAt(transport, cluster, [where], to, options.isolation)).get(nameOf(where)),
-    );
-    this.#group = new GroupLoop(
-      this.#member,
-      subscription,
-      this.#assigned,
-      cluster,
-      runtime,
-      observer,
-      this.#errors,
-      options,
-      this.#changes,
-    );
-    this.#progress = new ProgressWatch({
-      runtime,
-      observer,
-      errors: this.#errors,
-      partitions,
-      fetcher: this.#fetcher,
-      endOffsets: new EndOffsets(transport, cluster, runtime, options.isolation === 'read_committed'),
-      fetchWaitMs: options.fetchMinBytes > 1 ? options.fetchMaxWaitMs : 0,
-      assignmentWait: new AssignmentWait(this.#member, coordinator),
+    this.#assigned = new AssignedPartitions({
+      ...parts,
+      committer: this.#committer,
+      budget: this.#fetcher.budget,
+      work: (partition) => this.#trace.around(work(partition)),
+      // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
+      onChange: coalesced(() => outsideCallers(() => supervisor.call(wake))),
     });
+    this.#seeker = new Seeker({ ...parts, assigned: this.#assigned });
+    this.#group = new GroupLoop({ ...parts, member, assigned: this.#assigned, onJoined: () => this.#changes.notify() });
+    this.#progress = new ProgressWatch({ ...parts, member, fetcher: this.#fetcher });
     options.hooks.started({ groupId, health: () => this.health() });
     const loops = [...this.#group.loops, () => this.#progress.run(), () => this.#storeWatch.run()];
     this.#running = Promise.all(loops.map((loop) => supervisor.keepRunning(loop)));
@@ -241,9 +148,9 @@ export class Consumer implements AsyncDisposable {
       stopReason: this.#supervisor.stopReason,
       topics: this.#subscription.mainTopics,
       ...this.#progress.sample(),
-      errors: this.#errors.all,
-      incidents: this.#errors.incidents,
-      wallClockMs: this.#runtime.wallClockMs(),
+      errors: this.#parts.errors.all,
+      incidents: this.#parts.errors.incidents,
+      wallClockMs: this.#parts.runtime.wallClockMs(),
     });
   }
 
@@ -253,7 +160,7 @@ export class Consumer implements AsyncDisposable {
    */
   async ready(): Promise<void> {
     const isReady = (): boolean =>
-      this.#state === 'ready' && [...this.#partitions.values()].every(({ state }) => state === 'running');
+      this.#state === 'ready' && this.#assigned.list.every(({ state }) => state === 'running');
     while (!isReady()) {
       if (this.#closing !== null) throw closedError();
       await this.#changes.wait();
@@ -262,11 +169,11 @@ export class Consumer implements AsyncDisposable {
     // would collide with the caller's next one.
     const uncommitted = this.#assigned.list.filter(
       ({ commits: { committedTo, initialCount } }) =>
-        committedTo < 0 && (initialCount !== null || this.#options.transactions),
+        committedTo < 0 && (initialCount !== null || this.#parts.transactions),
     );
     if (uncommitted.length === 0) return;
     const committing = outsideCallers(() => this.#committer.commit(uncommitted));
-    await within(commitMaxMs, committing, this.#runtime);
+    await within(commitMaxMs, committing, this.#parts.runtime);
   }
 
   /**
@@ -299,19 +206,8 @@ export class Consumer implements AsyncDisposable {
    */
   async committed(): Promise<CommittedOffset[]> {
     await this.#subscription.update();
-    await this.#cluster.refresh();
-    const counts = this.#cluster.partitionCounts;
-    const all = this.#subscription.topics.flatMap((topic) =>
-      Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
-    );
-    const request = () =>
-      committedOffsets(this.#coordinator, this.groupId, all, { isStable: false, cluster: this.#cluster });
-    // It shares its connection with commits, and fails with one that times out.
-    const offsets = await request().catch(request);
-    return all.map((partition) => {
-      const offset = offsets.get(nameOf(partition))?.offset;
-      return { ...partition, committed: offset === undefined ? null : BigInt(offset) };
-    });
+    await this.#parts.cluster.refresh();
+    return committedOf(this.#parts, this.#subscription.topics);
   }
 
   /**
@@ -319,17 +215,7 @@ export class Consumer implements AsyncDisposable {
    * offsets.
    */
   async lag(): Promise<PartitionLag[]> {
-    const all = await this.committed();
-    const request = (position: StartPosition) =>
-      offsetsAt(this.#transport, this.#cluster, all, position, this.#options.isolation);
-    const [earliest, ends] = await Promise.all([request('earliest'), request('latest')]);
-    return all.flatMap((partition): PartitionLag[] => {
-      const end = ends.get(nameOf(partition));
-      const first = earliest.get(nameOf(partition));
-      if (end === undefined || first === undefined) return [];
-      const next = Math.max(Number(partition.committed ?? 0), first);
-      return [{ ...partition, end: BigInt(end), lag: BigInt(Math.max(0, end - next)) }];
-    });
+    return lagOf(this.#parts, await this.committed());
   }
 
   /**
@@ -341,14 +227,14 @@ export class Consumer implements AsyncDisposable {
     const deadlines = this.#assigned.closeDeadlines;
     const limitMs = this.#timeoutOf(options);
     if (!Number.isNaN(limitMs)) deadlines.limitTo(limitMs);
-    else if (this.#closing === null) deadlines.limitDrainTo(this.#options.drainTimeoutMs);
+    else if (this.#closing === null) deadlines.limitDrainTo(this.#parts.drainTimeoutMs);
     if (this.#closing === null) {
       // Set first: hooks and abort listeners run during the first step, and may call close() again.
       const closed = Promise.withResolvers<void>();
       this.#closing = closed.promise;
       closed.resolve(outsideCallers(() => this.#close()));
     }
-    for (let waitMs = 0; !(await within(waitMs, this.#closing, this.#runtime)); waitMs = callerCheckMs) {
+    for (let waitMs = 0; !(await within(waitMs, this.#closing, this.#parts.runtime)); waitMs = callerCheckMs) {
       if (!this.#trace.isAwaitingCaller()) continue;
       // The handler may go on to exit the process.
       const committing = outsideCallers(() => this.#committer.commit(this.#assigned.list));
@@ -365,7 +251,15 @@ export class Consumer implements AsyncDisposable {
     if (this.#isClosed) return 'closed';
     if (this.#closing !== null) return 'closing';
     // During a cooperative rebalance it keeps working on the partitions that it retains.
-    return this.#member.state === 'stable' || this.#partitions.size > 0 ? 'ready' : 'joining';
+    return this.#member.state === 'stable' || this.#parts.partitions.size > 0 ? 'ready' : 'joining';
+  }
+
+  /** Every partition state change wakes all of them: one that missed a change could stall for ever. */
+  #wakeAll(): void {
+    inBackground(this.#parts.runtime, this.#starts.locate());
+    this.#fetcher.wake();
+    this.#committer.schedule();
+    this.#changes.notify();
   }
 
   /** NaN if none is given. An invalid option is only logged, since it must not prevent a shutdown. */
@@ -373,7 +267,7 @@ export class Consumer implements AsyncDisposable {
     try {
       checkFields('consumer.close', options, ['timeoutMs']);
     } catch (error) {
-      this.#observer.warn(`${textOf(error)} The consumer closes regardless.`, 'SENDONCE_IGNORED_OPTION');
+      this.#parts.observer.warn(`${textOf(error)} The consumer closes regardless.`, 'SENDONCE_IGNORED_OPTION');
     }
     return Math.max(0, options?.timeoutMs ?? Number.NaN);
   }
@@ -395,12 +289,12 @@ export class Consumer implements AsyncDisposable {
     this.#unhandled.close();
     const leaving = this.#member.leave(Math.min(leaveMaxMs, end.leftMs)).catch((error: unknown) => {
       const what = `Cannot leave the group, so this member's partitions wait until its session expires: ${textOf(error)}`;
-      this.#observer.warn(what, 'SENDONCE_LEAVE_FAILED', { err: error });
+      this.#parts.observer.warn(what, 'SENDONCE_LEAVE_FAILED', { err: error });
     });
     await end.wait(leaving);
-    await end.wait(Promise.allSettled([this.#transport.close(), this.#running]));
+    await end.wait(Promise.allSettled([this.#parts.transport.close(), this.#running]));
     this.#isClosed = true;
-    this.#options.hooks.closed();
+    this.#parts.hooks.closed();
   }
 }
 

@@ -123,14 +123,14 @@ function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefi
   if (forNew.length === 0 || !forNew.every((each) => isStopped(each) || (isStarved(each) && !isMoving))) return;
   const stopped = forNew.find(isStopped) ?? partitions.find(isStopped);
   if (stopped === undefined) return;
-  const places = [sourceOf(stopped), fetchSourceOf(stopped)];
-  return errors.find(({ place }) => places.includes(place))?.reason ?? stopped.still?.reason;
+  const sources = [sourceOf(stopped), fetchSourceOf(stopped)];
+  return errors.find(({ source }) => sources.includes(source))?.reason ?? stopped.still?.reason;
 }
 
 /** Why no new message can be handled; `null` if one can. */
 function reasonOf(facts: HealthFacts): string | null {
   const { state, topics, errors, still, nowMs } = facts;
-  const lasting = new Map(errors.filter(({ graceEndMs }) => nowMs >= graceEndMs).map((each) => [each.place, each]));
+  const lasting = new Map(errors.filter(({ graceEndMs }) => nowMs >= graceEndMs).map((each) => [each.source, each]));
   const ofTopics = topics.map((topic) => lasting.get(topicSourceOf(topic))?.reason);
   const cause =
     facts.stopReason ??
@@ -171,8 +171,8 @@ export function healthOf(facts: HealthFacts): ConsumerHealth {
     throttled: partitions.some(({ isThrottled }) => isThrottled) ? quotaReason : null,
     blocked: [...errors, ...stallsOf(facts)]
       .sort((one, other) => one.sinceMs - other.sinceMs)
-      .map(({ place, sinceMs, reason }) => ({ name: place, since: timeOf(sinceMs), reason })),
-    incidents: incidents.map(({ place, atMs, reason }) => ({ name: place, at: timeOf(atMs), reason })),
+      .map(({ source, sinceMs, reason }) => ({ name: source, since: timeOf(sinceMs), reason })),
+    incidents: incidents.map(({ source, atMs, reason }) => ({ name: source, at: timeOf(atMs), reason })),
     partitions: partitions.map((each) => ({
       topic: each.topic,
       partition: each.partition,

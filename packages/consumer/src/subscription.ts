@@ -89,7 +89,7 @@ export class Subscription implements SubscribedTopics {
   async #initialOf(found: readonly string[]): Promise<readonly string[]> {
     const { from, groupId } = this.#options;
     if (from === 'earliest') return found;
-    const commits = await committedOffsets(this.#coordinator, groupId, 'all');
+    const commits = await committedOffsets({ coordinator: this.#coordinator, groupId }, 'all');
     const committed = new Set(Array.from(commits.values(), ({ topic }) => topic));
     return committed.size === 0 ? found : found.filter((topic) => committed.has(topic));
   }

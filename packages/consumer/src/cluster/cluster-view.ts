@@ -24,7 +24,7 @@ interface KnownTopic {
 export class ClusterView {
   readonly #transport: ProtocolTransport;
   #topics: ReadonlySet<string>;
-  readonly #listeners: (() => void)[];
+  readonly #listeners: (() => void)[] = [];
   readonly #incarnations = new Incarnations();
   /** The first partition count seen for each subscribed topic; 0 if it did not exist. */
   readonly #firstCounts = new Map<string, number>();
@@ -33,17 +33,12 @@ export class ClusterView {
   #groupTopics: readonly string[] = [];
   #clusterId: string | undefined;
 
-  /**
-   * `onUpdate` is called after each refresh: leaders may have moved, and topics may have been
-   * recreated.
-   */
-  constructor(transport: ProtocolTransport, topics: readonly string[], onUpdate: () => void = () => {}) {
+  constructor(transport: ProtocolTransport, topics: readonly string[]) {
     this.#transport = transport;
     this.#topics = new Set(topics);
-    this.#listeners = [onUpdate];
   }
 
-  /** Adds a listener, which runs before any caller sees the new metadata. */
+  /** Listeners run after each refresh, before any caller sees the new metadata: leaders may have moved, or topics been recreated. */
   onUpdate(listener: () => void): void {
     this.#listeners.push(listener);
   }

@@ -1,30 +1,24 @@
-import {
-  type ProtocolRequestOptions,
-  type ProtocolTransport,
-  protocolErrorCodes,
-  type Runtime,
-} from '@sendonce/producer-core/transport';
-import type { Observer } from '../observe/observer.ts';
+import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../parts.ts';
 import { inBackground } from '../time/in-background.ts';
 import { BrokerState } from './broker-state.ts';
-import { epochEnds } from './epoch-ends.ts';
 import { backlogWaitMs, type PlannedFetch } from './fetch-plan.ts';
-import { type FetchResponse, type PartitionResponse, sendFetch } from './fetch-request.ts';
+import {
+  epochEnds,
+  type FetchResponse,
+  type PartitionResponse,
+  type RequestOptions,
+  sendFetch,
+} from './fetch-request.ts';
 import { type FetchTarget, isIncremental, sessionErrors, withoutSession } from './fetch-session.ts';
 import type { Attempt, FetchState } from './fetch-state.ts';
 import { lateAfterMs, type Recovery } from './recovery.ts';
 
-export interface ExchangeOptions {
-  readonly transport: ProtocolTransport;
-  readonly runtime: Runtime;
-  readonly isolation: 'read_committed' | 'read_uncommitted';
-  readonly rack: string | undefined;
-  readonly requestTimeoutMs: number | undefined;
-  readonly metadataMaxAgeMs: number;
+interface ExchangeParts extends Parts {
+  readonly recovery: Recovery;
+  readonly onEnded: () => void;
 }
-
-type RequestOptions = Omit<ProtocolRequestOptions, 'versions'>;
 
 interface Requested extends FetchTarget {
   readonly attempt: Attempt;
@@ -38,22 +32,14 @@ const withoutRackMs = 30_000;
 
 /** Sends the fetcher's requests, and applies their responses to the partitions. */
 export class Exchanges {
-  readonly #options: ExchangeOptions;
-  readonly #runtime: Runtime;
-  readonly #recovery: Recovery;
-  readonly #observer: Observer;
-  readonly #onEnded: () => void;
+  readonly #parts: ExchangeParts;
   readonly #brokers = new Map<number, BrokerState>();
   /** Counts the times that a partition got records. */
   #served = 0;
   readonly #filled: Partition[] = [];
 
-  constructor(options: ExchangeOptions, recovery: Recovery, observer: Observer, onEnded: () => void) {
-    this.#options = options;
-    this.#runtime = options.runtime;
-    this.#recovery = recovery;
-    this.#observer = observer;
-    this.#onEnded = onEnded;
+  constructor(parts: ExchangeParts) {
+    this.#parts = parts;
   }
 
   brokerOf(brokerId: number): BrokerState {
@@ -71,6 +57,7 @@ export class Exchanges {
 
   /** Asks a new leader whether it has the partitions' positions (KIP-320). Does nothing if no connection is free. */
   validate(brokerId: number, states: readonly FetchState[]): void {
+    const { recovery, runtime, transport } = this.#parts;
     const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
       const leaders = states.map(({ leader }) => leader);
       const queries = states.map(({ partition: { topic, partition, fetching }, leader }) => ({
@@ -79,20 +66,19 @@ export class Exchanges {
         currentLeaderEpoch: leader.epoch,
         leaderEpoch: fetching.epochs.last,
       }));
-      const ends = await epochEnds(this.#options.transport, brokerId, queries, options);
+      const ends = await epochEnds(transport, brokerId, queries, options);
       for (const [index, attempt] of attempts.entries()) {
         const { partition } = attempt.state;
-        if (attempt.state.awaits(attempt))
-          this.#recovery.validated(partition, leaders[index]!, ends.get(partition.name));
+        if (attempt.state.awaits(attempt)) recovery.validated(partition, leaders[index]!, ends.get(partition.name));
       }
     });
-    inBackground(this.#runtime, exchange);
+    inBackground(runtime, exchange);
   }
 
   fetch(planned: PlannedFetch<FetchState>): void {
     const states = planned.partitions.map(({ candidate }) => candidate);
     const exchange = this.#exchange(planned, states, (attempts, options) => this.#fetch(planned, attempts, options));
-    inBackground(this.#runtime, exchange);
+    inBackground(this.#parts.runtime, exchange);
   }
 
   /** Runs one request on a free connection, with its timeout. Never rejects. */
@@ -101,7 +87,7 @@ export class Exchanges {
     states: readonly FetchState[],
     request: (attempts: readonly Attempt[], options: RequestOptions) => Promise<void>,
   ): Promise<void> {
-    const runtime = this.#runtime;
+    const { onEnded, recovery, requestTimeoutMs, runtime } = this.#parts;
     const broker = this.brokerOf(use.brokerId);
     const sentAtMs = runtime.monotonicMs();
     const connection = broker.acquire(use, sentAtMs);
@@ -109,7 +95,7 @@ export class Exchanges {
     const attempts = states.map((state) => state.begin());
     let progressAtMs = Number.NEGATIVE_INFINITY;
     const onLate = (): void => {
-      if (runtime.monotonicMs() - progressAtMs > lateAfterMs) void this.#recovery.refreshMetadata();
+      if (runtime.monotonicMs() - progressAtMs > lateAfterMs) void recovery.refreshMetadata();
       broker.receivingAtMs = Math.max(broker.receivingAtMs, progressAtMs);
       broker.overdueAtMs = runtime.monotonicMs();
       lateTimer = runtime.schedule(lateAfterMs, onLate);
@@ -118,7 +104,7 @@ export class Exchanges {
     const onProgress = (): void => {
       progressAtMs = runtime.monotonicMs();
     };
-    const timeoutMs = use.maxWaitMs + (this.#options.requestTimeoutMs ?? broker.timeout.ms);
+    const timeoutMs = use.maxWaitMs + (requestTimeoutMs ?? broker.timeout.ms);
     try {
       await request(attempts, { timeoutMs, connection, onProgress });
       broker.timeout.succeeded(runtime.monotonicMs() - sentAtMs - use.maxWaitMs);
@@ -126,12 +112,12 @@ export class Exchanges {
       const nowMs = runtime.monotonicMs();
       broker.timeout.failed(nowMs - sentAtMs);
       if (nowMs - sentAtMs >= timeoutMs) broker.size.timedOut(nowMs);
-      this.#failAll(attempts, ({ partition }) => this.#recovery.failed(partition, error));
+      this.#failAll(attempts, ({ partition }) => recovery.failed(partition, error));
     } finally {
       runtime.cancel(lateTimer);
       broker.release(connection);
       for (const attempt of attempts) attempt.state.end(attempt);
-      this.#onEnded();
+      onEnded();
     }
   }
 
@@ -140,8 +126,8 @@ export class Exchanges {
     attempts: readonly Attempt[],
     options: RequestOptions,
   ): Promise<void> {
+    const { isolation, rack = '', recovery, runtime, transport } = this.#parts;
     const { brokerId, maxWaitMs, minBytes, maxBytes } = planned;
-    const { transport, isolation, rack = '' } = this.#options;
     const broker = this.brokerOf(brokerId);
     const targets = planned.partitions.map(({ candidate, maxBytes, reservedBytes }, index): Requested => {
       const owner = candidate.partition;
@@ -155,20 +141,15 @@ export class Exchanges {
     const usesTopicIds = targets.every(({ topicId }) => topicId !== undefined);
     const session = planned.kind === 'session' ? broker.session : null;
     const request = session?.next(targets, usesTopicIds) ?? withoutSession(targets);
-    const rackId = this.#runtime.monotonicMs() < broker.withoutRackUntilMs ? '' : rack;
-    const parameters = {
-      maxWaitMs,
-      minBytes,
-      maxBytes,
-      rackId,
-      isolationLevel: isolation === 'read_committed' ? 1 : 0,
-    };
+    const rackId = runtime.monotonicMs() < broker.withoutRackUntilMs ? '' : rack;
+    const isolationLevel = isolation === 'read_committed' ? 1 : 0;
+    const parameters = { maxWaitMs, minBytes, maxBytes, rackId, isolationLevel };
     let firstByteAtMs: number | undefined;
     const onProgress = (): void => {
-      firstByteAtMs ??= this.#runtime.monotonicMs();
+      firstByteAtMs ??= runtime.monotonicMs();
       options.onProgress?.();
     };
-    const sentAtMs = this.#runtime.monotonicMs();
+    const sentAtMs = runtime.monotonicMs();
     let response: FetchResponse;
     try {
       response = await sendFetch(transport, brokerId, request, parameters, usesTopicIds, { ...options, onProgress });
@@ -177,28 +158,26 @@ export class Exchanges {
       unreserve(targets);
       throw error;
     }
-    const nowMs = this.#runtime.monotonicMs();
+    const nowMs = runtime.monotonicMs();
     const { errorCode, throttleTimeMs, recordBytes } = response;
     session?.responded(response);
     broker.size.received(recordBytes, nowMs - (firstByteAtMs ?? nowMs), nowMs);
     if (throttleTimeMs > 0 && broker.throttle(throttleTimeMs, nowMs)) this.#reportThrottle(brokerId, throttleTimeMs);
     if (errorCode === NONE && !(throttleTimeMs > 0 && response.isEmpty)) {
-      if (response.isByName)
-        await this.#recovery.confirmAfterGap(
-          targets.map(({ attempt }) => attempt.state.partition),
-          sentAtMs,
-        );
+      const partitions = targets.map(({ attempt }) => attempt.state.partition);
+      if (response.isByName) await recovery.confirmAfterGap(partitions, sentAtMs);
       this.#apply(targets, response, isIncremental(request), maxWaitMs);
       return;
     }
     unreserve(targets);
     // A session that the broker has evicted or lost is replaced at once.
     if (errorCode !== NONE && !(isIncremental(request) && sessionErrors.includes(errorCode)))
-      this.#failAll(attempts, ({ partition }) => this.#recovery.refused(partition, errorCode));
+      this.#failAll(attempts, ({ partition }) => recovery.refused(partition, errorCode));
   }
 
   #apply(targets: readonly Requested[], response: FetchResponse, isIncremental: boolean, maxWaitMs: number): void {
-    const nowMs = this.#runtime.monotonicMs();
+    const { recovery, runtime } = this.#parts;
+    const nowMs = runtime.monotonicMs();
     const withoutBatches: (readonly [Requested, PartitionResponse])[] = [];
     let hadBatches = false;
     for (const target of targets) {
@@ -212,10 +191,10 @@ export class Exchanges {
       if (!state.awaits(attempt)) hadBatches ||= hasBytes(found);
       else if (found === undefined && isIncremental) this.#succeeded(state, nowMs);
       else if (found === undefined)
-        this.#fail(attempt, () => this.#recovery.invalid(partition, 'The Fetch response omits the partition.'));
+        this.#fail(attempt, () => recovery.invalid(partition, 'The Fetch response omits the partition.'));
       else if (found.errorCode === OFFSET_OUT_OF_RANGE)
-        this.#fail(attempt, () => this.#recovery.leavePosition(partition, null));
-      else if (found.errorCode !== NONE) this.#fail(attempt, () => this.#recovery.refused(partition, found.errorCode));
+        this.#fail(attempt, () => recovery.leavePosition(partition, null));
+      else if (found.errorCode !== NONE) this.#fail(attempt, () => recovery.refused(partition, found.errorCode));
       else {
         if (!state.take(found, reservedBytes)) withoutBatches.push([target, found]);
         else {
@@ -231,7 +210,7 @@ export class Exchanges {
       const { state } = attempt;
       // The first partition with records gets a whole batch, whatever the limits.
       if (!hadBatches && hasBytes(found)) {
-        this.#fail(attempt, () => this.#recovery.invalid(state.partition, 'The Fetch response has no complete batch.'));
+        this.#fail(attempt, () => recovery.invalid(state.partition, 'The Fetch response has no complete batch.'));
         continue;
       }
       this.#succeeded(state, nowMs);
@@ -244,7 +223,7 @@ export class Exchanges {
 
   #noteOffsets({ partition }: FetchState, response: PartitionResponse): void {
     const { highWatermark, lastStableOffset } = response;
-    const isStableOnly = this.#options.isolation === 'read_committed' && lastStableOffset >= 0n;
+    const isStableOnly = this.#parts.isolation === 'read_committed' && lastStableOffset >= 0n;
     const readableTo = Number(isStableOnly ? lastStableOffset : highWatermark);
     partition.fetching.noteEnds({ highWatermark: Number(highWatermark), readableTo });
   }
@@ -253,13 +232,13 @@ export class Exchanges {
     partition.confirmTopic(nowMs);
     // The position is in this leader's log, so the next leader can validate it even if no record comes.
     partition.fetching.epochs.assume(partition.fetching.validatedBy?.epoch ?? -1);
-    this.#recovery.succeeded(partition);
+    this.#parts.recovery.succeeded(partition);
   }
 
   /** The leader is asked again after `metadataMaxAgeMs`, since the follower may fall behind. */
   #followRedirect({ state, brokerId }: Attempt, preferred: number): void {
     if (preferred < 0 || preferred === brokerId || brokerId !== state.leader.brokerId) return;
-    state.replica = { brokerId: preferred, untilMs: this.#runtime.monotonicMs() + this.#options.metadataMaxAgeMs };
+    state.replica = { brokerId: preferred, untilMs: this.#parts.runtime.monotonicMs() + this.#parts.metadataMaxAgeMs };
   }
 
   #failAll(attempts: readonly Attempt[], atLeader: (state: FetchState) => void): void {
@@ -273,12 +252,12 @@ export class Exchanges {
       return;
     }
     state.replica = null;
-    this.brokerOf(state.leader.brokerId).withoutRackUntilMs = this.#runtime.monotonicMs() + withoutRackMs;
+    this.brokerOf(state.leader.brokerId).withoutRackUntilMs = this.#parts.runtime.monotonicMs() + withoutRackMs;
   }
 
   #reportThrottle(brokerId: number, throttleMs: number): void {
-    this.#observer.event({ type: 'throttled', brokerId, throttleMs });
-    this.#observer.warn(
+    this.#parts.observer.event({ type: 'throttled', brokerId, throttleMs });
+    this.#parts.observer.warn(
       `Broker ${brokerId} throttles this consumer for ${throttleMs} ms because it exceeds a quota (consumer_byte_rate or request_percentage). It continues at the allowed rate; raise the quota if lag grows.`,
       'SENDONCE_THROTTLED',
     );

@@ -1,27 +1,20 @@
-import type { Runtime, TimerHandle } from '@sendonce/producer-core/transport';
-import type { ClusterView } from '../cluster/cluster-view.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
-import { MemoryBudget, type MemoryLimits } from '../partition/memory-budget.ts';
+import type { TimerHandle } from '@sendonce/producer-core/transport';
+import { MemoryBudget } from '../partition/memory-budget.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../parts.ts';
 import type { FetchFacts } from '../progress/standstill.ts';
-import { type ExchangeOptions, Exchanges } from './exchanges.ts';
-import { type Connections, type PlanOptions, planFetches } from './fetch-plan.ts';
+import { Exchanges } from './exchanges.ts';
+import { type Connections, planFetches } from './fetch-plan.ts';
 import { FetchState } from './fetch-state.ts';
 import { Recovery } from './recovery.ts';
-
-export interface FetcherOptions extends ExchangeOptions, PlanOptions, MemoryLimits {}
 
 const poolStuckAfterMs = 2_000;
 const evictEveryMs = 500;
 
 /** Finds the partitions that can be fetched, has the scheduler plan their requests, and sends those (rule H7). */
 export class Fetcher {
+  readonly #parts: Parts;
   readonly budget: MemoryBudget;
-  readonly #options: FetcherOptions;
-  readonly #runtime: Runtime;
-  readonly #cluster: ClusterView;
-  readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #recovery: Recovery;
   readonly #exchanges: Exchanges;
   readonly #states = new WeakMap<Partition, FetchState>();
@@ -32,28 +25,20 @@ export class Fetcher {
   #isScheduled = false;
   #isClosed = false;
 
-  constructor(
-    options: FetcherOptions,
-    cluster: ClusterView,
-    observer: Observer,
-    errors: OngoingErrors,
-    partitions: ReadonlyMap<string, Partition>,
-  ) {
+  constructor(parts: Parts) {
+    this.#parts = parts;
     const wake = (): void => this.wake();
-    this.budget = new MemoryBudget(options, wake);
-    this.#options = options;
-    this.#runtime = options.runtime;
-    this.#cluster = cluster;
-    this.#partitions = partitions;
-    this.#recovery = new Recovery(options.runtime, cluster, errors, wake);
-    this.#exchanges = new Exchanges(options, this.#recovery, observer, wake);
+    this.budget = new MemoryBudget(parts, wake);
+    this.#recovery = new Recovery({ ...parts, onRetry: wake });
+    this.#exchanges = new Exchanges({ ...parts, recovery: this.#recovery, onEnded: wake });
+    parts.cluster.onUpdate(wake);
   }
 
   /** Call when partitions, their buffers or their leaders change. Calls in one event-loop turn are coalesced. */
   wake(): void {
     if (this.#isScheduled || this.#isClosed) return;
     this.#isScheduled = true;
-    this.#runtime.endOfTurn(() => {
+    this.#parts.runtime.endOfTurn(() => {
       this.#isScheduled = false;
       if (!this.#isClosed) this.#dispatch();
     });
@@ -71,7 +56,7 @@ export class Fetcher {
   }
 
   #dispatch(): void {
-    const nowMs = this.#runtime.monotonicMs();
+    const nowMs = this.#parts.runtime.monotonicMs();
     const { candidates, unvalidated, nextInMs } = this.#survey(nowMs);
     for (const [brokerId, states] of Map.groupBy(unvalidated, (state) => state.brokerId))
       this.#exchanges.validate(brokerId, states);
@@ -81,11 +66,11 @@ export class Fetcher {
         connections.set(brokerId, this.#exchanges.brokerOf(brokerId).connectionsAt(nowMs));
       return connections.get(brokerId)!;
     };
-    const { fetches, waitingForMemory } = planFetches(candidates, connectionsOf, this.budget, this.#options);
+    const { fetches, waitingForMemory } = planFetches(candidates, connectionsOf, this.budget, this.#parts);
     for (const planned of fetches) this.#exchanges.fetch(planned);
     this.#waitingForMemory = new Set(waitingForMemory);
     const isMemoryShort = waitingForMemory.length > 0 || this.budget.isAnyWaitingToDecompress;
-    if (isMemoryShort) for (const partition of this.#partitions.values()) partition.evictIfIdle(nowMs);
+    if (isMemoryShort) for (const partition of this.#parts.partitions.values()) partition.evictIfIdle(nowMs);
     // Nothing wakes the fetcher when a partition stalls or a paused one's handler returns, after which it can be evicted.
     this.#wakeIn(isMemoryShort ? Math.min(nextInMs, evictEveryMs) : nextInMs);
     this.#recovery.proceed();
@@ -100,12 +85,12 @@ export class Fetcher {
     this.#poolExhaustedAtMs = this.budget.canFetchBatch ? null : (this.#poolExhaustedAtMs ?? nowMs);
     const stuckInMs = (this.#poolExhaustedAtMs ?? Number.POSITIVE_INFINITY) + poolStuckAfterMs - nowMs;
     let nextInMs = stuckInMs > 0 ? stuckInMs : Number.POSITIVE_INFINITY;
-    for (const partition of this.#partitions.values()) {
+    for (const partition of this.#parts.partitions.values()) {
       if (partition.state !== 'running' || partition.isPaused || partition.fetching.isSuspended) continue;
       if (this.#recovery.isPostponed(partition)) continue;
       const state = this.#stateOf(partition);
       state.isPoolStuck = stuckInMs <= 0;
-      state.route(this.#cluster.leaderAndEpochOf(partition), nowMs);
+      state.route(this.#parts.cluster.leaderAndEpochOf(partition), nowMs);
       if (state.brokerId < 0) {
         if (!state.isInFlight) this.#recovery.hasNoLeader(partition);
         continue;
@@ -121,8 +106,8 @@ export class Fetcher {
   }
 
   #wakeIn(ms: number): void {
-    if (this.#timer !== null) this.#runtime.cancel(this.#timer);
-    this.#timer = ms === Number.POSITIVE_INFINITY ? null : this.#runtime.schedule(ms, () => this.wake());
+    if (this.#timer !== null) this.#parts.runtime.cancel(this.#timer);
+    this.#timer = ms === Number.POSITIVE_INFINITY ? null : this.#parts.runtime.schedule(ms, () => this.wake());
   }
 
   #stateOf(partition: Partition): FetchState {

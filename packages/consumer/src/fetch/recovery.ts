@@ -1,15 +1,17 @@
-import { protocolErrorCodes, protocolErrorName, type Runtime, SendonceError } from '@sendonce/producer-core/transport';
-import type { ClusterView, Leader } from '../cluster/cluster-view.ts';
+import { protocolErrorCodes, protocolErrorName, SendonceError } from '@sendonce/producer-core/transport';
+import type { Leader } from '../cluster/cluster-view.ts';
 import { clusterSource, fetchSourceOf } from '../observe/error-sources.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../parts.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import { within } from '../time/within.ts';
-import type { EpochEnd } from './epoch-ends.ts';
+import type { EpochEnd } from './fetch-request.ts';
+
+type RecoveryParts = Parts & { readonly onRetry: () => void };
 
 const longestPauseMs = 1_000;
 /** Errors that end sooner, as in a leader change, are not reported. */
@@ -24,10 +26,7 @@ const staleLeaderTries = 30;
  * refresh, and does not block the others.
  */
 export class Recovery {
-  readonly #runtime: Runtime;
-  readonly #cluster: ClusterView;
-  readonly #errors: OngoingErrors;
-  readonly #onRetry: () => void;
+  readonly #parts: RecoveryParts;
   readonly #wakeUp: Condition;
   /** Consecutive failures per partition. */
   readonly #failures = new Map<Partition, number>();
@@ -35,12 +34,9 @@ export class Recovery {
   #isFindingLeaders = false;
   #isClosed = false;
 
-  constructor(runtime: Runtime, cluster: ClusterView, errors: OngoingErrors, onRetry: () => void) {
-    this.#runtime = runtime;
-    this.#cluster = cluster;
-    this.#errors = errors;
-    this.#onRetry = onRetry;
-    this.#wakeUp = new Condition(runtime);
+  constructor(parts: RecoveryParts) {
+    this.#parts = parts;
+    this.#wakeUp = new Condition(parts.runtime);
   }
 
   close(): void {
@@ -62,17 +58,18 @@ export class Recovery {
       if (partition.state !== 'gone') continue;
       this.#failures.delete(partition);
       this.#needsMetadata.delete(partition);
-      this.#errors.forget(fetchSourceOf(partition));
+      this.#parts.errors.forget(fetchSourceOf(partition));
     }
-    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) inBackground(this.#runtime, this.#findLeaders());
+    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) inBackground(this.#parts.runtime, this.#findLeaders());
   }
 
   succeeded(partition: Partition): void {
-    if (this.#failures.size > 0 && this.#failures.delete(partition)) this.#errors.ended(fetchSourceOf(partition));
+    if (this.#failures.size > 0 && this.#failures.delete(partition)) this.#parts.errors.ended(fetchSourceOf(partition));
   }
 
   refused(partition: Partition, errorCode: number): void {
-    const reason = this.#cluster.faultOf(partition.topic) ?? `The broker returned ${protocolErrorName(errorCode)}.`;
+    const reason =
+      this.#parts.cluster.faultOf(partition.topic) ?? `The broker returned ${protocolErrorName(errorCode)}.`;
     this.invalid(partition, reason);
   }
 
@@ -83,7 +80,7 @@ export class Recovery {
   failed(partition: Partition, error: unknown): void {
     if (this.#isClosed || partition.state !== 'running') return;
     this.#postpone(partition);
-    this.#errors.failed(fetchSourceOf(partition), error, graceMs);
+    this.#parts.errors.failed(fetchSourceOf(partition), error, graceMs);
   }
 
   /** Applies the leader's response to the validation of the partition's position. */
@@ -115,15 +112,16 @@ export class Recovery {
   /** For a fetch that named topics instead of their IDs, as before Kafka 3.1: after a gap, its response may come from a recreated topic. */
   async confirmAfterGap(partitions: readonly Partition[], sentAtMs: number): Promise<void> {
     if (partitions.some((partition) => partition.topicId !== undefined && partition.isTopicUnconfirmed(sentAtMs)))
-      await confirmTopics(partitions, this.#cluster, this.#runtime);
+      await confirmTopics(this.#parts, partitions);
   }
 
   async refreshMetadata(): Promise<void> {
+    const { cluster, errors } = this.#parts;
     try {
-      await this.#cluster.refresh();
-      this.#errors.ended(clusterSource);
+      await cluster.refresh();
+      errors.ended(clusterSource);
     } catch (error) {
-      if (!this.#isClosed) this.#errors.failed(clusterSource, error, graceMs);
+      if (!this.#isClosed) errors.failed(clusterSource, error, graceMs);
     }
   }
 
@@ -136,27 +134,24 @@ export class Recovery {
 
   /** Refreshes metadata with exponential backoff, so that a leaderless partition costs almost nothing. */
   async #findLeaders(): Promise<void> {
+    const { cluster, onRetry, runtime } = this.#parts;
     this.#isFindingLeaders = true;
     try {
-      await this.#awaitLeaders();
+      let failures = 0;
+      for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
+      await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, runtime));
+      // The broker that serves metadata may be frozen too. Meanwhile the known leaders are retried.
+      if (!this.#isClosed) await within(lateAfterMs, this.refreshMetadata(), runtime);
+      for (const partition of this.#needsMetadata) {
+        if (cluster.leaderOf(partition) >= 0 || partition.state === 'gone') this.#needsMetadata.delete(partition);
+        else {
+          const reason = cluster.faultOf(partition.topic) ?? `Partition ${partition.name} has no leader.`;
+          this.failed(partition, new SendonceError(reason, { code: 'NO_LEADER', retriable: true }));
+        }
+      }
     } finally {
       this.#isFindingLeaders = false;
     }
-    this.#onRetry();
-  }
-
-  async #awaitLeaders(): Promise<void> {
-    let failures = 0;
-    for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
-    await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, this.#runtime));
-    // The broker that serves metadata may be frozen too. Meanwhile the known leaders are retried.
-    if (!this.#isClosed) await within(lateAfterMs, this.refreshMetadata(), this.#runtime);
-    for (const partition of this.#needsMetadata) {
-      if (this.#cluster.leaderOf(partition) >= 0 || partition.state === 'gone') this.#needsMetadata.delete(partition);
-      else {
-        const reason = this.#cluster.faultOf(partition.topic) ?? `Partition ${partition.name} has no leader.`;
-        this.failed(partition, new SendonceError(reason, { code: 'NO_LEADER', retriable: true }));
-      }
-    }
+    onRetry();
   }
 }

@@ -31,9 +31,9 @@ export function topicSourceOf(topic: string): string {
 }
 
 /** The topic and partition that a source's name was made from, for log fields. */
-export function locationOf(place: string): Partial<TopicPartition> {
+export function locationOf(source: string): Partial<TopicPartition> {
   const [, topic, partition] =
-    /^(?:partition|fetching from) (.+)-(\d+)$/.exec(place) ?? /^topic (.+)$/.exec(place) ?? [];
+    /^(?:partition|fetching from) (.+)-(\d+)$/.exec(source) ?? /^topic (.+)$/.exec(source) ?? [];
   if (topic === undefined) return {};
   return partition === undefined ? { topic } : { topic, partition: Number(partition) };
 }

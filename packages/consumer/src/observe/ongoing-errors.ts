@@ -1,10 +1,10 @@
-import type { LogDetails, Runtime } from '@sendonce/producer-core/transport';
+import type { LogDetails } from '@sendonce/producer-core/transport';
 import { messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
+import type { Parts } from '../parts.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';
 import type { ConsumerEvent } from './events.ts';
-import type { Observer } from './observer.ts';
 
 /** An ongoing error is reported again at this interval. */
 const repeatAfterMs = 60_000;
@@ -15,7 +15,7 @@ const withSource = (event: ConsumerEvent & { readonly place: string }): Consumer
 
 /** A source that has failed since its last success. */
 export interface OngoingError {
-  readonly place: string;
+  readonly source: string;
   readonly sinceMs: number;
   readonly reason: string;
   readonly error: unknown;
@@ -28,12 +28,11 @@ interface Known extends OngoingError {
   reportedAtMs: number | null;
 }
 
-/** The assigned partitions by name. */
-type Positions = ReadonlyMap<string, { readonly handling: { readonly handledTo: number } }>;
+type ErrorParts = Pick<Parts, 'runtime' | 'observer' | 'partitions'>;
 
 /** A one-off problem, already over when it is reported. */
 export interface Incident {
-  readonly place: string;
+  readonly source: string;
   readonly atMs: number;
   readonly reason: string;
 }
@@ -43,36 +42,32 @@ export interface Incident {
  * periodically (rule H1).
  */
 export class OngoingErrors {
-  readonly #runtime: Runtime;
-  readonly #observer: Observer;
-  readonly #positions: Positions;
+  readonly #parts: ErrorParts;
   readonly #known = new Map<string, Known>();
   /** The latest per source, oldest first. */
   readonly #incidents = new Map<string, Incident>();
 
-  constructor(runtime: Runtime, observer: Observer, positions: Positions) {
-    this.#runtime = runtime;
-    this.#observer = observer;
-    this.#positions = positions;
+  constructor(parts: ErrorParts) {
+    this.#parts = parts;
   }
 
   /**
    * An error that is resolved within `graceMs`, as in a leader change, is not reported. `offset` is
    * the failing message's; by default the partition's position is logged.
    */
-  failed(place: string, error: unknown, graceMs = 0, offset?: bigint): void {
-    this.#note(place, error, this.#known.get(place)?.sinceMs ?? this.#runtime.monotonicMs(), graceMs, offset);
+  failed(source: string, error: unknown, graceMs = 0, offset?: bigint): void {
+    this.#note(source, error, this.#known.get(source)?.sinceMs ?? this.#parts.runtime.monotonicMs(), graceMs, offset);
   }
 
   /** As {@link failed}, for a problem that began before it was noticed. */
-  stalled(place: string, error: unknown, sinceMs: number): void {
-    this.#note(place, error, sinceMs, 0, undefined);
+  stalled(source: string, error: unknown, sinceMs: number): void {
+    this.#note(source, error, sinceMs, 0, undefined);
   }
 
-  #note(place: string, error: unknown, sinceMs: number, graceMs: number, offset: bigint | undefined): void {
-    const known = this.#known.get(place);
+  #note(source: string, error: unknown, sinceMs: number, graceMs: number, offset: bigint | undefined): void {
+    const known = this.#known.get(source);
     const ongoing: Known = {
-      place,
+      source,
       sinceMs,
       // The error of a failed message quotes its causes already, after redaction.
       reason: offset === undefined ? withCauses(messageOf(error), error) : messageOf(error),
@@ -81,34 +76,35 @@ export class OngoingErrors {
       graceEndMs: sinceMs + graceMs,
       reportedAtMs: known?.reportedAtMs ?? null,
     };
-    this.#known.set(place, ongoing);
-    if (this.isLasting(place)) this.#report(ongoing);
+    this.#known.set(source, ongoing);
+    if (this.isLasting(source)) this.#report(ongoing);
   }
 
   /** `outcome` replaces the report of a recovery, where the work was given up. */
-  ended(place: string, outcome?: string): void {
-    const known = this.#known.get(place);
+  ended(source: string, outcome?: string): void {
+    const { observer, runtime } = this.#parts;
+    const known = this.#known.get(source);
     if (known === undefined) return;
-    this.#known.delete(place);
+    this.#known.delete(source);
     if (known.reportedAtMs === null) return;
-    const lastedMs = this.#runtime.monotonicMs() - known.sinceMs;
-    this.#observer.event(withSource({ type: 'trouble-ended', place, lastedMs }));
-    const when = `(${place}) after ${inSeconds(lastedMs)}`;
+    const lastedMs = runtime.monotonicMs() - known.sinceMs;
+    observer.event(withSource({ type: 'trouble-ended', place: source, lastedMs }));
+    const when = `(${source}) after ${inSeconds(lastedMs)}`;
     const line =
       outcome === undefined ? `Consumer recovered ${when}.` : `Consumer stopped retrying ${when}: ${outcome}`;
-    this.#observer.info(line, this.#detailsOf(place));
+    observer.info(line, this.#detailsOf(source));
   }
 
   /** Logs an incident, and keeps it for `health()`. */
-  happened(place: string, reason: string, code: string, error?: unknown): void {
-    this.#incidents.delete(place);
-    this.#incidents.set(place, { place, atMs: this.#runtime.monotonicMs(), reason });
-    this.#observer.warn(reason, code, { ...this.#detailsOf(place), err: error });
+  happened(source: string, reason: string, code: string, error?: unknown): void {
+    this.#incidents.delete(source);
+    this.#incidents.set(source, { source, atMs: this.#parts.runtime.monotonicMs(), reason });
+    this.#parts.observer.warn(reason, code, { ...this.#detailsOf(source), err: error });
   }
 
   /** Drops an error without reporting a recovery. */
-  forget(place: string): void {
-    this.#known.delete(place);
+  forget(source: string): void {
+    this.#known.delete(source);
   }
 
   /** Repeats the reports of ongoing errors, even if nothing is being retried. */
@@ -126,31 +122,32 @@ export class OngoingErrors {
     return [...this.#incidents.values()].reverse();
   }
 
-  find(place: string): OngoingError | undefined {
-    return this.#known.get(place);
+  find(source: string): OngoingError | undefined {
+    return this.#known.get(source);
   }
 
   /** Whether the error has outlasted its grace period. */
-  isLasting(place: string): boolean {
-    const known = this.#known.get(place);
-    return known !== undefined && this.#runtime.monotonicMs() >= known.graceEndMs;
+  isLasting(source: string): boolean {
+    const known = this.#known.get(source);
+    return known !== undefined && this.#parts.runtime.monotonicMs() >= known.graceEndMs;
   }
 
   #report(ongoing: Known): void {
-    const { place, sinceMs, reason, error, offset, reportedAtMs } = ongoing;
-    const nowMs = this.#runtime.monotonicMs();
+    const { observer, runtime } = this.#parts;
+    const { source, sinceMs, reason, error, offset, reportedAtMs } = ongoing;
+    const nowMs = runtime.monotonicMs();
     if (reportedAtMs !== null && nowMs - reportedAtMs < repeatAfterMs) return;
     ongoing.reportedAtMs = nowMs;
-    this.#observer.event(withSource({ type: 'trouble', place, reason, lastsMs: nowMs - sinceMs, error }));
+    observer.event(withSource({ type: 'trouble', place: source, reason, lastsMs: nowMs - sinceMs, error }));
     const duration = nowMs > sinceMs ? `, ongoing for ${inSeconds(nowMs - sinceMs)}` : '';
-    const details = { ...this.#detailsOf(place), ...(offset !== undefined && { offset }), err: error };
-    this.#observer.warn(`Consumer error (${place}${duration}): ${reason}`, 'SENDONCE_CONSUMER_TROUBLE', details);
+    const details = { ...this.#detailsOf(source), ...(offset !== undefined && { offset }), err: error };
+    observer.warn(`Consumer error (${source}${duration}): ${reason}`, 'SENDONCE_CONSUMER_TROUBLE', details);
   }
 
-  #detailsOf(place: string): LogDetails {
-    const { topic, partition } = locationOf(place);
+  #detailsOf(source: string): LogDetails {
+    const { topic, partition } = locationOf(source);
     if (topic === undefined || partition === undefined) return { topic };
-    const offset = this.#positions.get(nameOf({ topic, partition }))?.handling.handledTo ?? -1;
+    const offset = this.#parts.partitions.get(nameOf({ topic, partition }))?.handling.handledTo ?? -1;
     return { topic, partition, offset: offset < 0 ? undefined : offset };
   }
 }

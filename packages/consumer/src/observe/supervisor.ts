@@ -9,7 +9,9 @@ const longestPauseMs = 2_000;
 /** An internal error that has not recurred for this long is over. */
 const quietMs = 10_000;
 
-export interface Supervised {
+interface SupervisorParts {
+  readonly runtime: Runtime;
+  readonly errors: OngoingErrors;
   /** Starts whatever work is due. */
   wake(): void;
   stop(): void;
@@ -22,8 +24,7 @@ export interface Supervised {
 export class Supervisor {
   /** For all of the consumer's parts: an error in one of its callbacks is reported, and the consumer is woken again. */
   readonly runtime: Runtime;
-  readonly #errors: OngoingErrors;
-  readonly #consumer: Supervised;
+  readonly #parts: SupervisorParts;
   readonly #closing: Condition;
   /** Errors since the last quiet period. */
   #failures = 0;
@@ -32,7 +33,8 @@ export class Supervisor {
   #isClosed = false;
   #stopReason: string | null = null;
 
-  constructor(runtime: Runtime, errors: OngoingErrors, consumer: Supervised) {
+  constructor(parts: SupervisorParts) {
+    const { runtime } = parts;
     this.runtime = {
       monotonicMs: () => runtime.monotonicMs(),
       wallClockMs: () => runtime.wallClockMs(),
@@ -41,8 +43,7 @@ export class Supervisor {
       cancel: (timer) => runtime.cancel(timer),
       endOfTurn: (callback) => runtime.endOfTurn(() => this.call(callback)),
     };
-    this.#errors = errors;
-    this.#consumer = consumer;
+    this.#parts = parts;
     this.#closing = new Condition(runtime);
   }
 
@@ -75,14 +76,15 @@ export class Supervisor {
 
   /** The first error is an incident. One that recurs is ongoing, and fails readiness. */
   report(cause: unknown): void {
+    const { errors } = this.#parts;
     const error = internalError('It continues.', cause);
-    if (this.#failures++ === 0) this.#errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
-    else if (!this.#isClosed) this.#errors.failed(consumerSource, error);
+    if (this.#failures++ === 0) errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
+    else if (!this.#isClosed) errors.failed(consumerSource, error);
     if (this.#isClosed) return;
     this.#cancelTimer();
     this.#quietTimer = this.runtime.schedule(quietMs, () => {
       this.#failures = 0;
-      this.#errors.ended(consumerSource);
+      errors.ended(consumerSource);
     });
   }
 
@@ -91,8 +93,8 @@ export class Supervisor {
     if (this.#stopReason !== null) return;
     const error = internalError('It has stopped, so that no message is skipped. Restart it.', cause);
     this.#stopReason = error.message;
-    this.#errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
-    this.#consumer.stop();
+    this.#parts.errors.happened(consumerSource, error.message, 'SENDONCE_INTERNAL_ERROR', error);
+    this.#parts.stop();
   }
 
   close(): void {
@@ -107,7 +109,7 @@ export class Supervisor {
     this.#isWakeDue = true;
     await this.#backOff();
     this.#isWakeDue = false;
-    if (!this.#isClosed) this.call(() => this.#consumer.wake());
+    if (!this.#isClosed) this.call(() => this.#parts.wake());
   }
 
   async #backOff(): Promise<void> {

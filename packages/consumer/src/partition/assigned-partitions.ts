@@ -1,11 +1,9 @@
-import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/producer-core/transport';
 import type { Incarnation } from '../cluster/incarnations.ts';
 import type { GroupMetadata } from '../model/handler.ts';
-import type { RetryTopic } from '../model/retry-topic.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { fetchSourceOf, groupSource, sourceOf } from '../observe/error-sources.ts';
-import type { Observer } from '../observe/observer.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Parts } from '../parts.ts';
 import { CloseDeadlines } from '../time/close-deadlines.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
@@ -17,21 +15,21 @@ const lastCommitMs = 2_000;
 /** The retry interval for commits, which are briefly rejected during a rebalance. */
 const commitAgainMs = 100;
 
+interface AssignedParts extends Parts {
+  /** Changed only here. */
+  readonly partitions: Map<string, Partition>;
+  readonly committer: Committer;
+  readonly budget: MemoryBudget;
+  /** Resolves once the partition is revoked and its handlers have finished. */
+  readonly work: (partition: Partition) => Promise<void>;
+  readonly onChange: () => void;
+}
+
 /** This member's partitions and their workers, from assignment until they are revoked or lost. */
 export class AssignedPartitions {
-  /** By name. */
-  readonly partitions: Map<string, Partition>;
+  readonly #parts: AssignedParts;
   /** They also cut short a revocation that is in progress. */
   readonly closeDeadlines: CloseDeadlines;
-  readonly #runtime: Runtime;
-  readonly #observer: Observer;
-  readonly #errors: OngoingErrors;
-  readonly #committer: Committer;
-  readonly #budget: MemoryBudget;
-  readonly #retryTopics: readonly RetryTopic[];
-  /** Resolves once the partition is revoked and its handlers have finished. */
-  readonly #work: (partition: Partition) => Promise<void>;
-  readonly #onChange: () => void;
   /** Running workers by partition name, including those of lost partitions. */
   readonly #working = new Map<string, Promise<void>>();
   /** Already reported: a rebalance and `close` may wait for the same partition. */
@@ -39,36 +37,18 @@ export class AssignedPartitions {
   /** Whether partitions start paused. */
   #isPaused = false;
 
-  constructor(
-    partitions: Map<string, Partition>,
-    committer: Committer,
-    budget: MemoryBudget,
-    retryTopics: readonly RetryTopic[],
-    runtime: Runtime,
-    observer: Observer,
-    errors: OngoingErrors,
-    work: (partition: Partition) => Promise<void>,
-    onChange: () => void,
-  ) {
-    this.partitions = partitions;
-    this.closeDeadlines = new CloseDeadlines(runtime);
-    this.#runtime = runtime;
-    this.#observer = observer;
-    this.#errors = errors;
-    this.#committer = committer;
-    this.#budget = budget;
-    this.#retryTopics = retryTopics;
-    this.#work = work;
-    this.#onChange = onChange;
+  constructor(parts: AssignedParts) {
+    this.#parts = parts;
+    this.closeDeadlines = new CloseDeadlines(parts.runtime);
   }
 
   get list(): readonly Partition[] {
-    return [...this.partitions.values()];
+    return [...this.#parts.partitions.values()];
   }
 
   /** @throws {SendonceError} if it is not assigned, or is being revoked. */
   require(which: TopicPartition): Partition {
-    const partition = this.partitions.get(nameOf(which));
+    const partition = this.#parts.partitions.get(nameOf(which));
     if (partition?.isWorkedOn) return partition;
     throw new SendonceError(
       `Partition ${nameOf(which)} is not assigned to this consumer. Check consumer.assignment first.`,
@@ -84,34 +64,29 @@ export class AssignedPartitions {
 
   /** `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
+    const { onChange, partitions, runtime, work } = this.#parts;
     for (const each of taken) {
-      const partition = new Partition(each, {
-        group,
-        retryTopics: this.#retryTopics,
-        runtime: this.#runtime,
-        budget: this.#budget,
-        onChange: this.#onChange,
-      });
+      const partition = new Partition(each, group, this.#parts);
       if (this.#isPaused) partition.setPaused(true);
-      this.partitions.set(partition.name, partition);
-      inBackground(this.#runtime, this.#commitStartOfNewTopic(partition));
+      partitions.set(partition.name, partition);
+      inBackground(runtime, this.#commitStartOfNewTopic(partition));
       // A handler from before the partition was lost may still be running, and a second must not
       // overlap it.
       const before = this.#working.get(partition.name) ?? Promise.resolve();
-      const working = before.then(() => this.#work(partition));
+      const working = before.then(() => work(partition));
       this.#working.set(partition.name, working);
       working.then(() => {
         if (this.#working.get(partition.name) === working) this.#working.delete(partition.name);
       });
     }
-    if (taken.length > 0) this.#onChange();
+    if (taken.length > 0) onChange();
   }
 
   /** Only a commit tells a successor that the topic is new to the group, so that it does not apply `from`. That must not wait for the interval. */
   async #commitStartOfNewTopic(partition: Partition): Promise<void> {
     while (partition.state === 'starting') await partition.wait();
     if (partition.commits.initialCount === 0 && partition.commits.committedTo < 0)
-      await this.#committer.commit(this.list);
+      await this.#parts.committer.commit(this.list);
   }
 
   /**
@@ -122,10 +97,10 @@ export class AssignedPartitions {
     const { isWorkedOn, name } = old;
     old.leave();
     if (!isWorkedOn) return;
-    for (const place of [sourceOf(old), fetchSourceOf(old)]) this.#errors.ended(place);
+    for (const source of [sourceOf(old), fetchSourceOf(old)]) this.#parts.errors.ended(source);
     const ending = this.#working.get(name);
     this.take([old], old.group);
-    const partition = this.partitions.get(name)!;
+    const partition = this.#parts.partitions.get(name)!;
     partition.succeed(old, incarnation, awaitsAssignment);
     // Its last transaction may overwrite the commit of the new start position.
     if (old.handling.isBusy && old.commits.isInTransactions) void ending?.then(() => partition.commitAgain());
@@ -136,31 +111,32 @@ export class AssignedPartitions {
    * them, and commits what has finished.
    */
   async release(names: readonly TopicPartition[], timeoutMs: number): Promise<void> {
-    const released = names.map((each) => this.partitions.get(nameOf(each))).filter((each) => each !== undefined);
+    const { observer, runtime } = this.#parts;
+    const released = names.map((each) => this.#parts.partitions.get(nameOf(each))).filter((each) => each !== undefined);
     if (released.length === 0) return;
     const { drain, commit } = this.closeDeadlines;
-    const startMs = this.#runtime.monotonicMs();
+    const startMs = runtime.monotonicMs();
     const isAwaited = Math.min(timeoutMs, drain.leftMs) > 0;
     for (const partition of released) partition.end();
     const isDrained = await drain.wait(Promise.all(released.map(({ name }) => this.#working.get(name))), timeoutMs);
-    const waitedMs = this.#runtime.monotonicMs() - startMs;
+    const waitedMs = runtime.monotonicMs() - startMs;
     if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
     if (!isDrained) for (const partition of released) partition.handling.worker?.countMarked();
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
-    await commit.wait(this.#commitAll(released, this.#runtime.monotonicMs() + leftMs), leftMs);
+    await commit.wait(this.#commitAll(released, runtime.monotonicMs() + leftMs), leftMs);
     // Some may have been lost meanwhile, or revoked by a concurrent call.
-    const left = released.filter((partition) => this.partitions.get(partition.name) === partition);
+    const left = released.filter((partition) => this.#parts.partitions.get(partition.name) === partition);
     if (left.length === 0) return;
     this.#drop(left);
-    this.#observer.event({ type: 'partitions-revoked', partitions: left.map(plain) });
+    observer.event({ type: 'partitions-revoked', partitions: left.map(plain) });
   }
 
   #reportUndrained(released: readonly Partition[], waitedMs: number): void {
     const busy = released.filter((each) => this.#working.has(each.name) && !this.#undrained.has(each));
     if (busy.length === 0) return;
     for (const partition of busy) this.#undrained.add(partition);
-    this.#errors.happened(
+    this.#parts.errors.happened(
       groupSource,
       `Stopped waiting for running handlers after ${Math.round(waitedMs)} ms. Their messages will be redelivered, possibly while they still run. Make handlers observe context.signal, check that a dead-letter or retry topic accepts writes, or raise drainTimeoutMs or the timeout of close(). Partitions: ${busy.map(({ name }) => name).join(', ')}.`,
       'SENDONCE_DRAIN_TIMEOUT',
@@ -168,11 +144,12 @@ export class AssignedPartitions {
   }
 
   async #commitAll(partitions: readonly Partition[], endMs: number): Promise<void> {
-    const wakeUp = new Condition(this.#runtime);
+    const { committer, runtime } = this.#parts;
+    const wakeUp = new Condition(runtime);
     for (;;) {
-      const action = await this.#committer.commit(partitions);
+      const action = await committer.commit(partitions);
       if (action === 'fine' || action === 'lost' || action === 'refused') return;
-      if (Math.min(endMs - this.#runtime.monotonicMs(), this.closeDeadlines.commit.leftMs) <= 0) return;
+      if (Math.min(endMs - runtime.monotonicMs(), this.closeDeadlines.commit.leftMs) <= 0) return;
       await wakeUp.wait(commitAgainMs);
     }
   }
@@ -182,8 +159,8 @@ export class AssignedPartitions {
     const lost = this.list;
     if (lost.length === 0) return;
     this.#drop(lost);
-    this.#observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
-    this.#errors.happened(
+    this.#parts.observer.event({ type: 'partitions-lost', partitions: lost.map(plain), reason });
+    this.#parts.errors.happened(
       groupSource,
       `The consumer lost ${lost.length} partition${lost.length === 1 ? '' : 's'}: ${reason} Messages that were handled but not committed will be redelivered.`,
       'SENDONCE_PARTITIONS_LOST',
@@ -193,8 +170,8 @@ export class AssignedPartitions {
   #drop(partitions: readonly Partition[]): void {
     for (const partition of partitions) {
       partition.leave();
-      this.partitions.delete(partition.name);
-      this.#errors.forget(sourceOf(partition));
+      this.#parts.partitions.delete(partition.name);
+      this.#parts.errors.forget(sourceOf(partition));
     }
   }
 }

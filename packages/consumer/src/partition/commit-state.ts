@@ -1,9 +1,16 @@
-import type { Partition } from './partition.ts';
+import type { HandlingState } from './handling-state.ts';
 import type { Reading } from './reading.ts';
+
+interface Owner {
+  readonly isGone: boolean;
+  readonly isWorkedOn: boolean;
+  readonly handling: HandlingState;
+  wake(): void;
+}
 
 /** What has been committed for a partition, whether another commit is due, and what that passes on to the next owner. */
 export class CommitState {
-  readonly #partition: Partition;
+  readonly #partition: Owner;
   #committedTo = -1;
   /** `committedTo` when {@link renewIfUnchanged} last looked. */
   #lastChecked: number | null = null;
@@ -13,7 +20,7 @@ export class CommitState {
   #reading: Reading | null = null;
   #initialCount: number | null = null;
 
-  constructor(partition: Partition) {
+  constructor(partition: Owner) {
     this.#partition = partition;
   }
 
@@ -50,8 +57,8 @@ export class CommitState {
 
   /** False while a transaction may commit more, since an older offset written after it would rewind the group. */
   get isCommittable(): boolean {
-    const { handling, state } = this.#partition;
-    if (state === 'gone' || (handling.isBusy && this.#isInTransactions)) return false;
+    const { handling, isGone } = this.#partition;
+    if (isGone || (handling.isBusy && this.#isInTransactions)) return false;
     // Committing -1 would erase the group's offset.
     return handling.handledTo >= 0;
   }

@@ -1,5 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
-import type { ClusterView } from '../cluster/cluster-view.ts';
+import type { Parts } from '../parts.ts';
 import { within } from '../time/within.ts';
 import type { Partition } from './partition.ts';
 
@@ -7,11 +6,7 @@ import type { Partition } from './partition.ts';
 const waitMaxMs = 300;
 
 /** Refreshes metadata, which replaces the partitions of recreated topics. Never rejects. */
-export async function confirmTopics(
-  partitions: readonly Partition[],
-  cluster: ClusterView,
-  runtime: Runtime,
-): Promise<void> {
+export async function confirmTopics({ cluster, runtime }: Parts, partitions: readonly Partition[]): Promise<void> {
   await within(waitMaxMs, Promise.allSettled([cluster.refreshAnew()]), runtime);
   for (const partition of partitions) partition.confirmTopic(runtime.monotonicMs());
 }

@@ -1,4 +1,4 @@
-/** A place in a log. The leader epoch tells it from the same offset after a truncation (KIP-320). */
+/** An offset in a log. The leader epoch distinguishes it from the same offset after a truncation (KIP-320). */
 export interface Position {
   readonly offset: number;
   /** -1: unknown. */

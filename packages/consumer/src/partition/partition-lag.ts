@@ -1,4 +1,6 @@
-import type { TopicPartition } from '../model/topic-partition.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import type { Parts } from '../parts.ts';
+import { committedOffsets, offsetsAt } from './start-offsets.ts';
 
 /** The group's committed offset for a partition, whichever member owns it. */
 export interface CommittedOffset extends TopicPartition {
@@ -12,4 +14,30 @@ export interface PartitionLag extends CommittedOffset {
   readonly end: bigint;
   /** Offsets from `committed` to `end`; the whole log if the group has committed none. */
   readonly lag: bigint;
+}
+
+/** The committed offsets of all partitions of `topics`, as the cached metadata knows them. */
+export async function committedOf(parts: Parts, topics: readonly string[]): Promise<CommittedOffset[]> {
+  const counts = parts.cluster.partitionCounts;
+  const all = topics.flatMap((topic) =>
+    Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
+  );
+  const request = () => committedOffsets(parts, all, { isStable: false });
+  // It shares its connection with commits, and fails with one that times out.
+  const offsets = await request().catch(request);
+  return all.map((partition) => {
+    const offset = offsets.get(nameOf(partition))?.offset;
+    return { ...partition, committed: offset === undefined ? null : BigInt(offset) };
+  });
+}
+
+export async function lagOf(parts: Parts, all: readonly CommittedOffset[]): Promise<PartitionLag[]> {
+  const [earliest, ends] = await Promise.all([offsetsAt(parts, all, 'earliest'), offsetsAt(parts, all, 'latest')]);
+  return all.flatMap((partition): PartitionLag[] => {
+    const end = ends.get(nameOf(partition));
+    const first = earliest.get(nameOf(partition));
+    if (end === undefined || first === undefined) return [];
+    const next = Math.max(Number(partition.committed ?? 0), first);
+    return [{ ...partition, end: BigInt(end), lag: BigInt(Math.max(0, end - next)) }];
+  });
 }

@@ -33,8 +33,7 @@ const transitions: Readonly<Record<PartitionState, readonly PartitionState[]>> =
 const confirmedForMs = 1_000;
 
 interface PartitionParts {
-  readonly group: GroupMetadata;
-  readonly retryTopics: readonly RetryTopic[];
+  readonly delays: readonly RetryTopic[];
   readonly runtime: Runtime;
   readonly budget: MemoryBudget;
   /** Wakes the start-offset lookup, the fetcher and the committer. */
@@ -54,7 +53,7 @@ export class Partition implements TopicPartition {
   readonly buffer: BatchBuffer;
   readonly fetching: FetchingState;
   readonly handling: HandlingState;
-  readonly commits = new CommitState(this);
+  readonly commits: CommitState = new CommitState(this);
   /** In a retry topic, how long after it was written a message is due. */
   readonly #delayMs: number;
   readonly #parts: PartitionParts;
@@ -72,14 +71,14 @@ export class Partition implements TopicPartition {
   #isHeld = false;
   #awaitsAssignment = false;
 
-  constructor({ topic, partition }: TopicPartition, parts: PartitionParts) {
+  constructor({ topic, partition }: TopicPartition, group: GroupMetadata, parts: PartitionParts) {
     this.topic = topic;
     this.partition = partition;
     this.name = nameOf(this);
-    this.triesBefore = parts.retryTopics.findIndex((each) => each.topic === topic) + 1;
-    this.#delayMs = parts.retryTopics[this.triesBefore - 1]?.afterMs ?? 0;
+    this.triesBefore = parts.delays.findIndex((each) => each.topic === topic) + 1;
+    this.#delayMs = parts.delays[this.triesBefore - 1]?.afterMs ?? 0;
     this.#parts = parts;
-    this.#group = parts.group;
+    this.#group = group;
     this.#changed = new Condition(parts.runtime);
     this.buffer = new BatchBuffer(parts.budget, () => this.wake());
     this.fetching = new FetchingState(this.buffer, parts.runtime);
@@ -92,6 +91,10 @@ export class Partition implements TopicPartition {
 
   get isWorkedOn(): boolean {
     return this.#state === 'starting' || this.#state === 'running';
+  }
+
+  get isGone(): boolean {
+    return this.#state === 'gone';
   }
 
   /** Take it before reading messages, and check it after each wait. */

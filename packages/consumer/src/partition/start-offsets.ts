@@ -1,6 +1,6 @@
 import { listOffsets, offsetFetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { SendonceError } from '@sendonce/kafka-protocol/common';
-import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { areNamesakes } from '../cluster/topic-tag.ts';
 import type { Coordinator } from '../group/coordinator.ts';
@@ -23,16 +23,21 @@ function timestampOf(position: StartPosition): bigint {
   return position === 'earliest' ? -2n : BigInt(Math.max(0, position.getTime()));
 }
 
+interface GroupLookup {
+  readonly coordinator: Coordinator;
+  readonly groupId: string;
+  /** With it, offsets that were committed for a deleted topic of the same name are omitted. */
+  readonly cluster?: ClusterView;
+}
+
 /**
  * Fetches the group's committed offsets by partition name, omitting partitions without one. Unless
  * `isStable`, it does not wait for open transactions, which other members may have at any time.
- * With `cluster`, it also omits offsets that were committed for a deleted topic of the same name.
  */
 export async function committedOffsets(
-  coordinator: Coordinator,
-  groupId: string,
+  { coordinator, groupId, cluster }: GroupLookup,
   partitions: readonly TopicPartition[] | 'all',
-  { isStable = partitions !== 'all', cluster }: { readonly isStable?: boolean; readonly cluster?: ClusterView } = {},
+  { isStable = partitions !== 'all' }: { readonly isStable?: boolean } = {},
 ): Promise<Map<string, GroupOffset>> {
   const topics =
     partitions === 'all'
@@ -91,46 +96,51 @@ async function dropOfDeletedTopics(offsets: Map<string, GroupOffset>, cluster: C
   }
 }
 
-/**
- * Resolves a position in each partition with ListOffsets. Omits partitions that returned none, as
- * after a leader change.
- */
+interface LogLookup {
+  readonly transport: ProtocolTransport;
+  readonly cluster: ClusterView;
+  readonly isolation: 'read_committed' | 'read_uncommitted';
+  readonly timeoutMs?: number;
+}
+
+/** Sends one ListOffsets request. */
+export async function listOffsetsAt(
+  { transport, isolation }: Pick<LogLookup, 'transport' | 'isolation'>,
+  brokerId: number,
+  led: readonly TopicPartition[],
+  position: StartPosition,
+  options: ProtocolRequestOptions,
+): Promise<(Position & { readonly name: string; readonly errorCode: number })[]> {
+  const timestamp = timestampOf(position);
+  const topics = groupByTopic(led).map(({ topic, partitions }) => ({
+    name: topic,
+    partitions: partitions.map(({ partition }) => ({ partitionIndex: partition, timestamp })),
+  }));
+  const isolationLevel = isolation === 'read_committed' ? 1 : 0;
+  const request = { replicaId: -1, isolationLevel, timeoutMs: options.timeoutMs, topics };
+  const { body } = await transport.request(brokerId, listOffsets, request, options);
+  return body.topics.flatMap(({ name: topic, partitions }) =>
+    partitions.map(({ partitionIndex: partition, errorCode, offset, leaderEpoch }) => {
+      return { name: nameOf({ topic, partition }), errorCode, offset: Number(offset), leaderEpoch };
+    }),
+  );
+}
+
+/** Resolves a position in each partition, by name. Omits partitions that returned none, as after a leader change. */
 export async function positionsAt(
-  transport: ProtocolTransport,
-  cluster: ClusterView,
+  lookup: LogLookup,
   partitions: readonly TopicPartition[],
   position: StartPosition,
-  isolation: 'read_committed' | 'read_uncommitted',
-  timeoutMs = requestTimeoutMs,
 ): Promise<Map<string, Position>> {
-  const timestamp = timestampOf(position);
+  const { cluster, timeoutMs = requestTimeoutMs } = lookup;
   const found = new Map<string, Position>();
   const request = async (brokerId: number, led: readonly TopicPartition[]): Promise<void> => {
-    const { body } = await transport.request(
-      brokerId,
-      listOffsets,
-      {
-        replicaId: -1,
-        isolationLevel: isolation === 'read_committed' ? 1 : 0,
-        timeoutMs,
-        topics: groupByTopic(led).map(({ topic, partitions: members }) => ({
-          name: topic,
-          partitions: members.map(({ partition }) => ({ partitionIndex: partition, timestamp })),
-        })),
-      },
-      { timeoutMs, connection: 'offsets' },
-    );
-    for (const { name, partitions: members } of body.topics) {
-      for (const { partitionIndex, errorCode, offset, leaderEpoch } of members) {
-        const partition = { topic: name, partition: partitionIndex };
-        if (errorCode === protocolErrorCodes.NONE)
-          found.set(nameOf(partition), { offset: Number(offset), leaderEpoch });
-        else if (errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED)
-          throw new SendonceError(
-            `Cannot read ${nameOf(partition)}: the broker returned ${protocolErrorName(errorCode)}.`,
-            { code: 'OFFSETS_UNKNOWN' },
-          );
-      }
+    const listed = await listOffsetsAt(lookup, brokerId, led, position, { timeoutMs, connection: 'offsets' });
+    for (const { name, errorCode, offset, leaderEpoch } of listed) {
+      if (errorCode === protocolErrorCodes.NONE) found.set(name, { offset, leaderEpoch });
+      if (errorCode !== protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) continue;
+      const what = `Cannot read ${name}: the broker returned ${protocolErrorName(errorCode)}.`;
+      throw new SendonceError(what, { code: 'OFFSETS_UNKNOWN' });
     }
   };
   const byLeader = Map.groupBy(partitions, (partition) => cluster.leaderOf(partition));
@@ -140,7 +150,7 @@ export async function positionsAt(
   const beyond = isTime ? partitions.filter((partition) => found.get(nameOf(partition))?.offset === -1) : [];
   if (beyond.length === 0) return found;
   // No record is that recent yet, so these start at the log end.
-  const ends = await positionsAt(transport, cluster, beyond, 'latest', isolation, timeoutMs);
+  const ends = await positionsAt(lookup, beyond, 'latest');
   for (const partition of beyond) found.delete(nameOf(partition));
   return new Map([...found, ...ends]);
 }

@@ -1,10 +1,10 @@
 import type { EffectOffset } from '../model/deduplicator.ts';
-import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Parts } from '../parts.ts';
+import { rewind } from '../start/from-store.ts';
+import { rewindOffset } from '../start/stored-start.ts';
 import { Condition } from '../time/condition.ts';
-import { NamespaceWatch, type NamespaceWatchOptions } from './namespace-watch.ts';
+import { NamespaceWatch } from './namespace-watch.ts';
 import type { Partition } from './partition.ts';
-import type { StartFinder } from './start-finder.ts';
-import { rewindOffset } from './stored-start.ts';
 
 const checkEveryMs = 5_000;
 const timeoutMs = 30_000;
@@ -16,25 +16,16 @@ const replicatedAfterMs = 3_600_000;
  * its own partition; the periodic check is for partitions that are idle, paused or blocked.
  */
 export class StoreWatch {
+  readonly #parts: Parts;
   /** Runs and closes with this watch. */
   readonly namespace: NamespaceWatch;
-  readonly #options: NamespaceWatchOptions;
-  readonly #starts: StartFinder;
-  readonly #partitions: ReadonlyMap<string, Partition>;
   readonly #wakeUp: Condition;
   #isClosed = false;
 
-  constructor(
-    options: NamespaceWatchOptions,
-    starts: StartFinder,
-    partitions: ReadonlyMap<string, Partition>,
-    errors: OngoingErrors,
-  ) {
-    this.namespace = new NamespaceWatch(options, partitions, errors);
-    this.#options = options;
-    this.#starts = starts;
-    this.#partitions = partitions;
-    this.#wakeUp = new Condition(options.runtime);
+  constructor(parts: Parts) {
+    this.#parts = parts;
+    this.namespace = new NamespaceWatch(parts);
+    this.#wakeUp = new Condition(parts.runtime);
   }
 
   async run(): Promise<void> {
@@ -42,11 +33,11 @@ export class StoreWatch {
   }
 
   async #checkPeriodically(): Promise<void> {
-    while (this.#options.dedup?.commitsOffsets && !this.#isClosed) {
+    while (this.#parts.dedup?.commitsOffsets && !this.#isClosed) {
       await this.#wakeUp.wait(checkEveryMs);
       if (this.#isClosed) return;
       // An outage is reported by the messages that wait for the database.
-      void this.check([...this.#partitions.values()])
+      void this.check([...this.#parts.partitions.values()])
         .catch(() => {})
         .then(() => this.#wakeUp.notify());
       // A database that does not respond delays neither close() nor, for long, the next check.
@@ -62,17 +53,12 @@ export class StoreWatch {
 
   /** Compares the partitions with the database, and rewinds those that are ahead of it. Rejects if the database can't be read. */
   async check(partitions: readonly Partition[]): Promise<void> {
-    const { dedup, groupId, runtime } = this.#options;
+    const { dedup, groupId, runtime } = this.#parts;
     // Copied first: a transaction that commits during the query may be missing from its result.
     const before = partitions.flatMap((partition) => {
-      const {
-        commits: { reading },
-        handling: { handledTo },
-        pass,
-        state,
-      } = partition;
-      if (reading === null || reading.storedTo === 0 || state !== 'running') return [];
-      return [{ partition, reading: { ...reading }, handledTo, pass }];
+      const { reading } = partition.commits;
+      if (reading === null || reading.storedTo === 0 || partition.state !== 'running') return [];
+      return [{ partition, reading: { ...reading }, handledTo: partition.handling.handledTo, pass: partition.pass }];
     });
     if (before.length === 0) return;
     const offsets = await dedup!.offsets!([...new Set(before.map(({ partition }) => partition.topic))]);
@@ -80,7 +66,7 @@ export class StoreWatch {
       if (pass.isCancelled) continue;
       const stored = offsets.find((each) => isOffsetOf(each, partition));
       const offset = rewindOffset(stored, reading, handledTo, groupId);
-      if (offset !== null) this.#starts.rewind(partition, offset, stored);
+      if (offset !== null) rewind(this.#parts, partition, offset, stored);
       else forgetReplicated(partition, runtime.wallClockMs());
     }
   }

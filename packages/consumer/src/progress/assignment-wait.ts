@@ -26,7 +26,7 @@ function countOf(assignment: {
   return assignment.topicPartitions.reduce((sum, { partitions }) => sum + partitions.length, 0);
 }
 
-/** Tells why a consumer has no partitions, or may lack some. */
+/** Explains why a consumer has no partitions, or may lack some. */
 export class AssignmentWait {
   readonly #member: GroupMember;
   readonly #coordinator: Coordinator;
@@ -40,7 +40,7 @@ export class AssignmentWait {
   #epoch = { generation: -1, sinceMs: 0 };
   #isDescribing = false;
 
-  constructor(member: GroupMember, coordinator: Coordinator) {
+  constructor({ member, coordinator }: { readonly member: GroupMember; readonly coordinator: Coordinator }) {
     this.#member = member;
     this.#coordinator = coordinator;
   }

@@ -1,5 +1,6 @@
-import { type Runtime, SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/producer-core/transport';
 import type { Fetcher } from '../fetch/fetcher.ts';
+import type { GroupMember } from '../group/group-member.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import {
   assignmentSource,
@@ -9,49 +10,42 @@ import {
   sourceOf,
   startSource,
 } from '../observe/error-sources.ts';
-import type { Observer } from '../observe/observer.ts';
 import { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../parts.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
-import type { AssignmentWait } from './assignment-wait.ts';
-import type { EndOffsets } from './end-offsets.ts';
+import { AssignmentWait } from './assignment-wait.ts';
+import { EndOffsets } from './end-offsets.ts';
 import { PartitionProgress, type Still } from './partition-progress.ts';
 import { type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
 import type { PartitionFacts } from './standstill.ts';
 
 const checkEveryMs = 5_000;
 
-export interface ProgressDependencies {
-  readonly runtime: Runtime;
-  readonly observer: Observer;
-  readonly errors: OngoingErrors;
-  readonly partitions: ReadonlyMap<string, Partition>;
-  readonly fetcher: Fetcher;
-  readonly endOffsets: EndOffsets;
-  readonly assignmentWait: AssignmentWait;
-  /** How long a broker may hold back available records to reach `fetchMinBytes`. */
-  readonly fetchWaitMs: number;
-}
+type ProgressParts = Parts & { readonly fetcher: Fetcher; readonly member: GroupMember };
 
 /**
  * Gathers the facts from which health is decided, and reports stalls (rule H1). It samples positions periodically, so it adds no cost per
  * message. Also repeats the reports of ongoing errors.
  */
 export class ProgressWatch {
-  readonly #dependencies: ProgressDependencies;
+  readonly #parts: ProgressParts;
   /** Apart from the errors, whose sources end their own. */
   readonly #stalls: OngoingErrors;
+  readonly #endOffsets: EndOffsets;
+  readonly #assignmentWait: AssignmentWait;
   readonly #closing: Condition;
   /** By partition name, so that a standstill outlasts being revoked and assigned again. */
   readonly #progress = new Map<string, PartitionProgress>();
   #isClosed = false;
 
-  constructor(dependencies: ProgressDependencies) {
-    const { runtime, observer, partitions } = dependencies;
-    this.#dependencies = dependencies;
-    this.#stalls = new OngoingErrors(runtime, observer, partitions);
-    this.#closing = new Condition(runtime);
+  constructor(parts: ProgressParts) {
+    this.#parts = parts;
+    this.#stalls = new OngoingErrors(parts);
+    this.#endOffsets = new EndOffsets(parts);
+    this.#assignmentWait = new AssignmentWait(parts);
+    this.#closing = new Condition(parts.runtime);
   }
 
   async run(): Promise<void> {
@@ -69,7 +63,7 @@ export class ProgressWatch {
 
   /** Emits nothing, so hooks may call it. */
   sample(): ProgressSample {
-    const { runtime, partitions } = this.#dependencies;
+    const { partitions, runtime } = this.#parts;
     const nowMs = runtime.monotonicMs();
     return {
       nowMs,
@@ -80,17 +74,17 @@ export class ProgressWatch {
 
   /** A member that is refused by its group, or whose topics are missing, is not merely waiting. */
   #assignmentStill(nowMs: number): Still | null {
-    const { errors, partitions, assignmentWait } = this.#dependencies;
-    const still = assignmentWait.sample(partitions.size, nowMs);
+    const { errors, partitions } = this.#parts;
+    const still = this.#assignmentWait.sample(partitions.size, nowMs);
     if (still === null) return null;
-    const isCause = (place: string): boolean =>
-      place === groupSource || (still.cause === 'unassigned' && locationOf(place).topic !== undefined);
-    const error = errors.all.find(({ place }) => isCause(place) && errors.isLasting(place));
+    const isCause = (source: string): boolean =>
+      source === groupSource || (still.cause === 'unassigned' && locationOf(source).topic !== undefined);
+    const error = errors.all.find(({ source }) => isCause(source) && errors.isLasting(source));
     return error === undefined ? still : { ...still, cause: 'error', reason: error.reason };
   }
 
   #check(): void {
-    const { runtime, errors, partitions, fetcher, endOffsets, assignmentWait } = this.#dependencies;
+    const { errors, fetcher, partitions, runtime } = this.#parts;
     for (const name of this.#progress.keys()) if (!partitions.has(name)) this.#progress.delete(name);
     const sample = this.sample();
     const tracked = Array.from(partitions.values(), ({ topic, partition, name }) => ({
@@ -98,52 +92,55 @@ export class ProgressWatch {
       partition,
       progress: this.#progress.get(name)!,
     }));
-    endOffsets.lookUp(tracked, (found) => {
+    this.#endOffsets.lookUp(tracked, (found) => {
       const partition = partitions.get(nameOf(found));
       if (partition === undefined) return;
-      const { isWaitingToFetch } = fetcher.factsOf(partition, runtime.monotonicMs());
+      const { isPaused, fetching } = partition;
+      const nowMs = runtime.monotonicMs();
       // Its leader has responded, and no fetch will show that while the partition takes no records.
       if (
-        partition.isPaused ||
-        partition.fetching.isSuspended ||
-        isWaitingToFetch ||
-        partition.fetching.evictedForMs > 0
+        isPaused ||
+        fetching.isSuspended ||
+        fetching.evictedForMs > 0 ||
+        fetcher.factsOf(partition, nowMs).isWaitingToFetch
       )
         errors.ended(fetchSourceOf(partition));
-      this.#sampleOf(partition, runtime.monotonicMs());
+      this.#sampleOf(partition, nowMs);
     });
-    inBackground(runtime, assignmentWait.describe());
+    inBackground(runtime, this.#assignmentWait.describe());
     this.#report(sample);
     errors.remind();
   }
 
   #report(sample: ProgressSample): void {
-    const { errors } = this.#dependencies;
+    const { errors } = this.#parts;
     const stalls = stallsOf(sample);
-    const places = new Set(stalls.map(({ place }) => place));
-    for (const { place } of this.#stalls.all) {
-      if (places.has(place)) continue;
+    const sources = new Set(stalls.map(({ source }) => source));
+    for (const { source } of this.#stalls.all) {
+      if (sources.has(source)) continue;
       // If an error has taken over, nothing has recovered.
-      if (errors.isLasting(place) || (place === assignmentSource && sample.still?.cause === 'error'))
-        this.#stalls.forget(place);
-      else this.#stalls.ended(place);
+      if (errors.isLasting(source) || (source === assignmentSource && sample.still?.cause === 'error'))
+        this.#stalls.forget(source);
+      else this.#stalls.ended(source);
     }
-    for (const { place, sinceMs, reason, code } of stalls) {
+    for (const { source, sinceMs, reason, code } of stalls) {
       // It is repeated only once a minute, and an error is costly to create.
-      if (this.#stalls.find(place)?.reason !== reason)
-        this.#stalls.stalled(place, new SendonceError(reason, { code }), sinceMs);
+      if (this.#stalls.find(source)?.reason !== reason)
+        this.#stalls.stalled(source, new SendonceError(reason, { code }), sinceMs);
     }
     this.#stalls.remind();
   }
 
   #sampleOf(partition: Partition, nowMs: number): PartitionSample {
-    const { errors, fetcher } = this.#dependencies;
-    const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, this.#dependencies.fetchWaitMs);
+    const { errors, fetchMaxWaitMs, fetchMinBytes, fetcher } = this.#parts;
+    // How long a broker may hold back available records to reach `fetchMinBytes`.
+    const fetchWaitMs = fetchMinBytes > 1 ? fetchMaxWaitMs : 0;
+    const progress = this.#progress.get(partition.name) ?? new PartitionProgress(nowMs, fetchWaitMs);
     this.#progress.set(partition.name, progress);
     progress.noteFetched(partition.fetching.ends, nowMs);
     const { state, buffer, commits, handling } = partition;
     const { handledTo: position, transaction } = handling;
-    const [place, fetchingPlace] = [sourceOf(partition), fetchSourceOf(partition)];
+    const [source, fetchSource] = [sourceOf(partition), fetchSourceOf(partition)];
     const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
     const facts: PartitionFacts = {
       state,
@@ -151,8 +148,8 @@ export class ProgressWatch {
       ...progress.lagAt(position, nowMs),
       isPaused: partition.isPausedByUser,
       isHeld: partition.isPaused && !partition.isPausedByUser,
-      messageError: errors.find(place)?.reason,
-      fetchError: errors.find(fetchingPlace)?.reason,
+      messageError: errors.find(source)?.reason,
+      fetchError: errors.find(fetchSource)?.reason,
       startError: errors.find(startSource)?.reason,
       isInHandler: handling.isBusy || (state === 'running' && handling.readTo > position),
       isWaitingForStore: handling.isWaitingForStore,
@@ -171,7 +168,7 @@ export class ProgressWatch {
       topic: partition.topic,
       partition: partition.partition,
       isOfRetryTopic: partition.triesBefore > 0,
-      hasLastingError: errors.isLasting(place) || errors.isLasting(fetchingPlace),
+      hasLastingError: errors.isLasting(source) || errors.isLasting(fetchSource),
       movedAtMs: progress.movedAtMs,
       still,
     };

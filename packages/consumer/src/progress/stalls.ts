@@ -21,7 +21,7 @@ export interface ProgressSample {
 
 /** A standstill that is unintended and has lasted too long. It is reported like an ongoing error. */
 export interface Stall {
-  readonly place: string;
+  readonly source: string;
   readonly sinceMs: number;
   readonly reason: string;
   readonly code: string;
@@ -32,21 +32,21 @@ interface Rule {
   readonly afterMs: number;
   readonly code: string;
   /** For a cause that partitions share, and that is reported once for all. */
-  readonly place?: string;
+  readonly source?: string;
 }
 
 const stuck: Rule = { afterMs: 20_000, code: 'STANDSTILL' };
 
 /** The other causes are intended, pass by themselves, or are reported where they arise. */
 const rules: Partial<Record<StandstillCause, Rule>> = {
-  joining: { afterMs: 15_000, code: 'NO_ASSIGNMENT', place: assignmentSource },
-  membership: { ...stuck, place: 'the membership' },
+  joining: { afterMs: 15_000, code: 'NO_ASSIGNMENT', source: assignmentSource },
+  membership: { ...stuck, source: 'the membership' },
   'open-transaction': { afterMs: 20_000, code: 'OPEN_TRANSACTION' },
   handler: { afterMs: 60_000, code: 'HANDLER_SILENT' },
   'dedup-store': { ...stuck, afterMs: 60_000 },
-  'handler-limit': { ...stuck, afterMs: 60_000, place: 'the handler limit' },
-  'memory-budget': { ...stuck, afterMs: 60_000, place: 'the memory budget' },
-  'transaction-queue': { ...stuck, afterMs: 60_000, place: 'the transactional producer' },
+  'handler-limit': { ...stuck, afterMs: 60_000, source: 'the handler limit' },
+  'memory-budget': { ...stuck, afterMs: 60_000, source: 'the memory budget' },
+  'transaction-queue': { ...stuck, afterMs: 60_000, source: 'the transactional producer' },
   transaction: { ...stuck, afterMs: 10_000 },
   starting: stuck,
   commit: stuck,
@@ -70,21 +70,21 @@ export function isBlocked(partition: PartitionSample, nowMs: number): boolean {
   // Errors that keep ending and returning never outlast their grace period.
   if (hasLastingError || (still?.cause === 'error' && nowMs - still.causeSinceMs >= stuck.afterMs)) return true;
   const rule = partitionRule(partition, nowMs);
-  return rule !== undefined && rule.place === undefined;
+  return rule !== undefined && rule.source === undefined;
 }
 
 /** One per source. */
 export function stallsOf({ nowMs, still, partitions }: ProgressSample): Stall[] {
   const stalls = new Map<string, Stall>();
-  const add = ({ code }: Rule, place: string, { sinceMs, reason }: Still): void => {
-    if (sinceMs < (stalls.get(place)?.sinceMs ?? Number.POSITIVE_INFINITY))
-      stalls.set(place, { place, sinceMs, reason, code });
+  const add = ({ code }: Rule, source: string, { sinceMs, reason }: Still): void => {
+    if (sinceMs < (stalls.get(source)?.sinceMs ?? Number.POSITIVE_INFINITY))
+      stalls.set(source, { source, sinceMs, reason, code });
   };
   const own = ruleFor(still, nowMs);
-  if (own !== undefined) add(own, own.place!, still!);
+  if (own !== undefined) add(own, own.source!, still!);
   for (const partition of partitions) {
     const rule = partitionRule(partition, nowMs);
-    if (rule !== undefined) add(rule, rule.place ?? sourceOf(partition), partition.still!);
+    if (rule !== undefined) add(rule, rule.source ?? sourceOf(partition), partition.still!);
   }
   return [...stalls.values()];
 }

@@ -1,4 +1,5 @@
 import type { RunningTransaction } from '../partition/handling-state.ts';
+import type { PartitionState } from '../partition/partition.ts';
 
 /**
  * Why nothing is being handled. Of the consumer:
@@ -70,7 +71,7 @@ export interface FetchFacts {
 
 /** What is known about a partition at one moment. */
 export interface PartitionFacts extends FetchFacts {
-  readonly state: 'starting' | 'running' | 'ending' | 'gone';
+  readonly state: PartitionState;
   /** The offset of the next message to handle; -1 if unknown. */
   readonly position: number;
   /** Readable offsets from there on; `null` if unknown. */

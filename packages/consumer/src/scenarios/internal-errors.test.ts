@@ -4,8 +4,8 @@ import { Recovery } from '../fetch/recovery.ts';
 import { OngoingErrors } from '../observe/ongoing-errors.ts';
 import { AssignedPartitions } from '../partition/assigned-partitions.ts';
 import { Committer } from '../partition/committer.ts';
-import { StartFinder } from '../partition/start-finder.ts';
 import { PartitionProgress } from '../progress/partition-progress.ts';
+import { StartFinder } from '../start/start-finder.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 import { FailureHandler } from '../work/failure-handler.ts';
 

@@ -81,11 +81,12 @@ async function rangesOf(
   const committed =
     afterGroupId === undefined
       ? undefined
-      : await committedOffsets(new Coordinator(transport, afterGroupId, runtime), afterGroupId, partitions, {
-          cluster,
-        });
-  const starts = await offsetsAt(transport, cluster, partitions, 'earliest', 'read_committed');
-  const ends = await offsetsAt(transport, cluster, partitions, 'latest', 'read_committed');
+      : await committedOffsets(
+          { coordinator: new Coordinator(transport, afterGroupId, runtime), groupId: afterGroupId, cluster },
+          partitions,
+        );
+  const starts = await offsetsAt({ transport, cluster, isolation: 'read_committed' }, partitions, 'earliest');
+  const ends = await offsetsAt({ transport, cluster, isolation: 'read_committed' }, partitions, 'latest');
   return partitions.map((partition) => {
     const name = nameOf(partition);
     const [start, to] = [starts.get(name), ends.get(name)];
@@ -121,7 +122,9 @@ async function fetchRange(
   const errorCode = response?.errorCode ?? body.errorCode;
   if (errorCode === protocolErrorCodes.OFFSET_OUT_OF_RANGE) {
     // Retention has removed records meanwhile.
-    const start = (await offsetsAt(transport, cluster, [range], 'earliest', 'read_committed')).get(nameOf(range));
+    const start = (await offsetsAt({ transport, cluster, isolation: 'read_committed' }, [range], 'earliest')).get(
+      nameOf(range),
+    );
     if (start !== undefined && start > from) return { messages: [], next: start };
   }
   if (errorCode !== protocolErrorCodes.NONE) {

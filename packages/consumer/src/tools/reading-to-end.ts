@@ -29,7 +29,7 @@ async function endOffsets({ transport, topics, patterns, isolation }: Source): P
   );
   const fault = partitions.length === 0 && topics.length > 0 ? cluster.faultOf(topics[0]!) : null;
   if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN' });
-  const ends = await offsetsAt(transport, cluster, partitions, 'latest', isolation);
+  const ends = await offsetsAt({ transport, cluster, isolation }, partitions, 'latest');
   const unresolved = partitions.find((partition) => !ends.has(nameOf(partition)));
   if (unresolved === undefined) return ends;
   throw new SendonceError(`Cannot find the end offset of ${nameOf(unresolved)}: its leader returned none. Try again.`, {

@@ -151,7 +151,7 @@ async function endsOf(transport: ProtocolTransport, topic: string): Promise<Read
   if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN' });
   const count = cluster.partitionCounts.get(topic) ?? 0;
   const partitions = Array.from({ length: count }, (_, partition) => ({ topic, partition }));
-  const ends = await offsetsAt(transport, cluster, partitions, 'latest', 'read_committed');
+  const ends = await offsetsAt({ transport, cluster, isolation: 'read_committed' }, partitions, 'latest');
   const unresolved = partitions.find((partition) => !ends.has(nameOf(partition)));
   if (unresolved === undefined) return ends;
   throw new SendonceError(`Cannot find the end offset of ${nameOf(unresolved)}: its leader returned none. Try again.`, {

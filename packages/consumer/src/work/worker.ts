@@ -10,7 +10,6 @@ import type { BatchReader, OpenBatch } from './batch-reader.ts';
 import type { FailureHandler } from './failure-handler.ts';
 import type { Handling } from './handling.ts';
 import { detached, pinnedBytesOf, sizeOf } from './pinned-memory.ts';
-import { StallTimer } from './stall-timer.ts';
 
 /** The backoff after a failed commit that messages are waiting for. */
 const commitPauseMs = 1_000;
@@ -248,5 +247,28 @@ export class Worker implements PartitionWorker {
     const copies = budget.isTight ? detached(messages) : null;
     if (copies !== null) partition.buffer.pin(nextOffset, sizeOf(copies));
     return { messages: copies ?? messages, nextOffset, memoryBytes };
+  }
+}
+
+const firstStallMs = 2_000;
+const longestStallMs = 60_000;
+
+/** Decides when a partition has stalled. The limit doubles after each stall, so that a slow handler does not cost a fetch per message. */
+class StallTimer {
+  #limitMs = firstStallMs;
+  #position = -1;
+  #sinceMs = 0;
+  #hasExpired = false;
+
+  /** True once per limit while the position stays the same. */
+  expires(position: number, nowMs: number): boolean {
+    if (position !== this.#position) {
+      if (this.#hasExpired) this.#limitMs = Math.min(longestStallMs, 2 * this.#limitMs);
+      this.#position = position;
+      this.#hasExpired = false;
+    } else if (nowMs - this.#sinceMs < this.#limitMs) return false;
+    else this.#hasExpired = true;
+    this.#sinceMs = nowMs;
+    return this.#hasExpired;
   }
 }

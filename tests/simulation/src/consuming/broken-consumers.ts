@@ -55,7 +55,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: 'committedOffset: BigInt(handling.handledTo),',
+        find: 'committedOffset: BigInt(handledTo),',
         replace: 'committedOffset: BigInt(fetching.offset),',
       },
     ],
@@ -81,9 +81,9 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: groupLoop,
-        find: 'const lateMs = this.#runtime.monotonicMs() - dueMs;',
+        find: 'const lateMs = runtime.monotonicMs() - dueMs;',
         replace:
-          'const lateMs = this.#runtime.monotonicMs() - dueMs; if (this.#assigned.list.some(({ handling }) => handling.isBusy)) continue;',
+          'const lateMs = runtime.monotonicMs() - dueMs; if (assigned.list.some(({ handling }) => handling.isBusy)) continue;',
       },
     ],
   },
@@ -108,7 +108,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: assignedPartitions,
-        find: 'const action = await this.#committer.commit(partitions);',
+        find: 'const action = await committer.commit(partitions);',
         replace: "const action = 'fine';",
       },
     ],
@@ -131,7 +131,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     rule: 'H5',
     mode: 'rough',
     seedsMax,
-    patches: [{ file: groupLoop, find: 'if (isOut) this.#assigned.lose(error.message);', replace: '' }],
+    patches: [{ file: groupLoop, find: 'if (isOut) this.#parts.assigned.lose(error.message);', replace: '' }],
   },
   {
     name: 'a member that is still in its group commits a partition that it has given up',
@@ -143,7 +143,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
         file: committer,
         find: 'const dirty = partitions.filter((partition) => this.#needsCommit(partition));',
         replace: `const ever = (this.ever ??= new Set());
-        for (const each of this.#partitions.values()) ever.add(each);
+        for (const each of this.#assigned) ever.add(each);
         const dirty = [...ever].filter(({ handling }) => handling.handledTo >= 0);`,
       },
     ],
@@ -228,7 +228,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     name: 'the leader ignores topics that only other members subscribe to',
     rule: 'H1',
     ...operations,
-    patches: [{ file: groupLoop, find: 'this.#cluster.watch(assignedCounts.keys());', replace: '' }],
+    patches: [{ file: 'consumer/src/cluster/topic-watch.ts', find: 'cluster.watch(assignedCounts.keys());', replace: '' }],
   },
   {
     name: 'a static leader misses partitions that were added while it was down',
@@ -279,7 +279,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ...operations,
     patches: [
       {
-        file: 'consumer/src/partition/start-finder.ts',
+        file: 'consumer/src/start/uncommitted.ts',
         find: "begin(added, 'earliest')",
         replace: 'begin(added, from)',
       },
@@ -290,8 +290,8 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     rule: 'H1',
     ...operations,
     patches: [
-      { file: committer, find: ' && !this.#cluster.isMissing(partition.topic)', replace: '' },
-      { file: committer, find: 'await confirmTopics(partitions, this.#cluster, this.#runtime);', replace: ';' },
+      { file: committer, find: ' && !this.#parts.cluster.isMissing(topic)', replace: '' },
+      { file: committer, find: 'await confirmTopics(this.#parts, partitions);', replace: ';' },
       trustsAnyCommit,
     ],
   },

@@ -1,12 +1,12 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import type { AssignedPartitions } from './assigned-partitions.ts';
-import type { StartFinder } from './start-finder.ts';
-import type { StartPosition } from './start-offsets.ts';
+import type { AssignedPartitions } from '../partition/assigned-partitions.ts';
+import { positionsAt, type StartPosition } from '../partition/start-offsets.ts';
+import type { Parts } from '../parts.ts';
+import { maySkip, startAt } from './start-at.ts';
 
-/** Resolves a position to an offset; `undefined` if the leader returned none. */
-type LookUp = (where: TopicPartition, position: StartPosition) => Promise<number | undefined>;
+type SeekerParts = Parts & { readonly assigned: AssignedPartitions };
 
 function isTarget(to: unknown): boolean {
   if (typeof to === 'bigint') return to >= 0n && to <= Number.MAX_SAFE_INTEGER;
@@ -20,35 +20,37 @@ function unresolved(name: string, reason: string): SendonceError {
 
 /** Moves assigned partitions. Of two seeks the later call wins, whichever lookup returns first. */
 export class Seeker {
-  readonly #assigned: AssignedPartitions;
-  readonly #starts: StartFinder;
-  readonly #lookUp: LookUp;
+  readonly #parts: SeekerParts;
   /** By partition name, the number of the last call that took effect. */
   readonly #applied = new Map<string, number>();
   #calls = 0;
 
-  constructor(assigned: AssignedPartitions, starts: StartFinder, lookUp: LookUp) {
-    this.#assigned = assigned;
-    this.#starts = starts;
-    this.#lookUp = lookUp;
+  constructor(parts: SeekerParts) {
+    this.#parts = parts;
   }
 
   /** A seek to an offset takes effect at once. */
   async seek(where: TopicPartition, to: bigint | StartPosition): Promise<void> {
+    const { assigned, cluster } = this.#parts;
     if (!isTarget(to))
       fail('to', 'an offset as a bigint from 0n to 2n ** 53n - 1n, "earliest", "latest" or a Date', to);
-    const { incarnation } = this.#assigned.require(where);
+    const { incarnation } = assigned.require(where);
     const call = ++this.#calls;
     const name = nameOf(where);
-    const offset = typeof to === 'bigint' ? Number(to) : await this.#lookUp(where, to);
+    const offset =
+      typeof to === 'bigint' ? Number(to) : (await positionsAt(this.#parts, [where], to)).get(name)?.offset;
     if (call < (this.#applied.get(name) ?? 0)) return;
     if (offset === undefined) throw unresolved(name, 'its leader returned no offset');
     // It may have been revoked meanwhile.
-    const partition = this.#assigned.require(where);
+    const partition = assigned.require(where);
     if (incarnation !== undefined && incarnation !== partition.incarnation)
       throw unresolved(name, 'its topic was recreated');
     this.#applied.set(name, call);
     partition.restart();
-    this.#starts.start(partition, offset);
+    const { commits, handling, topic } = partition;
+    // Committed without it, a seek in a new group would make the topic's other partitions look added.
+    if (handling.handledTo < 0 && commits.initialCount === null && maySkip(this.#parts, topic))
+      commits.noteInitialCount(cluster.firstCountOf(topic) ?? null);
+    startAt(this.#parts, partition, { offset, leaderEpoch: -1 });
   }
 }

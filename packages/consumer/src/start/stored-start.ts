@@ -1,6 +1,7 @@
 import type { EffectOffset } from '../model/deduplicator.ts';
-import { type CommittedReading, isOfGroup, ordinalOf, type Reading, readerOf } from './reading.ts';
-import type { GroupOffset } from './start-offsets.ts';
+import type { Position } from '../partition/leader-epochs.ts';
+import { type CommittedReading, isOfGroup, ordinalOf, type Reading, readerOf } from '../partition/reading.ts';
+import type { GroupOffset } from '../partition/start-offsets.ts';
 
 /**
  * Where a partition with a stored offset resumes; `end` is its log end. `null` means that no
@@ -58,4 +59,15 @@ export function rewindOffset(
   if (lost === null) return null;
   // Only transactions of this reading are lost: what a seek skipped before it stays skipped.
   return Math.min(lost >= storedBefore ? Math.max(lost, startOffset) : lost, position);
+}
+
+/**
+ * The database stores no leader epoch. If the leader has changed since the group's commit, the log may have been truncated between that and the
+ * stored `offset`, so the partition starts at the commit, and the stored keys suppress what was already handled.
+ */
+export function verifiable(offset: number, committed: Position | undefined, end: Position): Position {
+  if (committed === undefined) return { offset, leaderEpoch: -1 };
+  const { leaderEpoch } = committed;
+  const hasNewLeader = leaderEpoch >= 0 && leaderEpoch < end.leaderEpoch;
+  return { offset: hasNewLeader ? Math.min(offset, committed.offset) : offset, leaderEpoch };
 }

@@ -1,0 +1,145 @@
+import { SendonceError, within } from '@sendonce/kafka-protocol/common';
+import type { GroupMember } from '../group/group-member.ts';
+import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { clusterSource, topicSourceOf } from '../observe/error-sources.ts';
+import type { AssignedPartitions } from '../partition/assigned-partitions.ts';
+import type { Parts } from '../parts.ts';
+import type { Subscription } from '../subscription.ts';
+import { Condition } from '../time/condition.ts';
+
+export interface GroupParts extends Parts {
+  readonly member: GroupMember;
+  readonly subscription: Subscription;
+  readonly assigned: AssignedPartitions;
+}
+
+type TopicWatchParts = GroupParts & { readonly rejoin: () => void };
+
+/** Errors that end sooner are not reported. */
+const graceMs = 10_000;
+/** The metadata refresh interval while a topic is missing or the cluster is unreachable. */
+const missingTopicMs = 5_000;
+/** How long a rebalance waits for the list of topics. */
+const matchMaxMs = 1_000;
+
+/** Follows the topics' metadata, and has the member rejoin or partitions replaced when topics or the cluster change. */
+export class TopicWatch {
+  readonly #parts: TopicWatchParts;
+  readonly #due: Condition;
+  /** The topics that are reported as unreadable. */
+  #unreadable: readonly string[] = [];
+  #clusterId: string | undefined;
+  #isClosed = false;
+
+  constructor(parts: TopicWatchParts) {
+    this.#parts = parts;
+    this.#due = new Condition(parts.runtime);
+    parts.cluster.onUpdate(() => this.#compare());
+  }
+
+  /** Another member may have started the rebalance for a new topic. Subscribing to it now saves a second one. */
+  async matchBeforeJoin(): Promise<void> {
+    const { cluster, runtime, subscription } = this.#parts;
+    const updating = subscription.update();
+    if (!subscription.isKnown) await updating;
+    else await within(matchMaxMs, Promise.allSettled([updating]), runtime);
+    const known = cluster.partitionCounts;
+    if (subscription.topics.some((topic) => !known.has(topic))) this.#due.notify();
+  }
+
+  /** Refreshes at once if a topic is missing, or may have changed since the assignment that a static leader inherited. */
+  watchGroupTopics(): void {
+    const { cluster, member } = this.#parts;
+    const { assignedCounts } = member;
+    cluster.watch(assignedCounts.keys());
+    const known = cluster.partitionCounts;
+    if ([...assignedCounts].some(([topic, count]) => count === 0 || known.get(topic) !== count)) this.#due.notify();
+  }
+
+  /**
+   * Refreshes metadata periodically. The group leader starts a rebalance when a topic is created,
+   * extended or deleted.
+   */
+  async run(): Promise<void> {
+    const { cluster, errors, member, metadataMaxAgeMs, rejoin, subscription } = this.#parts;
+    for (let waitMs = 0; !this.#isClosed; ) {
+      if (waitMs > 0) await this.#due.wait(waitMs);
+      if (this.#isClosed) return;
+      try {
+        if (subscription.hasPatterns) await subscription.update();
+        await cluster.refresh();
+        errors.ended(clusterSource);
+      } catch (error) {
+        errors.failed(clusterSource, error, graceMs);
+      }
+      const now = cluster.partitionCounts;
+      if ([...member.assignedCounts].some(([topic, count]) => (now.get(topic) ?? count) !== count)) rejoin();
+      if (member.state === 'stable' && member.mustRejoin) rejoin();
+      const isAnyMissing =
+        this.#reportTopicErrors() ||
+        subscription.mainTopics.length === 0 ||
+        [...member.assignedCounts.values()].includes(0);
+      const isReachable = errors.find(clusterSource) === undefined;
+      waitMs = isAnyMissing || !isReachable ? missingTopicMs : metadataMaxAgeMs;
+    }
+  }
+
+  refreshSoon(): void {
+    this.#due.notify();
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#due.notify();
+  }
+
+  /** Call after each join, with the member's full assignment. */
+  confirmAssignment(assignment: readonly TopicPartition[]): void {
+    for (const each of assignment) this.#parts.partitions.get(nameOf(each))?.confirmAssignment();
+    this.#compare();
+  }
+
+  /** Reports unreadable topics, and returns whether there are any. */
+  #reportTopicErrors(): boolean {
+    const { cluster, errors, subscription } = this.#parts;
+    const { faults } = cluster;
+    // A deleted topic no longer matches a pattern.
+    const subscribed = new Set(subscription.topics);
+    for (const topic of this.#unreadable) if (!subscribed.has(topic)) errors.ended(topicSourceOf(topic));
+    this.#unreadable = faults.filter(({ fault }) => fault !== null).map(({ topic }) => topic);
+    for (const { topic, fault } of faults) {
+      if (fault === null) errors.ended(topicSourceOf(topic));
+      else errors.failed(topicSourceOf(topic), new SendonceError(fault, { code: 'TOPIC_UNREADABLE', retriable: true }));
+    }
+    return this.#unreadable.length > 0;
+  }
+
+  /** Binds each assigned partition to one incarnation of its topic, and replaces it when the topic or the cluster is another one. */
+  #compare(): void {
+    const { assigned, cluster, member, rejoin } = this.#parts;
+    const from = this.#clusterId;
+    this.#clusterId = cluster.clusterId;
+    for (const partition of assigned.list) {
+      const current = cluster.incarnationOf(partition.topic);
+      partition.bindTo(current);
+      if (partition.incarnation === current) continue;
+      // KIP-848 assigns topic IDs, so the new topic may go to another member. Another cluster does not know this member at all.
+      const needsAssignment =
+        member.groupProtocol === 'consumer' || partition.incarnation?.clusterId !== current?.clusterId;
+      assigned.replace(partition, current!, needsAssignment);
+      if (needsAssignment) rejoin();
+    }
+    if (from !== undefined && from !== this.#clusterId) this.#clusterChanged(from, this.#clusterId!);
+  }
+
+  #clusterChanged(from: string, to: string): void {
+    const { errors, observer, rejoin } = this.#parts;
+    rejoin();
+    observer.event({ type: 'cluster-changed', from, to });
+    errors.happened(
+      clusterSource,
+      `The brokers now belong to cluster ${to} instead of ${from}. The consumer joins its group there, and continues at that group's offsets or else at the beginning of each topic. Unhandled messages of the old cluster are not read. If this is unexpected, check the broker addresses.`,
+      'SENDONCE_CLUSTER_CHANGED',
+    );
+  }
+}

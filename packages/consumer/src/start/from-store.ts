@@ -1,0 +1,126 @@
+import { allEnded, SendonceError, within } from '@sendonce/kafka-protocol/common';
+import type { EffectOffset } from '../model/deduplicator.ts';
+import { nameOf } from '../model/topic-partition.ts';
+import { sourceOf } from '../observe/error-sources.ts';
+import { textOf } from '../observe/error-text.ts';
+import type { Position } from '../partition/leader-epochs.ts';
+import type { Partition } from '../partition/partition.ts';
+import { type Creation, inheritFrom, isOfGroup, namespaceTag } from '../partition/reading.ts';
+import { type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
+import type { Parts } from '../parts.ts';
+import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
+import { lostFrom, storedStart, verifiable } from './stored-start.ts';
+import { startUncommitted } from './uncommitted.ts';
+
+/** Starts partitions from the offsets that the deduplicator's database and the group have. */
+export async function startFromStore(
+  lookup: Lookup,
+  partitions: readonly Partition[],
+  committed: ReadonlyMap<string, GroupOffset>,
+): Promise<void> {
+  const { cluster, groupId } = lookup;
+  const offsets = await storedOffsets(lookup, partitions);
+  if (offsets === null) return;
+  // With a stale topic ID, a deleted topic's offsets would be applied to the recreated one.
+  await cluster.refresh();
+  const uncommitted = new Set(partitions.map(({ name }) => name).filter((name) => !committed.has(name)));
+  const stored = new Map<string, EffectOffset>();
+  for (const each of offsets) {
+    const topicId = cluster.topicIdOf(each.topic) ?? null;
+    if (each.topicId === topicId) stored.set(nameOf(each), each);
+    else if (topicId !== null && each.topicId !== null && uncommitted.has(nameOf(each)) && isOfGroup(each, groupId))
+      cluster.noteRecreated(each.topic);
+  }
+  const startLed = async (led: readonly Partition[]): Promise<void> => {
+    const ends = await positionsAt(lookup, led, 'latest');
+    const unknown: Partition[] = [];
+    for (const partition of led) {
+      const { name, state } = partition;
+      const end = ends.get(name);
+      if (end === undefined || state !== 'starting') continue;
+      if (!resume(lookup, partition, committed.get(name), stored.get(name), end)) unknown.push(partition);
+    }
+    await startUncommitted(lookup, unknown);
+  };
+  await allEnded(byLeader(lookup, partitions).map(startLed));
+}
+
+/** Reads a running partition again from `offset`, because the database has lost transactions and now has `stored`. */
+export function rewind(parts: Parts, partition: Partition, offset: number, stored: EffectOffset | undefined): void {
+  const reading = partition.commits.reading!;
+  partition.restart();
+  const position = { offset, leaderEpoch: partition.fetching.epochs.before(offset) };
+  startAt(parts, partition, position, inheritFrom(reading, stored));
+  reportBehind(parts, partition, reading.storedTo, stored, offset);
+}
+
+/** `null` if the database is unavailable. The partitions then wait: starting at the group's offsets would hide any loss. */
+async function storedOffsets(lookup: Lookup, wanted: readonly Partition[]): Promise<readonly EffectOffset[] | null> {
+  const { dedup, errors, runtime, timeoutMs } = lookup;
+  try {
+    const query = dedup!.offsets!([...new Set(wanted.map(({ topic }) => topic))]);
+    const hasResponded = await within(timeoutMs, Promise.allSettled([query]), runtime);
+    if (!hasResponded) throw new Error(`no response within ${timeoutMs} ms`);
+    return await query;
+  } catch (cause) {
+    const what = `Cannot read the offsets stored in the dedup database: ${textOf(cause)}`;
+    const error = new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true, cause });
+    for (const each of wanted) if (each.state === 'starting') errors.failed(sourceOf(each), error);
+    return null;
+  }
+}
+
+/** False if neither the group nor the database gives a position. */
+function resume(
+  parts: Parts,
+  partition: Partition,
+  ofGroup: GroupOffset | undefined,
+  stored: EffectOffset | undefined,
+  end: Position,
+): boolean {
+  const { groupId, dedup } = parts;
+  const reading = ofGroup?.reading ?? null;
+  const inherited = inheritFrom(reading, stored);
+  const created = reading?.created?.namespace === namespaceTag(dedup!.namespace) ? reading.created : null;
+  if (stored === undefined) {
+    if (ofGroup === undefined) return false;
+    const offset = Math.min(created?.offset ?? ofGroup.offset, ofGroup.offset);
+    startAt(parts, partition, verifiable(offset, ofGroup, end), inherited);
+    if (reading !== null && reading.storedTo > 0)
+      reportBehind(parts, partition, reading.storedTo, stored, created === null ? null : offset);
+    return true;
+  }
+  const offset = storedStart(stored, ofGroup, end.offset, groupId);
+  if (offset === null) return false;
+  const state = { ...inherited, created: created ?? uncommittedCreation(parts, partition, ofGroup) };
+  startAt(parts, partition, verifiable(offset, ofGroup, end), state);
+  if (reading !== null && lostFrom(stored, reading, reading.storedTo, groupId) !== null)
+    reportBehind(parts, partition, reading.storedTo, stored, offset);
+  return true;
+}
+
+/** A row of which the group's commit does not know yet was created by a consumer that died before its next commit. */
+function uncommittedCreation(parts: Parts, { topic }: Partition, ofGroup: GroupOffset | undefined): Creation | null {
+  const isUnknown = ofGroup === undefined ? !maySkip(parts, topic) : ofGroup.reading?.storedTo === 0;
+  if (!isUnknown) return null;
+  const atMs = Math.floor(parts.runtime.wallClockMs());
+  return { offset: ofGroup?.offset ?? 0, atMs, namespace: namespaceTag(parts.dedup!.namespace) };
+}
+
+function reportBehind(
+  { observer, errors }: Parts,
+  { topic, partition, name }: Partition,
+  had: number,
+  stored: EffectOffset | undefined,
+  from: number | null,
+): void {
+  const has = stored?.nextOffset ?? null;
+  const rewoundTo = from === null ? null : BigInt(from);
+  observer.event({ type: 'store-behind', topic, partition, had: BigInt(had), has, rewoundTo });
+  const action =
+    from === null
+      ? 'If it has lost effects, reset the group’s offset'
+      : `The partition is read again from offset ${from}`;
+  const what = `The dedup database had offset ${had} for ${name}, and now has ${has ?? 'none'}. ${action}.`;
+  errors.happened(sourceOf({ topic, partition }), what, 'SENDONCE_STORE_BEHIND');
+}

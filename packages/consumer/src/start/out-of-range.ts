@@ -1,0 +1,63 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { sourceOf } from '../observe/error-sources.ts';
+import { confirmTopics } from '../partition/confirm-topics.ts';
+import type { Position } from '../partition/leader-epochs.ts';
+import type { Partition } from '../partition/partition.ts';
+import { recordMoveBack } from '../partition/reading.ts';
+import { positionsAt } from '../partition/start-offsets.ts';
+import { type Lookup, startAt } from './start-at.ts';
+
+/** Repositions partitions whose next offset is not in the log. */
+export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
+  const { errors, observer, onRemovedMessages, runtime, untagged } = lookup;
+  const [firsts, ends] = await Promise.all([positionsAt(lookup, led, 'earliest'), positionsAt(lookup, led, 'latest')]);
+  // These may be the offsets of a recreated topic.
+  await confirmTopics(lookup, led);
+  for (const partition of led) {
+    const { name, commits, fetching, handling } = partition;
+    const first = firsts.get(name);
+    const end = ends.get(name);
+    if (first === undefined || end === undefined || partition.state !== 'starting') continue;
+    const position = positionInLog(partition, first, end, untagged.get(partition));
+    const from = handling.handledTo;
+    const to = position.offset;
+    const isTruncated = to < from || fetching.truncatedAt !== null;
+    const what = isTruncated
+      ? `The log of ${name} was truncated, as by an unclean leader election: records that were consumed before offset ${from} are lost, and those from offset ${to} on are new.`
+      : `Messages of ${name} from offset ${from} were deleted before they were handled; the next available offset is ${to}.`;
+    if (to !== from && onRemovedMessages === 'block') {
+      const advice = 'Call seek() to choose where to continue.';
+      errors.failed(sourceOf(partition), new SendonceError(`${what} ${advice}`, { code: 'MESSAGES_REMOVED' }));
+      continue;
+    }
+    if (to !== from) {
+      const moved = { topic: partition.topic, partition: partition.partition, from: BigInt(from), to: BigInt(to) };
+      if (from < first.offset || from > end.offset) observer.event({ type: 'messages-missed', ...moved });
+      if (isTruncated) observer.event({ type: 'log-truncated', ...moved });
+      errors.happened(sourceOf(partition), what, isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED');
+    }
+    if (isTruncated && commits.reading !== null) recordMoveBack(commits.reading, to, from, runtime);
+    startAt(lookup, partition, position);
+  }
+}
+
+/**
+ * Where a partition continues whose position is not in the log. Below it: retention removed records that nobody handled. Above it, or beyond
+ * `truncatedAt`: the log was truncated, as by an unclean election, and the records from there on are new. `untagged` is the commit that it
+ * started at, if that names no topic.
+ */
+function positionInLog(
+  { handling: { handledTo }, fetching: { epochs, truncatedAt }, topicId }: Partition,
+  earliest: Position,
+  latest: Position,
+  untagged: Position | undefined,
+): Position {
+  const wanted = truncatedAt ?? { offset: handledTo, leaderEpoch: epochs.before(handledTo) };
+  if (wanted.offset < earliest.offset) return earliest;
+  if (truncatedAt !== null || wanted.offset <= latest.offset) return wanted;
+  // A log is truncated only by a new leader. For a position without a topic ID, nothing else shows that a shorter log is a recreated topic's.
+  const withoutId = untagged?.offset === handledTo ? untagged : topicId === undefined ? wanted : null;
+  return withoutId !== null && latest.leaderEpoch >= 0 && latest.leaderEpoch <= withoutId.leaderEpoch
+    ? earliest
+    : latest;
+}

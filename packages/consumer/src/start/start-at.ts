@@ -1,0 +1,38 @@
+import type { Incarnation } from '../cluster/incarnations.ts';
+import { sourceOf } from '../observe/error-sources.ts';
+import type { Position } from '../partition/leader-epochs.ts';
+import type { Partition } from '../partition/partition.ts';
+import { type InheritedState, newReading } from '../partition/reading.ts';
+import type { Parts } from '../parts.ts';
+
+/** One round of start offset lookups. */
+export interface Lookup extends Parts {
+  readonly timeoutMs: number;
+  /** The commits of earlier releases and other clients that partitions started at. */
+  readonly untagged: WeakMap<Partition, Position>;
+  /** The recreated topics that have been reported. */
+  readonly reported: WeakSet<Incarnation>;
+}
+
+/** Also resolves the partition's ongoing error, which concerned the old position. */
+export function startAt(
+  { dedup, runtime, errors }: Parts,
+  partition: Partition,
+  position: Position,
+  stored: InheritedState | null = partition.commits.reading,
+): void {
+  if (dedup?.commitsOffsets)
+    partition.commits.beginReading(newReading(position.offset, stored, runtime, partition.topicTag ?? ''));
+  partition.startAt(position);
+  errors.ended(sourceOf(partition));
+}
+
+/** Whether the option `from` can skip records of the topic. A retry topic's are this group's own, whenever they were written. */
+export function maySkip({ delays, from }: Parts, topic: string): boolean {
+  return from !== 'earliest' && !delays.some((delay) => delay.topic === topic);
+}
+
+/** One request per broker and topic, so that an unresponsive broker or unauthorized topic blocks no other. */
+export function byLeader({ cluster }: Parts, partitions: readonly Partition[]): Partition[][] {
+  return [...Map.groupBy(partitions, (each) => `${cluster.leaderOf(each)} ${each.topic}`).values()];
+}

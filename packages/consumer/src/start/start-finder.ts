@@ -1,0 +1,113 @@
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { sourceOf, startSource } from '../observe/error-sources.ts';
+import type { Partition } from '../partition/partition.ts';
+import { committedOffsets } from '../partition/start-offsets.ts';
+import type { Parts } from '../parts.ts';
+import { backoffMs } from '../time/backoff.ts';
+import { Condition } from '../time/condition.ts';
+import { startFromStore } from './from-store.ts';
+import { reposition } from './out-of-range.ts';
+import { byLeader, type Lookup, startAt } from './start-at.ts';
+import { startUncommitted } from './uncommitted.ts';
+
+const graceMs = 5_000;
+const longestPauseMs = 5_000;
+/** A slower leader may be frozen and already replaced. The timeout doubles with each retry, up to the maximum. */
+const initialTimeoutMs = 5_000;
+const maxTimeoutMs = 30_000;
+
+/** Resolves start offsets: from the group's commit, the deduplicator's stored offset, or the `from` option. */
+export class StartFinder {
+  readonly #parts: Omit<Lookup, 'timeoutMs'>;
+  readonly #wakeUp: Condition;
+  /** Partitions whose last lookup failed. */
+  #failing: ReadonlySet<Partition> = new Set();
+  #isFinding = false;
+  #isClosed = false;
+
+  constructor(parts: Parts) {
+    this.#parts = { ...parts, untagged: new WeakMap(), reported: new WeakSet() };
+    this.#wakeUp = new Condition(parts.runtime);
+  }
+
+  /** Runs until every partition has started. */
+  async locate(): Promise<void> {
+    if (this.#isFinding) {
+      if (this.#isAnyNew) this.#wakeUp.notify();
+      return;
+    }
+    const { cluster, errors, runtime } = this.#parts;
+    this.#isFinding = true;
+    try {
+      for (let failures = 0; ; ) {
+        const starting = this.#starting;
+        if (starting.length === 0 || this.#isClosed) break;
+        const timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
+        const error = await findStarts({ ...this.#parts, timeoutMs }, starting);
+        if (error === null) errors.ended(startSource);
+        else if (!this.#isClosed) errors.failed(startSource, error, graceMs);
+        this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
+        failures = this.#failing.size > 0 ? failures + 1 : 0;
+        if (failures > 0 && !this.#isAnyNew) await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, runtime));
+        // Leaders may have moved.
+        if (failures > 0) await cluster.refresh().catch(() => {});
+      }
+    } finally {
+      this.#isFinding = false;
+      this.#failing = new Set();
+    }
+    errors.ended(startSource);
+  }
+
+  close(): void {
+    this.#isClosed = true;
+    this.#wakeUp.notify();
+  }
+
+  get #starting(): Partition[] {
+    return [...this.#parts.partitions.values()].filter((each) => each.state === 'starting' && !each.awaitsAssignment);
+  }
+
+  /** Whether a partition awaits its first lookup, which need not wait for the others' backoff. */
+  get #isAnyNew(): boolean {
+    return this.#starting.some((partition) => !this.#failing.has(partition));
+  }
+}
+
+/** Resolves with the first error, if any. Some partitions may have started regardless. */
+async function findStarts(lookup: Lookup, starting: readonly Partition[]): Promise<unknown> {
+  const outOfRange = starting.filter(({ handling }) => handling.handledTo >= 0);
+  const fresh = starting.filter(({ handling }) => handling.handledTo < 0);
+  const results = await Promise.allSettled([
+    ...byLeader(lookup, outOfRange).map((led) => reposition(lookup, led)),
+    ...(fresh.length > 0 ? [startFresh(lookup, fresh)] : []),
+  ]);
+  const failed = results.find((each) => each.status === 'rejected');
+  if (failed !== undefined) return failed.reason;
+  const unresolved = starting.filter((each) => each.state === 'starting' && !lookup.errors.find(sourceOf(each)));
+  if (unresolved.length === 0) return null;
+  const what = `Cannot find the start offset of ${unresolved.map(({ name }) => name).join(', ')}: no leader returned one.`;
+  return new SendonceError(what, { code: 'OFFSETS_UNKNOWN', retriable: true });
+}
+
+async function startFresh(lookup: Lookup, fresh: readonly Partition[]): Promise<void> {
+  const committed = await committedOffsets(lookup, fresh);
+  // A commit's tag cannot be checked until its topic is known.
+  const known = fresh.filter(({ name, incarnation }) => incarnation !== undefined || !committed.get(name)?.topicTag);
+  for (const partition of known) {
+    const commit = committed.get(partition.name);
+    if (partition.commits.initialCount === null) partition.commits.noteInitialCount(commit?.initialCount ?? null);
+    if (commit?.topicTag === null) lookup.untagged.set(partition, commit);
+  }
+  if (lookup.dedup?.commitsOffsets) return startFromStore(lookup, known, committed);
+  for (const partition of known) {
+    const position = committed.get(partition.name);
+    if (position === undefined || partition.state !== 'starting') continue;
+    partition.commits.committed(position.offset);
+    // It may be about to expire.
+    partition.commits.renew();
+    startAt(lookup, partition, position);
+  }
+  const uncommitted = known.filter(({ name }) => !committed.has(name));
+  await startUncommitted(lookup, uncommitted);
+}

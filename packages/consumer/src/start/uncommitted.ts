@@ -1,0 +1,63 @@
+import { allEnded } from '@sendonce/kafka-protocol/common';
+import { topicSourceOf } from '../observe/error-sources.ts';
+import type { Partition } from '../partition/partition.ts';
+import { committedOffsets, type GroupOffset, positionsAt, type StartPosition } from '../partition/start-offsets.ts';
+import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
+
+/** Starts partitions for which nothing is committed: at `from`, unless they were added after the group started on their topic. */
+export async function startUncommitted(lookup: Lookup, partitions: readonly Partition[]): Promise<void> {
+  const { cluster, from } = lookup;
+  const { skipping, whole = [] } = Object.groupBy(partitions, ({ topic }) =>
+    maySkip(lookup, topic) ? 'skipping' : 'whole',
+  );
+  const begin = (some: readonly Partition[], position: StartPosition) =>
+    byLeader(lookup, some).map((led) => startLed(lookup, led, position));
+  const beginSkipping = async (some: readonly Partition[]): Promise<void> => {
+    const commits = Map.groupBy((await committedOffsets(lookup, 'all')).values(), ({ topic }) => topic);
+    const starts = [...Map.groupBy(some, ({ topic }) => topic)].flatMap(([topic, ofTopic]) => {
+      const firstSeen = cluster.firstCountOf(topic);
+      if (firstSeen === undefined) return [];
+      const count = initialCountOf(firstSeen, commits.get(topic) ?? []);
+      for (const partition of ofTopic) partition.commits.noteInitialCount(count);
+      const added = ofTopic.filter(({ partition }) => partition >= count);
+      const initial = ofTopic.filter(({ partition }) => partition < count);
+      return [...begin(added, 'earliest'), ...begin(initial, from)];
+    });
+    await allEnded(starts);
+  };
+  await allEnded([...begin(whole, 'earliest'), ...(skipping === undefined ? [] : [beginSkipping(skipping)])]);
+}
+
+async function startLed(lookup: Lookup, led: readonly Partition[], position: StartPosition): Promise<void> {
+  const positions = await positionsAt(lookup, led, position);
+  for (const partition of led) {
+    const found = positions.get(partition.name);
+    if (found === undefined || partition.state !== 'starting') continue;
+    startAt(lookup, partition, found);
+    reportIfRecreated(lookup, partition);
+  }
+}
+
+function reportIfRecreated({ observer, errors, reported }: Lookup, { topic, partition, incarnation }: Partition): void {
+  if (incarnation === undefined || partition >= incarnation.recreatedCount) return;
+  observer.event({ type: 'topic-recreated', topic, partition });
+  if (reported.has(incarnation)) return;
+  reported.add(incarnation);
+  const what = `Topic "${topic}" was deleted and created again, and is read from its beginning. Unhandled messages of the deleted topic are lost.`;
+  errors.happened(topicSourceOf(topic), what, 'SENDONCE_TOPIC_RECREATED');
+}
+
+/**
+ * How many partitions a topic had when the group started on it. `from` applies to those alone: all records of a partition that was added later
+ * are new to the group. That other partitions have commits is not enough to tell, since the members of a new group commit one after another.
+ *
+ * `firstSeen` is the count when this consumer started, and `commits` are the group's for the topic.
+ */
+function initialCountOf(firstSeen: number, commits: readonly GroupOffset[]): number {
+  const recorded = commits.map(({ initialCount }) => initialCount).filter((count) => count !== null);
+  if (recorded.length > 0 || commits.length === 0)
+    return recorded.reduce((one, other) => Math.min(one, other), firstSeen);
+  // An earlier release, another client or a tool committed. Partitions are added at the end.
+  const highest = commits.reduce((most, { partition }) => Math.max(most, partition), 0);
+  return Math.min(firstSeen, highest + 1);
+}
