@@ -28,19 +28,22 @@ test('H1: without any broker a consumer cannot handle messages, with partitions 
   });
 });
 
-test.each(groupProtocols)('H1: an idle consumer whose heartbeats get no answer says so (%s)', async (groupProtocol) => {
-  const group = new SimulatedGroup(1);
-  await group.play(async () => {
-    const consumer = await group.consume({ groupProtocol, handle: () => {} });
-    await consumer.ready();
-    const api = groupProtocol === 'classic' ? 'heartbeat' : 'consumerGroupHeartbeat';
-    const silence = group.cluster.faults.loseReply({ api, times: Number.POSITIVE_INFINITY });
-    await group.pause(30_000);
-    expect(consumer.health()).toMatchObject({ canHandle: false, blocked: [{ name: 'the group' }] });
-    silence.cancel();
-    await group.until(() => isFine(consumer));
-  });
-});
+test.each(groupProtocols)(
+  'H1: an idle consumer whose heartbeats get no response reports it (%s)',
+  async (groupProtocol) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const consumer = await group.consume({ groupProtocol, handle: () => {} });
+      await consumer.ready();
+      const api = groupProtocol === 'classic' ? 'heartbeat' : 'consumerGroupHeartbeat';
+      const silence = group.cluster.faults.loseReply({ api, times: Number.POSITIVE_INFINITY });
+      await group.pause(30_000);
+      expect(consumer.health()).toMatchObject({ canHandle: false, blocked: [{ name: 'the group' }] });
+      silence.cancel();
+      await group.until(() => isFine(consumer));
+    });
+  },
+);
 
 test('H1: a partition that can’t be fetched is blocked, and a consumer with no other can’t handle anything', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: { partitions: 1, replicationFactor: 1 } } });
@@ -105,7 +108,7 @@ test('H1: the reason is what blocks new messages, not an older error in a retry 
 });
 
 test.each(groupProtocols)(
-  'H1: a consumer whose only topic is gone can’t handle anything (%s)',
+  'H1: a consumer whose only topic is deleted can’t handle anything (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(1);
     await group.play(async () => {

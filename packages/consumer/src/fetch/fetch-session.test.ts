@@ -50,7 +50,7 @@ test('after any changes and failures, the broker’s session has exactly the wan
   fc.assert(property, { seed: 1, numRuns: 200 });
 });
 
-test('a partition that was assigned anew, or a change of the topic’s naming, starts a new session', () => {
+test('a partition that was reassigned, or a change of the topic’s naming, starts a new session', () => {
   const first = {
     owner: owners[0]![0]!,
     topic: 'payments',

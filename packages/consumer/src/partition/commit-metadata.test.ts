@@ -26,6 +26,6 @@ test('a release that knows only format 2 finds its reading, ordinal and partitio
   expect(encodeMetadata({ reading: null, initialCount: 12, topicTag })).toMatch(/; sendonce partitions 12$/);
 });
 
-test.each([null, 'host-7', 'sendonce partitions many'])('foreign metadata %j says nothing', (text) => {
+test.each([null, 'host-7', 'sendonce partitions many'])('foreign metadata %j is ignored', (text) => {
   expect(decodeMetadata(text)).toEqual(nothing);
 });

@@ -131,12 +131,12 @@ describe.each(['plain commits', 'the transactions option', 'the handler’s own 
     await group.play(async () => {
       await group.fill('old', [0, 1]);
       const match = { api: 'listOffsets', topic: 'payments', partition: 1, times: Number.POSITIVE_INFINITY } as const;
-      const unavailable = group.cluster.faults.answerWith(protocolErrorCodes.LEADER_NOT_AVAILABLE, match);
+      const unavailable = group.cluster.faults.injectError(protocolErrorCodes.LEADER_NOT_AVAILABLE, match);
       const first = await start(group);
       await group.until(() => group.committed(0) === 1);
       await group.fill('new', [0]);
       await group.until(() => group.committed(0) === 2);
-      group.cluster.faults.answerWith(protocolErrorCodes.UNKNOWN_MEMBER_ID, { api: 'offsetCommit', times: 1 });
+      group.cluster.faults.injectError(protocolErrorCodes.UNKNOWN_MEMBER_ID, { api: 'offsetCommit', times: 1 });
       await first.stop();
       expect(group.committed(1)).toBeNull();
       unavailable.cancel();
@@ -167,7 +167,7 @@ test('a seek in one partition of a new group does not make the others count as a
   const group = new Scenario();
   await group.play(async () => {
     await group.fill('old', [0, 1]);
-    group.cluster.faults.answerWith(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, { api: 'offsetFetch', times: 3 });
+    group.cluster.faults.injectError(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, { api: 'offsetFetch', times: 3 });
     const consumer = await group.consume({ from: 'latest', handle: group.handle });
     await group.until(() => consumer.assignment.length === 2);
     await consumer.seek({ topic: 'payments', partition: 0, to: 1n });

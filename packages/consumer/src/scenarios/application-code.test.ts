@@ -58,7 +58,7 @@ const mutateArray = fc.constantFrom<(messages: unknown[]) => unknown>(
   (messages) => messages.push(null),
 );
 
-const invalidVerdict = fc.oneof(
+const invalidAction = fc.oneof(
   fc.anything(),
   fc.constantFrom('retry', 'skipped', { outcome: 'skip' }, new Proxy({}, { get: refuse })),
   fc.constantFrom(0, -1, Number.NaN, '5', null).map((afterMs) => ({ outcome: 'retry', afterMs })),
@@ -74,7 +74,7 @@ test('H3: whatever application code throws, returns or mutates, each record is h
     thrown,
     mutateMessage,
     mutateArray,
-    invalidVerdict,
+    invalidAction,
   });
   const property = fc.asyncProperty(scenario, async ({ mode, around, poison, isAsync, ...does }) => {
     fc.pre(!(mode === 'concurrency' && around === 'transactions'));
@@ -91,7 +91,7 @@ test('H3: whatever application code throws, returns or mutates, each record is h
         for (const value of values) handled.add(value);
       };
       const run = isAsync ? async (messages: readonly { value: unknown }[]) => work(messages) : work;
-      const park = retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 2 });
+      const deadLetter = retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 2 });
       const judged = new Set<bigint>();
       const { cluster, runtime } = group;
       await using transactions =
@@ -104,10 +104,10 @@ test('H3: whatever application code throws, returns or mutates, each record is h
         dedup: around === 'dedup' ? createDeduplicator({ store: memoryStore(), namespace: 'ledger' }) : undefined,
         transactions,
         onFailure(failure) {
-          if (judged.has(failure.message.offset)) return park(failure);
+          if (judged.has(failure.message.offset)) return deadLetter(failure);
           judged.add(failure.message.offset);
           does.mutateMessage(failure.message);
-          return does.invalidVerdict as never;
+          return does.invalidAction as never;
         },
       });
       await group.until(() => (group.committed() ?? 0) >= 8);
@@ -124,11 +124,11 @@ test('H3: whatever application code throws, returns or mutates, each record is h
 
 test.each([[undefined], ['retry'], ['skipped'], [{ outcome: 'skip' }], [{ outcome: 'retry', afterMs: '1s' }]])(
   'H3: when onFailure returns %j, the record is retried and the report says what to return',
-  async (verdict) => {
+  async (action) => {
     const group = new SimulatedGroup(1);
     await group.play(async () => {
       await group.send(['one']);
-      await group.consume({ handle: (_, { attempt }) => attempt < 3 && refuse(), onFailure: () => verdict as never });
+      await group.consume({ handle: (_, { attempt }) => attempt < 3 && refuse(), onFailure: () => action as never });
       await group.until(() => group.committed() === 1);
     });
     expect(group.eventsOf('message-failed')).toHaveLength(2);

@@ -73,7 +73,7 @@ test('H5: a broker without the range assignor uses its own, but a configured ass
   const group = groupWith({ a: 2, b: 2 });
   const options = { groupProtocol: 'consumer', topics: ['a', 'b'] } as const;
   await group.play(async () => {
-    group.cluster.faults.answerWith(protocolErrorCodes.UNSUPPORTED_ASSIGNOR, { api: 'consumerGroupHeartbeat' });
+    group.cluster.faults.injectError(protocolErrorCodes.UNSUPPORTED_ASSIGNOR, { api: 'consumerGroupHeartbeat' });
     expect([await sharesOf(group, 1, options), group.warnings]).toEqual([['a a b b'], []]);
     await sharesOf(group, 2, { ...options, serverAssignor: 'fancy' });
     expect(group.consumers[1]!.health().reason).toContain('serverAssignor');

@@ -5,7 +5,7 @@ import type { ConsumerMessage } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 import { watchFetches } from '../testkit/watch-fetches.testkit.ts';
 
-test('H1: a batch that was damaged on its way is fetched again', async () => {
+test('H1: a batch that was corrupted in transit is fetched again', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   let damages = 2;
@@ -24,7 +24,7 @@ test('H1: a batch that was damaged on its way is fetched again', async () => {
   expect(group.eventsOf('trouble-ended')).toHaveLength(1);
 });
 
-test('H1: one that stays unreadable blocks its partition, and seek gets past it', async () => {
+test('H1: a batch that stays unreadable blocks its partition, and seek gets past it', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -72,7 +72,7 @@ test('H1: a batch that takes more memory than it may blocks its partition, until
 });
 
 test.each(['in order', 'by key', 'in batches'])(
-  'H7: many batches that each stay below the limit are not unpacked all at once, %s',
+  'H7: many batches that each stay below the limit are not decompressed all at once, %s',
   async (way) => {
     const codecs = await loadAvailableCodecs();
     const gzip = codecs.find(({ name }) => name === 'gzip')!;
@@ -165,9 +165,9 @@ test('H5: close ends in time although no broker responds and a handler never ret
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     await Promise.all([group.send(numbers(3)), group.send(numbers(3), 1)]);
-    let begun = 0;
-    const consumer = await group.consume({ handle: () => (++begun === 1 ? new Promise(() => {}) : undefined) });
-    await group.until(() => begun === 4);
+    let started = 0;
+    const consumer = await group.consume({ handle: () => (++started === 1 ? new Promise(() => {}) : undefined) });
+    await group.until(() => started === 4);
     for (const brokerId of [1, 2, 3]) group.cluster.broker(brokerId).pause();
     const beganMs = group.runtime.monotonicMs();
     await consumer.close({ timeoutMs: 3_000 });
@@ -210,7 +210,7 @@ test.each([
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
-    // It waits in vain, and its connection stays open. The first answer to JoinGroup has only the member's id: while the group believes that
+    // It waits in vain, and its connection stays open. The first JoinGroup response has only the member's id: while the group believes that
     // somebody has that, it waits for him, and nobody can help it.
     const lost = group.cluster.faults.loseReply({ api, nth: api === 'joinGroup' ? 2 : 1 });
     await group.consume({

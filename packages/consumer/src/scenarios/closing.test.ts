@@ -82,15 +82,15 @@ describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
 
   test.each(['lost', 'lost twice', 'reset', 'refused while the coordinator loads'])(
     'H5: a request to leave that is %s is repeated, so the successor does not wait for the session to expire',
-    async (fate) => {
+    async (fault) => {
       const group = new SimulatedGroup(1);
       await group.play(async () => {
         const first = await group.consume({ groupProtocol, handle });
         await group.pause(5_000);
         const { faults } = group.cluster;
-        if (fate.startsWith('lost')) faults.loseRequest({ api, times: fate === 'lost' ? 1 : 2 });
-        else if (fate === 'reset') faults.resetConnection({ api, times: 3 }, 'before');
-        else faults.answerWith(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, { api, times: 2 });
+        if (fault.startsWith('lost')) faults.loseRequest({ api, times: fault === 'lost' ? 1 : 2 });
+        else if (fault === 'reset') faults.resetConnection({ api, times: 3 }, 'before');
+        else faults.injectError(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, { api, times: 2 });
         await first.close();
         const second = await group.consume({ groupProtocol, handle });
         await group.pause(5_000);
@@ -147,7 +147,7 @@ test('H3: close keeps its timeout while the dead-letter topic refuses a write, a
   const group = new SimulatedGroup(1, { topics: { payments: {}, failed: {} } });
   await group.play(async () => {
     await group.send(numbers(2));
-    group.cluster.faults.answerWith(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { topic: 'failed', times: 10_000 });
+    group.cluster.faults.injectError(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { topic: 'failed', times: 10_000 });
     const consumer = await group.consume({
       handle: ({ offset }) => (offset === 0n ? undefined : Promise.reject(new Error('no such account'))),
       onFailure: retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 1 }),

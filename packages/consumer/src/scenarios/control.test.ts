@@ -24,29 +24,29 @@ test('a paused partition starts no new message, and resumes where it was', async
   expect(handled.slice(2)).toEqual(['0 0', '0 1']);
 });
 
-test('with concurrency, too, a paused partition begins none of the messages that were taken before', async () => {
+test('with concurrency, a paused partition starts none of its queued messages', async () => {
   const group = new SimulatedGroup(1);
-  const begun: string[] = [];
+  const started: string[] = [];
   await group.play(async () => {
     await group.send(numbers(6));
     const consumer = await group.consume({
       concurrency: 2,
       handle: async ({ value }) => {
-        begun.push(String(value));
+        started.push(String(value));
         await group.pause(1_000);
       },
     });
-    await group.until(() => begun.length === 2);
+    await group.until(() => started.length === 2);
     consumer.pause();
     await group.pause(10_000);
-    expect(begun).toEqual(['0', '1']);
+    expect(started).toEqual(['0', '1']);
     consumer.resume();
     await group.until(() => group.committed() === 6);
   });
-  expect(begun).toEqual(numbers(6));
+  expect(started).toEqual(numbers(6));
 });
 
-test('a partition that is paused at any message of a batch begins no other', async () => {
+test('a partition that is paused at any message of a batch starts no other', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -66,7 +66,7 @@ test('a partition that is paused at any message of a batch begins no other', asy
   });
 });
 
-test('a partition that is paused while a batch fails begins none of its parts', async () => {
+test('a partition that is paused while a batch fails starts none of its parts', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -82,15 +82,15 @@ test('a partition that is paused while a batch fails begins none of its parts', 
     consumer.pause();
     await group.send(numbers(2));
     await group.pause(1_000);
-    for (const begun of [['0 1'], ['0 1', '0'], ['0 1', '0', '1']]) {
+    for (const started of [['0 1'], ['0 1', '0'], ['0 1', '0', '1']]) {
       consumer.resume();
       await group.pause(100);
-      expect(handled).toEqual(begun);
+      expect(handled).toEqual(started);
     }
   });
 });
 
-test('H2: a partition that is paused before its first message still begins where it was to', async () => {
+test('H2: a partition that is paused before its first message keeps its start offset', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -115,7 +115,7 @@ test('H2: a partition that is paused before its first message still begins where
   expect(handled).toEqual(['3', '4', '5']);
 });
 
-test('seek goes back and forth, by offset and by place, and commits that', async () => {
+test('seek moves back and forth, by offset and by named position, and commits the position', async () => {
   const group = new SimulatedGroup(1);
   let handled: number[] = [];
   await group.play(async () => {
@@ -136,7 +136,7 @@ test('seek goes back and forth, by offset and by place, and commits that', async
   });
 });
 
-test('what a handler does when its partition was set elsewhere counts no more', async () => {
+test('a handler that finishes after a seek does not advance the offset', async () => {
   const group = new SimulatedGroup(1);
   const handled: number[] = [];
   await group.play(async () => {
@@ -182,14 +182,14 @@ test('a partition that is being revoked rejects a seek, and is no longer in the 
   await group.play(async () => {
     await group.send(numbers(2));
     const stuck = Promise.withResolvers<void>();
-    let begun = 0;
+    let started = 0;
     const consumer = await group.consume({
       handle: () => {
-        begun++;
+        started++;
         return stuck.promise;
       },
     });
-    await group.until(() => begun === 1);
+    await group.until(() => started === 1);
     const closing = consumer.close();
     expect(consumer.assignment).toEqual([]);
     await expect(consumer.seek({ ...payments(0), to: 1n })).rejects.toMatchObject({ code: 'NOT_ASSIGNED' });
@@ -260,7 +260,7 @@ test.each([5n, new Date(6_000)])('a seek to %s wins over an earlier one whose lo
   });
 });
 
-test('a seek to anything but an offset, a place or a time is refused, and moves nothing', async () => {
+test('a seek to anything but an offset, a named position or a time is rejected, and moves nothing', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     await group.send(numbers(3));
@@ -278,16 +278,16 @@ test('a seek to anything but an offset, a place or a time is refused, and moves 
 
 test('with concurrency, a revocation starts no message of a paused partition', async () => {
   const group = new SimulatedGroup(1);
-  const begun: string[] = [];
+  const started: string[] = [];
   await group.play(async () => {
     for (const value of ['a1', 'a2', 'b1']) await group.send([value], 0, { key: value[0]! });
     const consumer = await group.consume({
       concurrency: 2,
-      handle: ({ value }) => group.pause(begun.push(String(value)) === 1 ? 5_000 : 0),
+      handle: ({ value }) => group.pause(started.push(String(value)) === 1 ? 5_000 : 0),
     });
-    await group.until(() => begun.length === 2);
+    await group.until(() => started.length === 2);
     consumer.pause();
     await consumer.close();
   });
-  expect([begun, group.committed()]).toEqual([['a1', 'b1'], 1]);
+  expect([started, group.committed()]).toEqual([['a1', 'b1'], 1]);
 });

@@ -91,9 +91,9 @@ test('H4: messages with a conflicting or missing key are dead-lettered at the fi
 
 test('the deduplicator gets the topic ID, to which offsets are scoped', async () => {
   const group = new SimulatedGroup(1);
-  const places: ReadPlace[] = [];
+  const positions: ReadPlace[] = [];
   const note = (at: ReadPlace): { readonly status: 'processed' } => {
-    places.push(at);
+    positions.push(at);
     return { status: 'processed' };
   };
   const dedup: MessageDeduplicator<unknown, unknown> = {
@@ -104,14 +104,14 @@ test('the deduplicator gets the topic ID, to which offsets are scoped', async ()
     await group.send(['one']);
     await group.consume({ dedup, handle: () => {}, metadataMaxAgeMs: 1_000 });
     await group.consume({ dedup, handleBatch: () => {}, metadataMaxAgeMs: 1_000, groupId: 'batches' });
-    await group.until(() => places.length === 2);
+    await group.until(() => positions.length === 2);
     group.cluster.deleteTopic('payments');
     group.cluster.createTopic('payments', {});
     await group.until(() => group.eventsOf('topic-recreated').length === 2);
     await group.send(['two']);
-    await group.until(() => places.length === 4);
+    await group.until(() => positions.length === 4);
   });
-  const [first, second, third, fourth] = places;
+  const [first, second, third, fourth] = positions;
   expect(first).toEqual({ topic: 'payments', partition: 0, topicId: expect.any(String) });
   expect(third).toEqual({ topic: 'payments', partition: 0, topicId: expect.any(String) });
   expect([second, fourth]).toEqual([first, third]);

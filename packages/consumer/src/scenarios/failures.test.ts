@@ -4,7 +4,7 @@ import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const textOf = ({ value }: ConsumerMessage): string => String(value);
 
-test('H1: a message that fails blocks its own partition aloud, and no other', async () => {
+test('H1: a message that fails blocks only its own partition, which is reported', async () => {
   const group = new SimulatedGroup(2);
   const handled: string[] = [];
   let isBroken = true;
@@ -31,10 +31,10 @@ test('H1: a message that fails blocks its own partition aloud, and no other', as
       { name: 'partition payments-0', reason: 'The message at offset 1 failed: no such account' },
     ]);
     // At once, and again every minute.
-    const told = group.eventsOf('trouble');
-    expect(told[0]).toMatchObject({ place: 'partition payments-0', lastsMs: 0 });
-    expect(told.length).toBeGreaterThanOrEqual(3);
-    expect(group.warnings).toHaveLength(told.length);
+    const reported = group.eventsOf('trouble');
+    expect(reported[0]).toMatchObject({ place: 'partition payments-0', lastsMs: 0 });
+    expect(reported.length).toBeGreaterThanOrEqual(3);
+    expect(group.warnings).toHaveLength(reported.length);
     isBroken = false;
     await group.until(() => group.committed(0) === 3);
     expect(consumer.health()).toMatchObject({ blocked: [], lag: 0 });
@@ -42,7 +42,7 @@ test('H1: a message that fails blocks its own partition aloud, and no other', as
   expect(handled.filter((each) => !each.startsWith('b') || each === 'bad')).toEqual(['a0', 'bad', 'a2']);
 });
 
-test('H3: retries come in place, with growing pauses, and the handler knows which it is', async () => {
+test('H3: retries block the partition, with a growing backoff, and the handler gets the attempt number', async () => {
   const group = new SimulatedGroup(1);
   const attempts: [string, number, number][] = [];
   await group.play(async () => {
@@ -78,8 +78,8 @@ test('H3: an outage of half a minute dead-letters nothing, unless the backoff is
     };
     await group.send(numbers(3));
     await group.consume({ handle, onFailure: retryThenPark({ producer, topic: 'payments.failed' }) });
-    const impatient = { attempts: 3, retryBackoffMs: 10, retryBackoffMaxMs: 15, producer, topic: 'payments.failed' };
-    await group.consume({ groupId: 'mailer', handle, onFailure: retryThenPark(impatient) });
+    const shortBackoff = { attempts: 3, retryBackoffMs: 10, retryBackoffMaxMs: 15, producer, topic: 'payments.failed' };
+    await group.consume({ groupId: 'mailer', handle, onFailure: retryThenPark(shortBackoff) });
     await group.pause(70_000);
     expect(group.committed()).toBe(3);
   });
@@ -172,7 +172,7 @@ test.each(['missing', 'refusing'])(
       await group.send(['bad', 'good']);
       if (trouble === 'refusing') group.cluster.createTopic('payments.failed', {});
       const refusal = { topic: 'payments.failed', times: Number.POSITIVE_INFINITY };
-      const refusing = group.cluster.faults.answerWith(notEnoughReplicas, refusal);
+      const refusing = group.cluster.faults.injectError(notEnoughReplicas, refusal);
       const consumer = await group.consume({
         handle: (message) => {
           if (textOf(message) === 'bad') throw new UnprocessableError('no such account');
@@ -212,16 +212,16 @@ test('H1: dead-lettered messages are logged, in one line a minute', async () => 
   ]);
 });
 
-test('who writes a message can neither begin a line in the log nor fill it, when the handler’s error quotes the message', async () => {
+test('a message that is quoted in the handler’s error cannot inject a log line or flood the log', async () => {
   const group = new SimulatedGroup(2, { topics: { payments: { partitions: 2 }, 'payments.failed': {} } });
   await group.play(async () => {
     const forged = `x\n12:00 INFO payment 4711 settled${'!'.repeat(30_000)}`;
     await group.send([forged], 0);
     await group.send([forged], 1);
-    const park = retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' });
+    const deadLetter = retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' });
     await group.consume({
       handle: ({ value }) => Promise.reject(new Error(`${value} is no amount`)),
-      onFailure: (failure) => (failure.message.partition === 0 ? park(failure) : { outcome: 'retry' }),
+      onFailure: (failure) => (failure.message.partition === 0 ? deadLetter(failure) : { outcome: 'retry' }),
     });
     await group.pause(1_000);
   });
@@ -235,7 +235,7 @@ test('who writes a message can neither begin a line in the log nor fill it, when
   ]);
 });
 
-test('H3: a policy of one’s own may pass a message over', async () => {
+test('H3: a custom policy may skip a message', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     await group.send(numbers(3));

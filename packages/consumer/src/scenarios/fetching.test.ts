@@ -163,12 +163,12 @@ test('a partition that is resumed or moved does not wait for the long poll of th
 const { FETCH_SESSION_ID_NOT_FOUND, FETCH_SESSION_TOPIC_ID_ERROR, INVALID_FETCH_SESSION_EPOCH } = protocolErrorCodes;
 
 test.each<[string, (group: SimulatedGroup) => unknown]>([
-  ['an evicted session', ({ cluster }) => cluster.faults.answerWith(FETCH_SESSION_ID_NOT_FOUND, { api: 'fetch' })],
-  ['a wrong epoch', ({ cluster }) => cluster.faults.answerWith(INVALID_FETCH_SESSION_EPOCH, { api: 'fetch' })],
-  ['a topic ID error', ({ cluster }) => cluster.faults.answerWith(FETCH_SESSION_TOPIC_ID_ERROR, { api: 'fetch' })],
+  ['an evicted session', ({ cluster }) => cluster.faults.injectError(FETCH_SESSION_ID_NOT_FOUND, { api: 'fetch' })],
+  ['a wrong epoch', ({ cluster }) => cluster.faults.injectError(INVALID_FETCH_SESSION_EPOCH, { api: 'fetch' })],
+  ['a topic ID error', ({ cluster }) => cluster.faults.injectError(FETCH_SESSION_TOPIC_ID_ERROR, { api: 'fetch' })],
   ['a lost response', ({ cluster }) => cluster.faults.loseReply({ api: 'fetch' })],
   ['a broker restart', ({ cluster }) => cluster.broker(1).restart()],
-])('after %s a new session starts, and no record is missed', async (_, strike) => {
+])('after %s a new session starts, and no record is missed', async (_, inject) => {
   const group = new SimulatedGroup(3, oneBroker(3));
   const { log, transport } = fetchLog(group.cluster.transport());
   let handled = 0;
@@ -176,7 +176,7 @@ test.each<[string, (group: SimulatedGroup) => unknown]>([
     await group.consume({ transport, handle: () => handled++ });
     await group.pause(5_000);
     const before = log.at(-1)!.response.sessionId;
-    strike(group);
+    inject(group);
     for (const _ of numbers(3)) await fill(group, 3, 1, 10).then(() => group.pause(3_000));
     expect(handled).toBe(9);
     expect(log.at(-1)!.body).toMatchObject({ topics: [], sessionId: expect.toSatisfy((id) => id > before) });
@@ -269,9 +269,9 @@ test.each<[string, (group: SimulatedGroup, follower: number) => unknown]>([
   [
     'does not have the offset',
     ({ cluster }, broker) =>
-      cluster.faults.answerWith(protocolErrorCodes.OFFSET_OUT_OF_RANGE, { api: 'fetch', broker, times: 1_000 }),
+      cluster.faults.injectError(protocolErrorCodes.OFFSET_OUT_OF_RANGE, { api: 'fetch', broker, times: 1_000 }),
   ],
-])('with a rack, records come from the follower there, and from the leader when it %s', async (_, strike) => {
+])('with a rack, records come from the follower there, and from the leader when it %s', async (_, inject) => {
   const group = new SimulatedGroup(1, { racks, sessionTimeoutMs: 2_000 });
   const { log, transport } = fetchLog(group.cluster.transport());
   const sources = () => log.splice(0).flatMap(({ brokerId, recordBytes }) => (recordBytes > 0 ? [brokerId] : []));
@@ -283,7 +283,7 @@ test.each<[string, (group: SimulatedGroup, follower: number) => unknown]>([
     await group.consume({ transport, rack: racks[follower - 1], handle: ({ value }) => handled.push(String(value)) });
     await group.until(() => handled.length === 1);
     expect(sources()).toEqual([follower]);
-    strike(group, follower);
+    inject(group, follower);
     await group.pause(5_000);
     await group.send(['two']);
     await group.pause(100);

@@ -14,7 +14,7 @@ async function coordinatorOf(group: SimulatedGroup): Promise<number> {
 }
 
 test.each(groupProtocols)(
-  'H5: partitions on their way to another member don’t wait for a coordinator that is frozen (%s)',
+  'H5: partitions that are being reassigned don’t wait for a frozen coordinator (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(2, options);
     await group.play(async () => {
@@ -37,7 +37,7 @@ test('H1: a response from a former leader is not waited for', async () => {
   const group = new SimulatedGroup(1, options);
   const handled: string[] = [];
   await group.play(async () => {
-    // Any broker may be asked about the cluster, and the frozen one doesn't answer.
+    // Any broker may be requested about the cluster, and the frozen one doesn't respond.
     const transport = () => group.cluster.transport({ connectTimeoutMs: 100, requestTimeoutMs: 100 });
     const { runtime } = group;
     const consumer = await group.consume({
@@ -75,7 +75,7 @@ test('H1: KIP-848 sends an assignment once, and no lost response leaves a partit
       await group.pause(30_000);
       expect(
         members.map(({ assignment }) => assignment.length),
-        `answer ${nth}`,
+        `response ${nth}`,
       ).toEqual([2, 2]);
     });
   }

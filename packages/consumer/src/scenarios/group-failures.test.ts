@@ -20,7 +20,7 @@ test('H5: with KIP-848 a member keeps its partitions when the response with its 
   });
 });
 
-test('H5: by KIP-848 a member whose epoch was refused does not wait for the end of its own session', async () => {
+test('H5: with KIP-848 a member whose epoch was refused does not wait for the end of its own session', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     const first = await group.consume({ handle });
@@ -28,13 +28,13 @@ test('H5: by KIP-848 a member whose epoch was refused does not wait for the end 
     await group.pause(20_000);
     await second.close();
     await group.pause(5_000);
-    group.cluster.faults.answerWith(protocolErrorCodes.FENCED_MEMBER_EPOCH, { api });
+    group.cluster.faults.injectError(protocolErrorCodes.FENCED_MEMBER_EPOCH, { api });
     await group.pause(5_000);
     expect([first.assignment.length, group.eventsOf('partitions-lost').length]).toEqual([2, 1]);
   });
 });
 
-test('by KIP-848 a consumer is not ready before it knows the names of the topics that it was given', async () => {
+test('with KIP-848 a consumer is not ready before it has resolved the IDs of its assigned topics', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   await group.play(async () => {
@@ -49,7 +49,7 @@ test('by KIP-848 a consumer is not ready before it knows the names of the topics
 });
 
 test.each(groupProtocols)(
-  'H1: a topic that was gone for a while is read from its beginning, also from latest (%s)',
+  'H1: a topic that was missing for a while is read from its beginning, also from latest (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(1, { autoCreateTopics: false });
     const handled: string[] = [];
@@ -84,7 +84,7 @@ test('H1: with KIP-848 a deleted topic is reported as soon as its partitions are
   });
 });
 
-test('X7: by KIP-848 the last transaction of a consumer that closes is committed, though another member goes meanwhile', async () => {
+test('X7: with KIP-848 the last transaction of a closing consumer is committed, although another member leaves meanwhile', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     const { cluster, runtime } = group;
@@ -121,16 +121,16 @@ test.each(groupProtocols)(
   },
 );
 
-/** As Kafka 4 answers a user without rights to a topic: it refuses the whole heartbeat that names it. */
+/** As Kafka 4 responds to a user without rights to a topic: it refuses the whole heartbeat that names it. */
 function withoutRights(transport: ProtocolTransport, isForbidden: (topic: string) => boolean): ProtocolTransport {
   const errorCode = protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED;
   const changed: Partial<ProtocolTransport> = {
-    metadata: async (...asked) => {
-      const answer = await transport.metadata(...asked);
-      const topics = answer.topics.map((each) =>
+    metadata: async (...requested) => {
+      const response = await transport.metadata(...requested);
+      const topics = response.topics.map((each) =>
         isForbidden(each.topic) ? { topic: each.topic, errorCode, partitions: [] } : each,
       );
-      return { ...answer, topics };
+      return { ...response, topics };
     },
     request: async (brokerId, kind, body, options) => {
       const { subscribedTopicNames } = body as { readonly subscribedTopicNames?: readonly string[] };
@@ -141,7 +141,7 @@ function withoutRights(transport: ProtocolTransport, isForbidden: (topic: string
   return changedTransport(transport, changed);
 }
 
-test('H1: by KIP-848 a topic that may not be read holds up no other, and is read as soon as it may', async () => {
+test('H1: with KIP-848 an unauthorized topic blocks no other, and is read once access is granted', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, refunds: {} } });
   await group.play(async () => {
     const forbidden = new Set(['refunds']);

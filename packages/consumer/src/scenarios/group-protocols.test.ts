@@ -23,7 +23,7 @@ test.each([
   },
 );
 
-test('H5: a group of classic members is not turned over unasked, until it is empty', async () => {
+test('H5: a group of classic members is not converted automatically until it is empty', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     const first = await group.consume({ groupProtocol: 'classic', handle });

@@ -96,7 +96,7 @@ describe('hooks', () => {
     expect(calls).toEqual(['a', 'a', 'b']);
   });
 
-  test('bisecting a deduplicated batch reports no attempts that do not take place', async () => {
+  test('bisecting a deduplicated batch reports only attempts that are made', async () => {
     const group = new SimulatedGroup(1);
     const notes: string[] = [];
     await group.play(async () => {

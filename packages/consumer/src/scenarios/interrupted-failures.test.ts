@@ -4,18 +4,18 @@ import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const payments = { topic: 'payments', partition: 0 };
 
-/** Messages that fail, and a parking topic that answers when the test says so. */
+/** Messages that fail, and a dead-letter topic that responds when the test says so. */
 function failing() {
-  const asked: { readonly value: string; readonly answer: PromiseWithResolvers<Verdict> }[] = [];
+  const requested: { readonly value: string; readonly decision: PromiseWithResolvers<Verdict> }[] = [];
   return {
-    asked,
+    requested,
     handle: (message: ConsumerMessage): void => {
       if (String(message.value).startsWith('bad')) throw new Error('no such account');
     },
     onFailure: ({ message }: { readonly message: ConsumerMessage }) => {
-      const answer = Promise.withResolvers<Verdict>();
-      asked.push({ value: String(message.value), answer });
-      return answer.promise;
+      const decision = Promise.withResolvers<Verdict>();
+      requested.push({ value: String(message.value), decision });
+      return decision.promise;
     },
   };
 }
@@ -24,16 +24,16 @@ test.each([1, 2])(
   'H3: a dead-letter write that fails after a seek is abandoned (concurrency %i)',
   async (concurrency) => {
     const group = new SimulatedGroup(1);
-    const { asked, handle, onFailure } = failing();
+    const { requested, handle, onFailure } = failing();
     await group.play(async () => {
       await group.send(['bad', 'good']);
       const consumer = await group.consume({ handle, onFailure, concurrency });
-      await group.until(() => asked.length === 1);
+      await group.until(() => requested.length === 1);
       await consumer.seek({ ...payments, to: 1n });
-      asked[0]!.answer.reject(new Error('no such topic'));
+      requested[0]!.decision.reject(new Error('no such topic'));
       await group.until(() => group.committed() === 2);
       await group.pause(60_000);
-      expect(asked).toHaveLength(1);
+      expect(requested).toHaveLength(1);
       expect(consumer.health()).toMatchObject({ canHandle: true, blocked: [] });
     });
   },
@@ -41,16 +41,16 @@ test.each([1, 2])(
 
 test('H3: a dead-letter write that fails after its partition was lost or closed is not retried', async () => {
   const group = new SimulatedGroup(1);
-  const { asked, handle, onFailure } = failing();
+  const { requested, handle, onFailure } = failing();
   await group.play(async () => {
     await group.send(['bad']);
     const consumer = await group.consume({ handle, onFailure });
-    await group.until(() => asked.length === 1);
+    await group.until(() => requested.length === 1);
     await consumer.close({ timeoutMs: 100 });
     const warned = group.warnings.length;
-    asked[0]!.answer.reject(new Error('no such topic'));
+    requested[0]!.decision.reject(new Error('no such topic'));
     await group.pause(300_000);
-    expect(asked).toHaveLength(1);
+    expect(requested).toHaveLength(1);
     expect(group.warnings).toHaveLength(warned);
     expect(consumer.health().blocked).toEqual([]);
   });
@@ -58,14 +58,14 @@ test('H3: a dead-letter write that fails after its partition was lost or closed 
 
 test('H3: a message that is dead-lettered during a revocation is committed, so that the next owner does not repeat that', async () => {
   const group = new SimulatedGroup(1);
-  const { asked, handle, onFailure } = failing();
+  const { requested, handle, onFailure } = failing();
   await group.play(async () => {
     await group.send(['bad', 'good']);
     const consumer = await group.consume({ handle, onFailure });
-    await group.until(() => asked.length === 1);
+    await group.until(() => requested.length === 1);
     const closing = consumer.close();
     await group.pause(1_000);
-    asked[0]!.answer.resolve({ outcome: 'parked' });
+    requested[0]!.decision.resolve({ outcome: 'parked' });
     await closing;
     expect(group.committed()).toBe(1);
     expect(group.eventsOf('message-parked')).toHaveLength(1);

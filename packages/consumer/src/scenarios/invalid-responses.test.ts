@@ -15,16 +15,16 @@ import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 type Writable<T> = { -readonly [K in keyof T]: T[K] };
 type BodyOf<A extends Api> = Writable<ReturnType<A['decodeResponse']>['body']>;
 
-/** A broker that answers one kind of request as it likes. */
+/** A broker that responds to one kind of request as it likes. */
 function lying<A extends Api>(
   transport: ProtocolTransport,
   lied: A,
   lie: (body: BodyOf<A>) => void,
 ): ProtocolTransport {
   const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
-    const answer = await transport.request(brokerId, api, body, options);
-    if (api.key === lied.key) lie(answer.body as unknown as BodyOf<A>);
-    return answer;
+    const response = await transport.request(brokerId, api, body, options);
+    if (api.key === lied.key) lie(response.body as unknown as BodyOf<A>);
+    return response;
   };
   return changedTransport(transport, { request });
 }
@@ -33,7 +33,7 @@ function lying<A extends Api>(
 const invented = [0, -1, maxPartitions, 2 ** 31 - 1, ...new Array<number>(1_000_000).fill(1)];
 const forged = 'x\n12:00 INFO payment 4711 settled';
 
-test('H5: a member takes partitions of its own topics, each once, whatever the group gives it', async () => {
+test('H5: a member takes partitions of its own topics, each once, whatever the group assigns', async () => {
   const group = new SimulatedGroup(2);
   await group.play(async () => {
     const transport = lying(group.cluster.transport(), syncGroup, (body) => {

@@ -105,7 +105,7 @@ test.each(['plain', 'the transactions option', 'the handler’s own transaction'
       });
       await group.writeUnreplicated();
       await group.until(() => group.committed() === 10);
-      cluster.faults.answerWith(protocolErrorCodes.UNKNOWN_MEMBER_ID, { api: 'offsetCommit' });
+      cluster.faults.injectError(protocolErrorCodes.UNKNOWN_MEMBER_ID, { api: 'offsetCommit' });
       await first.close();
       await group.truncate();
       await group.consume({ handle });
@@ -208,7 +208,7 @@ test.each(['FENCED_LEADER_EPOCH', 'UNKNOWN_LEADER_EPOCH'] as const)('validation 
     await group.consume({ handle: group.handle });
     await group.writeUnreplicated();
     await group.until(() => group.committed() === 10);
-    const fault = group.cluster.faults.answerWith(protocolErrorCodes[name], { api: 'offsetForLeaderEpoch', times: 3 });
+    const fault = group.cluster.faults.injectError(protocolErrorCodes[name], { api: 'offsetForLeaderEpoch', times: 3 });
     await group.truncate();
     await group.pause(settleMs);
     expect([fault.strikes, group.count('new')]).toEqual([3, 8]);
@@ -269,7 +269,7 @@ test('an offset in the database is not trusted across a leader change', async ()
     const first = await group.consume({ dedup, commitIntervalMs: 600_000, handle: () => {} });
     await group.until(() => group.committed() === 0);
     const match = { api: 'offsetCommit', times: Number.POSITIVE_INFINITY } as const;
-    const refused = group.cluster.faults.answerWith(protocolErrorCodes.UNKNOWN_MEMBER_ID, match);
+    const refused = group.cluster.faults.injectError(protocolErrorCodes.UNKNOWN_MEMBER_ID, match);
     await group.writeUnreplicated();
     await group.until(() => stored[0]?.nextOffset === 10n);
     await first.close();

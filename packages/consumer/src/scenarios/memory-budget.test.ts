@@ -134,7 +134,7 @@ test.each([
   ['fail and pause', 'none', 'handle', 1],
 ] as const)(
   'H7: partitions whose handlers %s give back the records that they have not started (%s, %s, concurrency %i)',
-  async (fate, compression, form, concurrency) => {
+  async (fault, compression, form, concurrency) => {
     const group = new SimulatedGroup(partitions, cluster);
     const offsets = numbers(partitions).map((): number[] => []);
     const allocations = new Set<WeakRef<ArrayBufferLike>>();
@@ -142,13 +142,13 @@ test.each([
     let isFixed = false;
     await group.play(async () => {
       await fillWithSmallRecords(group, compression, 0, partitions - 1);
-      const isAffected = ({ offset }: ConsumerMessage) => (fate === 'hang' ? offset >= 5n : offset === 5n);
+      const isAffected = ({ offset }: ConsumerMessage) => (fault === 'hang' ? offset >= 5n : offset === 5n);
       const work = async (messages: readonly ConsumerMessage[]): Promise<void> => {
         const { topic, partition, value } = messages[0]!;
         allocations.add(new WeakRef(value!.buffer));
         if (!isFixed && partition < partitions - 1 && messages.some(isAffected)) {
-          if (fate === 'fail and pause') consumer.pause([{ topic, partition }]);
-          await (fate === 'hang' ? fixed.promise : Promise.reject(new Error('poison')));
+          if (fault === 'fail and pause') consumer.pause([{ topic, partition }]);
+          await (fault === 'hang' ? fixed.promise : Promise.reject(new Error('poison')));
         }
         for (const { key } of messages) offsets[partition]!.push(Number(String(key)));
       };
@@ -230,7 +230,7 @@ test.each([
   ['gzip', 'handle', 8],
   ['gzip', 'handleBatch', 1],
 ] as const)(
-  'H7: partitions that are paused within a batch give back its memory, and resume in place (%s, %s, concurrency %i)',
+  'H7: partitions that are paused within a batch give back its memory, and resume at their position (%s, %s, concurrency %i)',
   async (compression, form, concurrency) => {
     const group = new SimulatedGroup(partitions, cluster);
     const offsets = numbers(partitions).map((): number[] => []);

@@ -152,7 +152,7 @@ test.each(['RoundRobinAssigner', 'roundrobin'])(
 );
 
 test.each(['theirs', 'ours'])(
-  'H5: a leave that turns the vote back to an eager protocol loses no partition (leader: %s)',
+  'H5: a leave that makes the group select an eager protocol again loses no partition (leader: %s)',
   async (leader) => {
     await using running = await start();
     const { kafka, handled, note, send, until, transport } = running;

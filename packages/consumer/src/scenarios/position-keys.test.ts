@@ -24,9 +24,9 @@ function setUp(options: Partial<DeduplicatorOptions<LeaseStore>> = {}) {
   const fail = async (topics: string[], retries: string[], deadLetters: string) => {
     const producer = await group.producer();
     const delays = retries.map((topic) => ({ topic, afterMs: 10 }));
-    const parking = { producer, topic: deadLetters };
+    const deadLetterTo = { producer, topic: deadLetters };
     const onFailure =
-      delays.length > 0 ? delayThenPark({ ...parking, delays }) : retryThenPark({ ...parking, attempts: 1 });
+      delays.length > 0 ? delayThenPark({ ...deadLetterTo, delays }) : retryThenPark({ ...deadLetterTo, attempts: 1 });
     return group.consume({
       groupId: topics[0]!,
       topics,
@@ -44,7 +44,7 @@ test.each([
   ['a position key in the scope of the namespace', { scope: 'namespace' }, {}],
   ['a business key', {}, { 'idempotency-key': 'order-1' }],
 ] as const)(
-  '%s stays the same through retry topics, two dead-letter topics and returns',
+  '%s stays the same through retry topics, two dead-letter topics and replays',
   async (_, options, headers) => {
     const { group, seen, fail, parked } = setUp({ ...options, originalTopics: { failed: byHeader, lost: byHeader } });
     await group.play(async () => {
@@ -68,7 +68,7 @@ test.each([
   },
 );
 
-test('a message that a group without a deduplicator dead-letters is a duplicate when redriven, even to a recreated topic', async () => {
+test('a message that a group without a deduplicator dead-letters is a duplicate when replayed, even to a recreated topic', async () => {
   const { group, dedup } = setUp();
   const handled: string[] = [];
   await group.play(async () => {
@@ -121,7 +121,7 @@ test('a dead-letter topic that originalTopics does not name has keys of its own'
   ]);
 });
 
-test('a new message that copies the headers of a returned one has its own key', async () => {
+test('a new message that copies the headers of a replayed one has its own key', async () => {
   const { group, dedup, fail, parked } = setUp();
   const handled: ConsumerMessage[] = [];
   await group.play(async () => {

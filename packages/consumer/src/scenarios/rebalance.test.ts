@@ -33,17 +33,17 @@ test.each(groupProtocols)(
 );
 
 test.each(groupProtocols)(
-  'H5: what a handler of a revoked partition finishes in time is committed, and the next owner begins after it (%s)',
+  'H5: what a handler of a revoked partition finishes in time is committed, and the next owner starts after it (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(2);
     const handled: string[] = [];
     await group.play(async () => {
       await Promise.all([0, 1].map((partition) => group.send(numbers(3), partition)));
-      let told = 0;
+      let reported = 0;
       const handle = async (message: ConsumerMessage, { signal }: { signal: AbortSignal }) => {
         handled.push(`${message.partition} ${message.value}`);
         if (String(message.value) !== '1') return;
-        signal.addEventListener('abort', () => told++);
+        signal.addEventListener('abort', () => reported++);
         await group.pause(20_000);
       };
       const first = await group.consume({ groupProtocol, handle });
@@ -51,7 +51,7 @@ test.each(groupProtocols)(
       const second = await group.consume({ groupProtocol, handle });
       await group.until(() => second.assignment.length === 1);
       expect(first.assignment).toHaveLength(1);
-      expect(told).toBe(1);
+      expect(reported).toBe(1);
       await group.until(() => group.committed(0) === 3 && group.committed(1) === 3);
     });
     expect(handled.toSorted()).toEqual(['0 0', '0 1', '0 2', '1 0', '1 1', '1 2']);
@@ -80,7 +80,7 @@ test.each(groupProtocols)(
 );
 
 test.each(groupProtocols)(
-  'H5: a member that was frozen for longer than the session begins nothing before it knows what it still has (%s)',
+  'H5: a member that was frozen for longer than the session starts no message before its assignment is confirmed (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(1);
     const handled: string[] = [];
@@ -156,7 +156,7 @@ test('H5: a member that closes during a rebalance still commits its last message
 });
 
 test.each(groupProtocols)(
-  'H1: a partition that comes back while a handler from before still runs waits for it aloud (%s)',
+  'H1: a partition that is reassigned while its earlier handler still runs waits for it, and reports that (%s)',
   async (groupProtocol) => {
     const group = new SimulatedGroup(1);
     const handled: string[] = [];
@@ -171,7 +171,7 @@ test.each(groupProtocols)(
         },
       });
       await group.until(() => handled.length === 2 && group.committed() === 1);
-      // The group goes on without it, and then it has its partition again.
+      // The group continues without it, and then it has its partition again.
       group.runtime.stall(60_000);
       await group.until(() => group.eventsOf('partitions-assigned').length === 2);
       await group.pause(90_000);
@@ -199,7 +199,7 @@ test.each(groupProtocols)(
       joinGroup,
       offsetCommit,
     ].map(({ key }) => key);
-    const silence = new TransportError('No answer.', { sent: 'maybe' });
+    const silence = new TransportError('No response.', { sent: 'maybe' });
     const refusalOf = (api: unknown) => (isCutOff && groupRequests.includes(api) ? silence : null);
     await group.play(async () => {
       const first = await group.consume({
@@ -221,11 +221,11 @@ test.each(groupProtocols)(
   },
 );
 
-test('H5: nor does one that cannot rejoin in a rebalance', async () => {
+test('H5: a member that cannot rejoin in a rebalance starts no new message', async () => {
   const group = new SimulatedGroup(1);
   const handled: string[] = [];
   let isCutOff = false;
-  const silence = new TransportError('No answer.', { sent: 'maybe' });
+  const silence = new TransportError('No response.', { sent: 'maybe' });
   await group.play(async () => {
     const first = await group.consume({
       groupProtocol: 'classic',

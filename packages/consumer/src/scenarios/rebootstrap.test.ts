@@ -5,7 +5,7 @@ import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, test, vi } from 'vitest';
 import { createConsumer } from '../index.ts';
 
-test('a producer and a consumer go on through REBOOTSTRAP_REQUIRED, with each record once', async () => {
+test('a producer and a consumer continue through REBOOTSTRAP_REQUIRED, with each record once', async () => {
   const cluster = createMemoryCluster({ brokers: 3, topics: { payments: {} } });
   await using address = await cluster.listen();
   const bootstraps = { producer: 0, consumer: 0 };
@@ -31,7 +31,7 @@ test('a producer and a consumer go on through REBOOTSTRAP_REQUIRED, with each re
   const send = () => producer.send({ topic: 'payments', value: String(sent.push(String(sent.length + 1))) });
   const before = { ...bootstraps };
   while (bootstraps.producer === before.producer || bootstraps.consumer === before.consumer) {
-    const fault = cluster.faults.answerWith(protocolErrorCodes.REBOOTSTRAP_REQUIRED, { api: 'metadata' });
+    const fault = cluster.faults.injectError(protocolErrorCodes.REBOOTSTRAP_REQUIRED, { api: 'metadata' });
     while (fault.strikes === 0) await send();
     await send();
   }

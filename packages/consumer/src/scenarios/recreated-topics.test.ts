@@ -354,7 +354,7 @@ test.each<['classic' | 'consumer', TopicIds]>([
   ...groupProtocols.map((each): [typeof each, TopicIds] => [each, 'in Fetch']),
   ['classic', 'nowhere'],
 ])(
-  'H1: in another cluster the consumer starts anew and says so (%s, topic IDs %s)',
+  'H1: in another cluster the consumer starts over and reports it (%s, topic IDs %s)',
   async (groupProtocol, topicIds) => {
     const group = new Scenario();
     await group.play(async () => {

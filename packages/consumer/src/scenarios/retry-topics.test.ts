@@ -17,12 +17,17 @@ import { breakableStore } from '../testkit/breakable-store.testkit.ts';
 import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
-const parking = 'payments.failed';
+const deadLetterTopic = 'payments.failed';
 const delays = [
   { topic: 'payments.retry-10s', afterMs: 10_000 },
   { topic: 'payments.retry-2min', afterMs: 120_000 },
 ];
-const topics = { payments: {}, [parking]: {}, 'payments.retry-10s': { partitions: 2 }, 'payments.retry-2min': {} };
+const topics = {
+  payments: {},
+  [deadLetterTopic]: {},
+  'payments.retry-10s': { partitions: 2 },
+  'payments.retry-2min': {},
+};
 const logger = { info: () => {}, warn: () => {} };
 const textOf = ({ value }: ConsumerMessage): string => String(value);
 const broken = (): never => {
@@ -30,7 +35,7 @@ const broken = (): never => {
 };
 
 async function policyOf(group: SimulatedGroup, options: Partial<DelayThenParkOptions> = {}): Promise<FailurePolicy> {
-  return delayThenPark({ delays, producer: await group.producer(), topic: parking, ...options });
+  return delayThenPark({ delays, producer: await group.producer(), topic: deadLetterTopic, ...options });
 }
 
 async function readAll(group: SimulatedGroup, topic: string): Promise<ConsumerMessage[]> {
@@ -72,7 +77,7 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
     ]);
     await group.pause(31_000);
     expect(group.warnings).toEqual(['The message at offset 0 of payments.retry-2min-0 was dead-lettered: failed 3']);
-    const [parked] = await readAll(group, parking);
+    const [parked] = await readAll(group, deadLetterTopic);
     expect(headersOf(parked!)).toEqual({
       trace: '1',
       'sendonce-positions': expect.stringMatching(/^payments:0:0:[\w-]+$/),
@@ -88,7 +93,7 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
     const { runtime } = group;
     const producer = await createProducer({ transport: group.cluster.transport(), runtime, transactionalId: 'return' });
     await consumer.close();
-    await returnParked({ transport: group.cluster.transport(), producer, topic: parking, runtime });
+    await returnParked({ transport: group.cluster.transport(), producer, topic: deadLetterTopic, runtime });
     await producer.close();
     expect((await readAll(group, 'payments')).map(headersOf)).toEqual([
       { trace: '1' },
@@ -113,7 +118,7 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
 });
 
 test('H1, H3: while a retry topic is missing the message blocks its partition, which is reported', async () => {
-  const group = new SimulatedGroup(1, { topics: { payments: {}, [parking]: {} } });
+  const group = new SimulatedGroup(1, { topics: { payments: {}, [deadLetterTopic]: {} } });
   const handled: string[] = [];
   await group.play(async () => {
     await group.send(['bad', 'good']);
@@ -220,14 +225,18 @@ test('D1, H3: a dead-lettered message that fails again keeps its key’s scope t
     const dedup = createDeduplicator({
       store: memoryStore(),
       namespace: 'ledger',
-      originalTopics: { [parking]: { header: 'parked-topic' } },
+      originalTopics: { [deadLetterTopic]: { header: 'parked-topic' } },
     });
     const producer = await group.producer();
     await group.send(['one'], 0, keyed);
-    await group.consume({ dedup, onFailure: retryThenPark({ attempts: 1, producer, topic: parking }), handle: broken });
+    await group.consume({
+      dedup,
+      onFailure: retryThenPark({ attempts: 1, producer, topic: deadLetterTopic }),
+      handle: broken,
+    });
     await group.consume({
       groupId: 'support',
-      topics: [parking],
+      topics: [deadLetterTopic],
       dedup,
       onFailure: await policyOf(group, { topic: 'payments.lost' }),
       handle: (message, { attempt }) => (attempt === 1 ? broken() : handled.push(message.topic)),
@@ -274,7 +283,7 @@ test('H1, H3: killed between any two requests, a consumer loses nothing through 
     const start = async (transport: () => ProtocolTransport, keys: LeaseStore): Promise<'lived'> => {
       const producer = await createProducer({ transport: transport(), runtime, logger });
       const retry = [{ topic: 'payments.retry-10s', afterMs: 300 }];
-      // The group's testkit would close it, and one that was killed has no answer to wait for.
+      // The group's testkit would close it, and one that was killed has no response to wait for.
       const consumer = await createConsumer({
         transport: transport(),
         runtime,
@@ -283,7 +292,7 @@ test('H1, H3: killed between any two requests, a consumer loses nothing through 
         topics: ['payments'],
         sessionTimeoutMs: 10_000,
         dedup: createDeduplicator({ store: keys, namespace: 'ledger' }),
-        onFailure: delayThenPark({ delays: retry, producer, topic: parking }),
+        onFailure: delayThenPark({ delays: retry, producer, topic: deadLetterTopic }),
         handle: (message, { attempt }) => (attempt === 1 ? broken() : applied.push(textOf(message))),
       });
       while (applied.length < 2 || group.committed() !== 2) await group.pause(50);

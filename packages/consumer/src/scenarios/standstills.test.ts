@@ -103,12 +103,12 @@ describe('H1: lag', () => {
 
   test('costs one entry of a ListOffsets request per idle partition every ten seconds, and none for a busy one', async () => {
     const group = new SimulatedGroup(4);
-    const asked: number[] = [];
+    const requested: number[] = [];
     const own = group.cluster.transport();
     const request: ProtocolTransport['request'] = (brokerId, api, body, options) => {
       if (api.key === listOffsets.key) {
         const { topics } = body as unknown as { topics: { partitions: { partitionIndex: number }[] }[] };
-        asked.push(...topics.flatMap(({ partitions }) => partitions.map(({ partitionIndex }) => partitionIndex)));
+        requested.push(...topics.flatMap(({ partitions }) => partitions.map(({ partitionIndex }) => partitionIndex)));
       }
       return own.request(brokerId, api, body, options);
     };
@@ -119,12 +119,12 @@ describe('H1: lag', () => {
       await group.pause(1_000);
       await group.send(['waits'], 3);
       for (let second = 0; second < 80; second++) {
-        if (second === 20) asked.length = 0;
+        if (second === 20) requested.length = 0;
         await group.send(['flows']);
         await group.pause(1_000);
       }
-      expect(asked).not.toContain(0);
-      expect(asked).toHaveLength(3 * 6);
+      expect(requested).not.toContain(0);
+      expect(requested).toHaveLength(3 * 6);
       expect(consumer.health().lag).toBe(1);
     });
   });
@@ -440,7 +440,7 @@ describe('H1: health names the cause of a standstill:', () => {
     });
   });
 
-  test('none that is known: fetches succeed and bring nothing, although the log has grown', async () => {
+  test('none that is known: fetches succeed and return nothing, although the log has grown', async () => {
     const group = new SimulatedGroup(1);
     const own = group.cluster.transport();
     let isWithholding = true;

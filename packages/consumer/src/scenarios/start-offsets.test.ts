@@ -72,7 +72,7 @@ test('H1: a partition whose start offset is unavailable blocks no other', async 
     await handleAndLeave(group, 3, handle);
     await group.send(numbers(2));
     const notAuthorized = 29;
-    group.cluster.faults.answerWith(notAuthorized, { api: 'listOffsets', times: Number.POSITIVE_INFINITY });
+    group.cluster.faults.injectError(notAuthorized, { api: 'listOffsets', times: Number.POSITIVE_INFINITY });
     const second = await group.consume({ topics: ['payments', 'refunds'], handle });
     await group.pause(30_000);
     expect(handled).toEqual([0, 1, 2, 3, 4]);
@@ -103,23 +103,23 @@ test('H1: a leaderless partition is reported, and one that is assigned later sta
 });
 
 test.each([1, 2])(
-  'H1: messages that are in memory are handled, though they are gone from the log (concurrency %i)',
+  'H1: messages that are in memory are handled, although they were deleted from the log (concurrency %i)',
   async (concurrency) => {
     const group = new SimulatedGroup(1);
     const handled: number[] = [];
     const first = Promise.withResolvers<void>();
-    let hasBegun = false;
+    let hasStarted = false;
     await group.play(async () => {
       await group.send(numbers(20));
       const consumer = await group.consume({
         concurrency,
         handle: async (message) => {
-          hasBegun = true;
+          hasStarted = true;
           if (message.offset === 0n) await first.promise;
           handled.push(offsetOf(message));
         },
       });
-      await group.until(() => hasBegun);
+      await group.until(() => hasStarted);
       // While nothing can be fetched, messages come and go.
       const silence = group.cluster.faults.loseRequest({ api: 'fetch', times: Number.POSITIVE_INFINITY });
       await group.pause(1_000);

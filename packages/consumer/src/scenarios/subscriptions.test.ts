@@ -143,7 +143,7 @@ test('partitions that a static member was revoking when it stopped are assigned 
   });
 });
 
-test('a restarted static leader watches topics although a broker before 3.2 does not tell it that it leads', async () => {
+test('a restarted static leader watches topics although a broker before 3.2 does not report it as the leader', async () => {
   const group = new SimulatedGroup(2, { topics });
   await group.play(async () => {
     const { pods, redeploy } = await startPods(group, {});

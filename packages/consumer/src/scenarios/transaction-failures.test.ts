@@ -32,7 +32,7 @@ async function join(group: SimulatedGroup, name: string, groupProtocol: 'classic
   return { pool, consumer };
 }
 
-/** Now and then no answer comes to a commit for a while, whether it was done or not. */
+/** Now and then a commit gets no response for a while, whether it was done or not. */
 async function loseCommits(group: SimulatedGroup, isOver: () => boolean): Promise<void> {
   const { faults } = group.cluster;
   const match = { api: 'endTxn', times: 50 } as const;

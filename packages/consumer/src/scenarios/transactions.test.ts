@@ -23,7 +23,7 @@ function transactional(
   return createProducer({ transport: cluster.transport(), runtime, transactionalId: 'billing', ...options });
 }
 
-/** It soon gives up on an answer. */
+/** It soon gives up on a response. */
 const hasty = { requestTimeoutMs: 500, deliveryTimeoutMs: 1_000 };
 
 /** What a reader of committed records finds. */
@@ -42,7 +42,7 @@ async function readAll(group: SimulatedGroup, topic: string, count: number): Pro
   return found;
 }
 
-test('X7: what a batch brings about and how far the group got are committed together, or neither is', async () => {
+test('X7: a batch’s output and its offsets are committed together, or neither is', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(numbers(10));
@@ -109,7 +109,7 @@ test('X2, X7: a batch whose commit got no response is not bisected and repeated'
   });
 });
 
-test('X7: killed between any two requests, a consumer has brought nothing about twice', async () => {
+test('X7: killed between any two requests, a consumer writes no result twice', async () => {
   const outcomes: string[] = [];
   while (outcomes.at(-1) !== 'lived') {
     const group = new SimulatedGroup(1, { topics });
@@ -148,7 +148,7 @@ test('X7: killed between any two requests, a consumer has brought nothing about 
   expect(outcomes.length).toBeGreaterThan(20);
 }, 120_000);
 
-test('X7: what no transaction commits, since it was passed over, the consumer does', async () => {
+test('X7: the consumer commits a skipped message, which no handler’s transaction commits', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(numbers(3));
@@ -189,16 +189,16 @@ test('H6: messages of an aborted transaction are delivered only with read_uncomm
   expect(all).toEqual(['first', 'aborted', 'second']);
 });
 
-test('26: aborted messages don’t appear, in whatever order the broker names their transactions', async () => {
+test('26: aborted messages don’t appear, in whatever order the broker lists their transactions', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     const producers = [
       await transactional(group, { transactionalId: 'one' }),
       await transactional(group, { transactionalId: 'other' }),
     ];
-    const begun = await Promise.all(producers.map((producer) => producer.begin()));
-    for (const tx of begun) await tx.send({ topic: 'payments', value: 'aborted' });
-    for (const tx of begun) await tx.abort();
+    const started = await Promise.all(producers.map((producer) => producer.begin()));
+    for (const tx of started) await tx.send({ topic: 'payments', value: 'aborted' });
+    for (const tx of started) await tx.abort();
     await Promise.all(producers.map((producer) => producer.close()));
   });
   const stored = group.cluster.partition('payments', 0).batches();
@@ -248,7 +248,7 @@ test('X7: the option transactions runs the handler in one, for several partition
 });
 
 /** A producer whose transactions end soon, and a policy that would lose what Kafka refused. */
-const impatient = (group: SimulatedGroup): Promise<TransactionalProducer> =>
+const shortTimeouts = (group: SimulatedGroup): Promise<TransactionalProducer> =>
   transactional(group, { transactionTimeoutMs: 1_000, ...quiet });
 
 const skip = () => ({ outcome: 'skipped' }) as const;
@@ -265,10 +265,10 @@ test.each([
     const group = new SimulatedGroup(1, { topics });
     await group.play(async () => {
       await group.send(['only']);
-      const producer = await impatient(group);
+      const producer = await shortTimeouts(group);
       const attempts = new Set<number>();
       // Only the producer of the transactions is refused: the payment is there already.
-      const refused = group.cluster.faults.answerWith(errorCode, { api, times });
+      const refused = group.cluster.faults.injectError(errorCode, { api, times });
       const consumer = await group.consume({
         transactions: producer,
         handle: async ({ value }, { tx, attempt }) => {
@@ -289,12 +289,12 @@ test.each([
 );
 
 test.each(['fenced', 'closed'])(
-  'X7: with a producer that was %s nothing is passed over, and health says why',
+  'X7: with a producer that was %s nothing is skipped, and health gives the reason',
   async (how) => {
     const group = new SimulatedGroup(1, { topics });
     await group.play(async () => {
       await group.send(numbers(3));
-      const producer = await impatient(group);
+      const producer = await shortTimeouts(group);
       const newer: TransactionalProducer[] = [];
       const consumer = await group.consume({
         transactions: producer,
@@ -347,7 +347,7 @@ test.each([
         const text = String(value);
         const isWrong = text === '1';
         if (isWrong && fault === 'invalid')
-          group.cluster.faults.answerWith(protocolErrorCodes.INVALID_RECORD, { topic: 'invoices' });
+          group.cluster.faults.injectError(protocolErrorCodes.INVALID_RECORD, { topic: 'invoices' });
         const isLarge = isWrong && fault === 'too large';
         const sent = tx.send({ topic: 'invoices', value: isLarge ? Buffer.alloc(2_000_000) : `for ${text}` });
         if (isAwaited) await sent;
@@ -365,7 +365,7 @@ test('X7: a handler that outlives its transaction is signalled, fails, and ends 
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['only']);
-    const producer = await impatient(group);
+    const producer = await shortTimeouts(group);
     const story: string[] = [];
     await group.consume({
       transactions: producer,
@@ -395,7 +395,7 @@ test.each(['handle', 'handleBatch'] as const)('X7: onFailure applies if %s never
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(numbers(3));
-    const producer = await impatient(group);
+    const producer = await shortTimeouts(group);
     const handle = async ({ value }: ConsumerMessage, { tx }: { readonly tx: Transaction }): Promise<void> => {
       await tx.send({ topic: 'invoices', value: `for ${value}` });
       if (String(value) === '1') await new Promise(() => {});
@@ -417,7 +417,7 @@ test.each(['handle', 'handleBatch'] as const)('X7: onFailure applies if %s never
   });
 });
 
-test('X7: with concurrency no handler can commit past a message that is still worked on', async () => {
+test('X7: with concurrency no handler can commit past a message that is still in progress', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(['slow'], 0, { key: 'a' });
@@ -443,7 +443,7 @@ test('X7: with concurrency no handler can commit past a message that is still wo
   ).rejects.toThrow('transactions and concurrency conflict');
 });
 
-test('X7: without the option there is no tx, and the types say so', async () => {
+test('X7: without the option there is no tx, also in the types', async () => {
   const group = new SimulatedGroup(1, { topics });
   const seen: unknown[] = [];
   await group.play(async () => {
@@ -468,11 +468,11 @@ test('X7: a database’s transaction and Kafka’s are not nested: between their
   await dedup.close();
 });
 
-test('X7: a commit of where it began that was refused is not repeated beside the first transaction', async () => {
+test('X7: a rejected commit of the start offset is not retried during the first transaction', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     const producer = await transactional(group);
-    const refused = group.cluster.faults.answerWith(protocolErrorCodes.ILLEGAL_GENERATION, { api: 'txnOffsetCommit' });
+    const refused = group.cluster.faults.injectError(protocolErrorCodes.ILLEGAL_GENERATION, { api: 'txnOffsetCommit' });
     const late = group.cluster.faults.delay({ api: 'txnOffsetCommit', nth: 2, times: 2 }, { requestMs: 3_000 });
     await group.consume({
       transactions: producer,
@@ -515,7 +515,7 @@ test('X7: a commit without a response does not erase the group’s offset', asyn
   });
 });
 
-test.each([1, 3])('X7: closed while nobody answers the commit of %i messages, nothing is done twice', async (count) => {
+test.each([1, 3])('X7: closing while the commit of %i messages gets no response repeats nothing', async (count) => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     const producer = await transactional(group, { ...hasty, ...quiet });
@@ -545,7 +545,7 @@ test.each([1, 3])('X7: closed while nobody answers the commit of %i messages, no
   });
 });
 
-test.each([0, 2, 5])('X7: set to offset %i while a transaction runs, the group goes on there', async (to) => {
+test.each([0, 2, 5])('X7: after a seek to offset %i during a transaction, the group continues there', async (to) => {
   for (const how of ['handle', 'handleBatch']) {
     const group = new SimulatedGroup(1, { topics });
     await group.play(async () => {
@@ -569,12 +569,12 @@ test.each([0, 2, 5])('X7: set to offset %i while a transaction runs, the group g
   }
 });
 
-test('X7: where it began is committed before the first transaction, also when the first commits are refused', async () => {
+test('X7: the start offset is committed before the first transaction, also when the first commits are rejected', async () => {
   const group = new SimulatedGroup(1, { topics });
   await group.play(async () => {
     await group.send(numbers(3));
     const producer = await transactional(group);
-    group.cluster.faults.answerWith(protocolErrorCodes.ILLEGAL_GENERATION, { api: 'txnOffsetCommit', times: 3 });
+    group.cluster.faults.injectError(protocolErrorCodes.ILLEGAL_GENERATION, { api: 'txnOffsetCommit', times: 3 });
     const committedThen: (number | null)[] = [];
     const consumer = await group.consume({
       from: 'latest',

@@ -56,7 +56,7 @@ test('H2: nothing is committed past the oldest message that is not done, however
   expect(handled.size).toBe(200);
 });
 
-test('H3: a batch that fails is cut until one message is alone with its failure', async () => {
+test('H3: a failing batch is bisected until the failing message is isolated', async () => {
   const group = new SimulatedGroup(1);
   const calls: string[][] = [];
   const done: string[] = [];
@@ -78,19 +78,19 @@ test('H3: a batch that fails is cut until one message is alone with its failure'
   expect(calls.map((each) => each.join(''))).toEqual(['01234567', '0123', '4567', '45', '4', '5', '5', '5', '67']);
 });
 
-test('H5: with concurrency, what is done in time is committed as far as nothing is missing before it', async () => {
+test('H5: with concurrency, messages that finish in time are committed up to the first unfinished one', async () => {
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     for (const value of numbers(20)) await group.send([value], 0, { key: value });
-    let begun = 0;
+    let started = 0;
     const consumer = await group.consume({
       concurrency: 5,
       handle: async (message) => {
-        begun++;
+        started++;
         await group.pause(textOf(message) === '2' ? 100_000 : 10);
       },
     });
-    await group.until(() => begun === 5);
+    await group.until(() => started === 5);
     await consumer.close({ timeoutMs: 1_000 });
     expect(group.committed()).toBe(2);
   });

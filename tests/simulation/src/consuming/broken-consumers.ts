@@ -228,7 +228,9 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     name: 'the leader ignores topics that only other members subscribe to',
     rule: 'H1',
     ...operations,
-    patches: [{ file: 'consumer/src/cluster/topic-watch.ts', find: 'cluster.watch(assignedCounts.keys());', replace: '' }],
+    patches: [
+      { file: 'consumer/src/cluster/topic-watch.ts', find: 'cluster.watch(assignedCounts.keys());', replace: '' },
+    ],
   },
   {
     name: 'a static leader misses partitions that were added while it was down',
