@@ -1,10 +1,11 @@
-import type { LogDetails } from '@sendonce/producer-core/transport';
+import type { LogDetails, Runtime } from '@sendonce/producer-core/transport';
 import { messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
-import type { Parts } from '../parts.ts';
+import type { Partition } from '../partition/partition.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';
 import type { ConsumerEvent } from './events.ts';
+import type { Observer } from './observer.ts';
 
 /** An ongoing error is reported again at this interval. */
 const repeatAfterMs = 60_000;
@@ -28,7 +29,11 @@ interface Known extends OngoingError {
   reportedAtMs: number | null;
 }
 
-type ErrorParts = Pick<Parts, 'runtime' | 'observer' | 'partitions'>;
+interface ErrorParts {
+  readonly runtime: Runtime;
+  readonly observer: Observer;
+  readonly partitions: ReadonlyMap<string, Partition>;
+}
 
 /** A one-off problem, already over when it is reported. */
 export interface Incident {
