@@ -1,10 +1,10 @@
-import { type GroupParts, TopicWatch } from './cluster/topic-watch.ts';
 import { GroupError } from './group/group-member.ts';
 import type { GroupMetadata } from './model/handler.ts';
 import { nameOf } from './model/topic-partition.ts';
 import { clusterSource, eventLoopSource, groupSource, topicSourceOf } from './observe/error-sources.ts';
 import { backoffMs } from './time/backoff.ts';
 import { Condition } from './time/condition.ts';
+import { type GroupParts, TopicWatch } from './topic-watch.ts';
 
 type GroupLoopParts = GroupParts & { readonly onJoined: () => void };
 

@@ -52,7 +52,7 @@ export type { BatchHandler, BatchMarks, GroupMetadata, MessageContext, MessageHa
 export { type ConsumerMessage, MessageHeaders } from './model/message.ts';
 export type { DeadLetterProducer, MovedRecord, ParkingProducer } from './model/moved-record.ts';
 export type { DelayTopic, RetryTopic } from './model/retry-topic.ts';
-export type { TopicPartition } from './model/topic-partition.ts';
+export type { StartPosition, TopicPartition } from './model/topic-partition.ts';
 export type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 export { UnprocessableError, type UnprocessableErrorOptions } from './model/unprocessable-error.ts';
 export type { AttemptInfo, AttemptWatch } from './model/watch.ts';
@@ -60,7 +60,6 @@ export type { ConsumerEvent, ConsumerLogger } from './observe/events.ts';
 export type { ConsumerOptions, InTransaction } from './options.ts';
 export type { PartitionState } from './partition/partition.ts';
 export type { CommittedOffset, PartitionLag } from './partition/partition-lag.ts';
-export type { StartPosition } from './partition/start-offsets.ts';
 export type { StandstillCause } from './progress/standstill.ts';
 export { type MessagesOfOptions, messagesOf } from './tools/messages-of.ts';
 export {

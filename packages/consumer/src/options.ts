@@ -39,9 +39,9 @@ import {
 } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import { type RetryTopic, retryTopics } from './model/retry-topic.ts';
+import type { StartPosition } from './model/topic-partition.ts';
 import type { OffsetTransaction, TransactionRunner } from './model/transaction-runner.ts';
 import type { ConsumerLogger } from './observe/events.ts';
-import type { StartPosition } from './partition/start-offsets.ts';
 
 /** Options of `createConsumer`. Durations are in milliseconds, sizes in bytes. `Action` is that of {@link FailurePolicy}. */
 export interface ConsumerOptions<

@@ -1,6 +1,6 @@
-import { protocolErrorCodes } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../parts.ts';
+import type { Parts } from '../partition/parts.ts';
 import { inBackground } from '../time/in-background.ts';
 import { BrokerState } from './broker-state.ts';
 import { backlogWaitMs, type PlannedFetch } from './fetch-plan.ts';

@@ -2,7 +2,6 @@ import type { Leader } from '../cluster/cluster-view.ts';
 import type { LeaderEpochs } from '../partition/leader-epochs.ts';
 import type { MemoryAccount } from '../partition/memory-budget.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { FetchFacts } from '../progress/standstill.ts';
 import type { BrokerState } from './broker-state.ts';
 import { admittedCount, type Candidate } from './fetch-plan.ts';
 import type { PartitionResponse } from './fetch-request.ts';
@@ -17,6 +16,18 @@ const throttleLingersMs = 5_000;
 const receivingMs = 5_000;
 /** A response that is still late is noted every second. */
 const overdueMs = 2_000;
+
+/** What the fetcher knows about a partition at one moment. */
+export interface FetchFacts {
+  /** The memory budget has no room for its next batch. */
+  readonly isWaitingToFetch: boolean;
+  readonly isThrottled: boolean;
+  readonly isReceiving: boolean;
+  /** Its broker, if a fetch response from it is late. */
+  readonly overdueBroker: number | null;
+  /** The broker to which a fetch is in flight. */
+  readonly inFlightBroker: number | null;
+}
 
 /** A partition's part in a request. */
 export interface Attempt {

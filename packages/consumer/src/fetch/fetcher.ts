@@ -1,11 +1,10 @@
-import type { TimerHandle } from '@sendonce/producer-core/transport';
+import type { TimerHandle } from '@sendonce/kafka-protocol/common';
 import { MemoryBudget } from '../partition/memory-budget.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../parts.ts';
-import type { FetchFacts } from '../progress/standstill.ts';
+import type { Parts } from '../partition/parts.ts';
 import { Exchanges } from './exchanges.ts';
 import { type Connections, planFetches } from './fetch-plan.ts';
-import { FetchState } from './fetch-state.ts';
+import { type FetchFacts, FetchState } from './fetch-state.ts';
 import { Recovery } from './recovery.ts';
 
 const poolStuckAfterMs = 2_000;

@@ -1,10 +1,11 @@
-import { protocolErrorCodes, protocolErrorName, SendonceError } from '@sendonce/producer-core/transport';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Leader } from '../cluster/cluster-view.ts';
 import { clusterSource, fetchSourceOf } from '../observe/error-sources.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../parts.ts';
+import type { Parts } from '../partition/parts.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';

@@ -2,7 +2,7 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import { positionBeforeRetryTopic, retryPrefix } from '../failure/dead-letter-record.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPosition } from '../model/deduplicator.ts';
 import { readerOf } from '../partition/reading.ts';
-import type { StoreWatch } from '../partition/store-watch.ts';
+import type { StoreWatch } from '../store/store-watch.ts';
 import type { Delivery, MiddlewareParts } from './delivery.ts';
 import { OffsetGuard } from './offset-guard.ts';
 

@@ -4,7 +4,7 @@ import type { ConsumerMessage } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';
 import type { Partition } from '../partition/partition.ts';
 import { namespaceTag, recordMoveBack, recordStored, type StoredRange } from '../partition/reading.ts';
-import type { StoreWatch } from '../partition/store-watch.ts';
+import type { StoreWatch } from '../store/store-watch.ts';
 
 /** Surrounds the calls of a deduplicator that commits offsets: tracks what its database has stored, and has the partition rewound if that is lost. */
 export class OffsetGuard {

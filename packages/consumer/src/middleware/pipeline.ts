@@ -1,6 +1,6 @@
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { StoreWatch } from '../partition/store-watch.ts';
+import type { StoreWatch } from '../store/store-watch.ts';
 import { callDirectly, callHandler, callPolicy, type PolicyCall } from './application.ts';
 import { attemptHooks } from './attempt-hooks.ts';
 import { decoding, renewedValues } from './decoding.ts';

@@ -34,3 +34,6 @@ export function sanitizedPartitions(received: readonly ByTopic<number>[]): Topic
   }
   return [...byTopic].flatMap(([topic, known]) => Array.from(known, (partition) => ({ topic, partition })));
 }
+
+/** The oldest message, the next message to be produced, or the first message at or after a time. */
+export type StartPosition = 'earliest' | 'latest' | Date;

@@ -1,7 +1,6 @@
-import type { LogDetails, Runtime } from '@sendonce/producer-core/transport';
+import type { LogDetails, Runtime } from '@sendonce/kafka-protocol/common';
 import { messageOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
-import type { Partition } from '../partition/partition.ts';
 import { locationOf } from './error-sources.ts';
 import { withCauses } from './error-text.ts';
 import type { ConsumerEvent } from './events.ts';
@@ -32,7 +31,7 @@ interface Known extends OngoingError {
 interface ErrorParts {
   readonly runtime: Runtime;
   readonly observer: Observer;
-  readonly partitions: ReadonlyMap<string, Partition>;
+  readonly partitions: ReadonlyMap<string, { readonly handling: { readonly handledTo: number } }>;
 }
 
 /** A one-off problem, already over when it is reported. */

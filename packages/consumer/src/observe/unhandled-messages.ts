@@ -1,7 +1,7 @@
-import type { TimerHandle } from '@sendonce/kafka-protocol/common';
+import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
-import type { Parts } from '../parts.ts';
+import type { Observer } from './observer.ts';
 
 const summaryAfterMs = 60_000;
 
@@ -18,7 +18,8 @@ interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offse
  * a minute, so that every one is counted (rule H1).
  */
 export class UnhandledMessages {
-  readonly #parts: Pick<Parts, 'runtime' | 'observer'>;
+  readonly #runtime: Runtime;
+  readonly #observer: Observer;
   /** Runs for a minute after each line. */
   #timer: TimerHandle | null = null;
   #counts = new Map<Action, number>();
@@ -26,8 +27,9 @@ export class UnhandledMessages {
   #last: Unhandled | null = null;
   #isClosed = false;
 
-  constructor(parts: Pick<Parts, 'runtime' | 'observer'>) {
-    this.#parts = parts;
+  constructor({ runtime, observer }: { readonly runtime: Runtime; readonly observer: Observer }) {
+    this.#runtime = runtime;
+    this.#observer = observer;
   }
 
   report({ topic, partition, offset }: ConsumerMessage, action: Action, error: unknown, reason: string): void {
@@ -42,7 +44,7 @@ export class UnhandledMessages {
   /** Logs the pending summary. */
   close(): void {
     this.#isClosed = true;
-    if (this.#timer !== null) this.#parts.runtime.cancel(this.#timer);
+    if (this.#timer !== null) this.#runtime.cancel(this.#timer);
     this.#summarize();
   }
 
@@ -56,8 +58,8 @@ export class UnhandledMessages {
   }
 
   #warn(subject: string, { action, error, reason, ...at }: Unhandled): void {
-    if (!this.#isClosed) this.#timer = this.#parts.runtime.schedule(summaryAfterMs, () => this.#summarize());
+    if (!this.#isClosed) this.#timer = this.#runtime.schedule(summaryAfterMs, () => this.#summarize());
     const line = `${subject} at offset ${at.offset} of ${nameOf(at)} was ${action}: ${reason}`;
-    this.#parts.observer.warn(line, 'SENDONCE_PUT_ASIDE', { ...at, err: error });
+    this.#observer.warn(line, 'SENDONCE_PUT_ASIDE', { ...at, err: error });
   }
 }

@@ -1,15 +1,15 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Incarnation } from '../cluster/incarnations.ts';
 import type { GroupMetadata } from '../model/handler.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { fetchSourceOf, groupSource, sourceOf } from '../observe/error-sources.ts';
-import type { Parts } from '../parts.ts';
 import { CloseDeadlines } from '../time/close-deadlines.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import type { Committer } from './committer.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Partition } from './partition.ts';
+import type { Parts } from './parts.ts';
 
 const lastCommitMs = 2_000;
 /** The retry interval for commits, which are briefly rejected during a rebalance. */

@@ -1,23 +1,24 @@
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { SendonceError, type TimerHandle } from '@sendonce/producer-core/transport';
+import { SendonceError, type TimerHandle } from '@sendonce/kafka-protocol/common';
 import { type GroupAction, groupActionFor, groupErrorText } from '../group/group-errors.ts';
 import type { GroupMember } from '../group/group-member.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';
-import type { Parts } from '../parts.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
 import type { Partition } from './partition.ts';
+import type { Parts } from './parts.ts';
 import { commitInTransaction } from './transactional-commit.ts';
 
 interface CommitterParts extends Parts {
   /** The coordinator accepts a commit only while the member's identity is current. */
   readonly member: GroupMember;
   readonly intervalMs: number | null;
+  readonly transactions: TransactionRunner | undefined;
 }
 
 const source = 'committing';

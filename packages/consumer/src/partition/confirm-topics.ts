@@ -1,6 +1,6 @@
-import type { Parts } from '../parts.ts';
 import { within } from '../time/within.ts';
 import type { Partition } from './partition.ts';
+import type { Parts } from './parts.ts';
 
 /** The broker that serves metadata may be frozen. The tag of a commit still keeps its offset from the wrong topic. */
 const waitMaxMs = 300;

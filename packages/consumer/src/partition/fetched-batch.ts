@@ -1,4 +1,4 @@
-import { readBatchHeader } from '@sendonce/producer-core/record-batch';
+import { readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 
 /** A fetched batch whose records are not decoded yet. */
 export interface FetchedBatch {

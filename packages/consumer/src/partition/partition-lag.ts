@@ -1,5 +1,5 @@
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import type { Parts } from '../parts.ts';
+import type { Parts } from './parts.ts';
 import { committedOffsets, offsetsAt } from './start-offsets.ts';
 
 /** The group's committed offset for a partition, whichever member owns it. */

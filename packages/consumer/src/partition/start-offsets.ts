@@ -5,12 +5,9 @@ import type { ClusterView } from '../cluster/cluster-view.ts';
 import { areNamesakes } from '../cluster/topic-tag.ts';
 import type { Coordinator } from '../group/coordinator.ts';
 import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
-import { groupByTopic, nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
 import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
-
-/** The oldest message, the next message to be produced, or the first message at or after a time. */
-export type StartPosition = 'earliest' | 'latest' | Date;
 
 /** A group's committed offset for a partition. */
 export interface GroupOffset extends TopicPartition, Position, CommitMetadata {}

@@ -1,7 +1,7 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
+import type { Parts } from '../partition/parts.ts';
 import { listOffsetsAt } from '../partition/start-offsets.ts';
-import type { Parts } from '../parts.ts';
 import { inBackground } from '../time/in-background.ts';
 import type { PartitionProgress } from './partition-progress.ts';
 

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Fetcher } from '../fetch/fetcher.ts';
 import type { GroupMember } from '../group/group-member.ts';
 import { nameOf } from '../model/topic-partition.ts';
@@ -12,7 +12,7 @@ import {
 } from '../observe/error-sources.ts';
 import { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Partition } from '../partition/partition.ts';
-import type { Parts } from '../parts.ts';
+import type { Parts } from '../partition/parts.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
 import { AssignmentWait } from './assignment-wait.ts';

@@ -1,3 +1,4 @@
+import type { FetchFacts } from '../fetch/fetch-state.ts';
 import type { RunningTransaction } from '../partition/handling-state.ts';
 import type { PartitionState } from '../partition/partition.ts';
 
@@ -55,18 +56,6 @@ export type StandstillCause =
 export interface Explanation {
   readonly cause: StandstillCause;
   readonly reason: string;
-}
-
-/** What the fetcher knows about a partition at one moment. */
-export interface FetchFacts {
-  /** The memory budget has no room for its next batch. */
-  readonly isWaitingToFetch: boolean;
-  readonly isThrottled: boolean;
-  readonly isReceiving: boolean;
-  /** Its broker, if a fetch response from it is late. */
-  readonly overdueBroker: number | null;
-  /** The broker to which a fetch is in flight. */
-  readonly inFlightBroker: number | null;
 }
 
 /** What is known about a partition at one moment. */

@@ -1,9 +1,10 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { fail } from '@sendonce/kafka-protocol/option-reader';
+import type { StartPosition } from '../model/topic-partition.ts';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { AssignedPartitions } from '../partition/assigned-partitions.ts';
-import { positionsAt, type StartPosition } from '../partition/start-offsets.ts';
-import type { Parts } from '../parts.ts';
+import type { Parts } from '../partition/parts.ts';
+import { positionsAt } from '../partition/start-offsets.ts';
 import { maySkip, startAt } from './start-at.ts';
 
 type SeekerParts = Parts & { readonly assigned: AssignedPartitions };

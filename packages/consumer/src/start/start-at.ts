@@ -2,8 +2,8 @@ import type { Incarnation } from '../cluster/incarnations.ts';
 import { sourceOf } from '../observe/error-sources.ts';
 import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../partition/parts.ts';
 import { type InheritedState, newReading } from '../partition/reading.ts';
-import type { Parts } from '../parts.ts';
 
 /** One round of start offset lookups. */
 export interface Lookup extends Parts {

@@ -1,8 +1,8 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { sourceOf, startSource } from '../observe/error-sources.ts';
 import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../partition/parts.ts';
 import { committedOffsets } from '../partition/start-offsets.ts';
-import type { Parts } from '../parts.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
 import { startFromStore } from './from-store.ts';

@@ -1,7 +1,8 @@
 import { allEnded } from '@sendonce/kafka-protocol/common';
+import type { StartPosition } from '../model/topic-partition.ts';
 import { topicSourceOf } from '../observe/error-sources.ts';
 import type { Partition } from '../partition/partition.ts';
-import { committedOffsets, type GroupOffset, positionsAt, type StartPosition } from '../partition/start-offsets.ts';
+import { committedOffsets, type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
 import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
 
 /** Starts partitions for which nothing is committed: at `from`, unless they were added after the group started on their topic. */

@@ -9,7 +9,7 @@ import {
   RecordReader,
   readBatchHeader,
   recordBatchMagic,
-} from '@sendonce/producer-core/record-batch';
+} from '@sendonce/kafka-protocol/record-batch';
 import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
 import { type FetchedBatch, withOwnMemory } from '../partition/fetched-batch.ts';
 import type { Partition } from '../partition/partition.ts';

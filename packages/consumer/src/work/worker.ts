@@ -1,4 +1,4 @@
-import type { RecordBatchError } from '@sendonce/producer-core/record-batch';
+import type { RecordBatchError } from '@sendonce/kafka-protocol/record-batch';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Committer } from '../partition/committer.ts';

@@ -228,9 +228,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     name: 'the leader ignores topics that only other members subscribe to',
     rule: 'H1',
     ...operations,
-    patches: [
-      { file: 'consumer/src/cluster/topic-watch.ts', find: 'cluster.watch(assignedCounts.keys());', replace: '' },
-    ],
+    patches: [{ file: 'consumer/src/topic-watch.ts', find: 'cluster.watch(assignedCounts.keys());', replace: '' }],
   },
   {
     name: 'a static leader misses partitions that were added while it was down',
@@ -260,7 +258,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
         find: 'const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);',
         replace: 'const expectedOffset = undefined;',
       },
-      { file: 'consumer/src/partition/store-watch.ts', find: 'if (before.length === 0) return;', replace: 'return;' },
+      { file: 'consumer/src/store/store-watch.ts', find: 'if (before.length === 0) return;', replace: 'return;' },
     ],
   },
   {

@@ -1,10 +1,10 @@
 import type { EffectOffset } from '../model/deduplicator.ts';
-import type { Parts } from '../parts.ts';
+import type { Partition } from '../partition/partition.ts';
+import type { Parts } from '../partition/parts.ts';
 import { rewind } from '../start/from-store.ts';
 import { rewindOffset } from '../start/stored-start.ts';
 import { Condition } from '../time/condition.ts';
 import { NamespaceWatch } from './namespace-watch.ts';
-import type { Partition } from './partition.ts';
 
 const checkEveryMs = 5_000;
 const timeoutMs = 30_000;

@@ -1,14 +1,17 @@
-import type { Parts } from '../parts.ts';
-import { ChoosingMember } from './choosing-member.ts';
-import { ClassicMember } from './classic-member.ts';
-import { ConsumerMember } from './consumer-member.ts';
-import type { GroupMember, SubscribedTopics } from './group-member.ts';
+import { ChoosingMember } from './group/choosing-member.ts';
+import { ClassicMember } from './group/classic-member.ts';
+import { ConsumerMember } from './group/consumer-member.ts';
+import type { GroupMember, SubscribedTopics } from './group/group-member.ts';
+import type { ResolvedOptions } from './options.ts';
+import type { Parts } from './partition/parts.ts';
 
 /** Added to `drainTimeoutMs` for the rebalance timeout: time to notice the rebalance and to commit. */
 const rebalanceGraceMs = 30_000;
 
 /** A member that speaks the protocol of the `groupProtocol` option. */
-export function createMember(parts: Parts & { readonly subscription: SubscribedTopics }): GroupMember {
+export function createMember(
+  parts: Parts & ResolvedOptions & { readonly subscription: SubscribedTopics },
+): GroupMember {
   const { cluster, coordinator, groupProtocol, runtime, subscription, groupInstanceId = null } = parts;
   const options = { ...parts, groupInstanceId, rebalanceTimeoutMs: parts.drainTimeoutMs + rebalanceGraceMs };
   const members = {

@@ -1,5 +1,5 @@
 import type { DedupGroupWatch } from '../model/deduplicator.ts';
-import type { Parts } from '../parts.ts';
+import type { Parts } from '../partition/parts.ts';
 import { Condition } from '../time/condition.ts';
 import { within } from '../time/within.ts';
 

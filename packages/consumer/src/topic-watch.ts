@@ -1,13 +1,16 @@
 import { SendonceError, within } from '@sendonce/kafka-protocol/common';
-import type { GroupMember } from '../group/group-member.ts';
-import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
-import { clusterSource, topicSourceOf } from '../observe/error-sources.ts';
-import type { AssignedPartitions } from '../partition/assigned-partitions.ts';
-import type { Parts } from '../parts.ts';
-import type { Subscription } from '../subscription.ts';
-import { Condition } from '../time/condition.ts';
+import type { GroupMember } from './group/group-member.ts';
+import { nameOf, type TopicPartition } from './model/topic-partition.ts';
+import { clusterSource, topicSourceOf } from './observe/error-sources.ts';
+import type { ResolvedOptions } from './options.ts';
+import type { AssignedPartitions } from './partition/assigned-partitions.ts';
+import type { Parts } from './partition/parts.ts';
+import type { Subscription } from './subscription.ts';
+import { Condition } from './time/condition.ts';
 
-export interface GroupParts extends Parts {
+export interface GroupParts
+  extends Parts,
+    Pick<ResolvedOptions, 'drainTimeoutMs' | 'heartbeatIntervalMs' | 'sessionTimeoutMs'> {
   readonly member: GroupMember;
   readonly subscription: Subscription;
   readonly assigned: AssignedPartitions;
