@@ -1,7 +1,7 @@
 /**
  * The outbox relay beside pg-transactional-outbox with kafkajs and a bare loop, in turns on one Postgres and one Kafka:
  *
- *   npm run bench:outbox [-- --backlog 40000 --keys 10000 --rounds 3 --commits 100 --only rate|latency --no-peer]
+ *   npm run bench:outbox [-- --backlog 40000 --keys 10000 --rounds 3 --commits 100 --only rate|latency|add --no-peer]
  */
 import { setTimeout as sleep } from 'node:timers/promises';
 import { parseArgs } from 'node:util';
@@ -69,7 +69,7 @@ async function drain(subject: Subject, rows: number): Promise<number> {
   return (first!.left / (endMs - first!.atMs)) * 1_000;
 }
 
-/** Milliseconds from sending COMMIT to Kafka's acknowledgement, for one record at a time after a pause of varying length. */
+/** Milliseconds from sending COMMIT to Kafka's acknowledgement, for one record at a time at about ten commits a second. */
 async function latencies(subject: Subject): Promise<number[]> {
   console.error(`${subject.name}: ${commits} commits`);
   await subject.prepare(0);
@@ -78,7 +78,7 @@ async function latencies(subject: Subject): Promise<number[]> {
   const client = await pool.connect();
   const samples: number[] = [];
   for (let commit = -10; commit < commits; commit++) {
-    await sleep(20 + Math.random() * 30);
+    await sleep(50 + Math.random() * 100);
     acknowledged = Promise.withResolvers();
     await client.query('BEGIN');
     await subject.add(client, String(commit));
@@ -92,12 +92,35 @@ async function latencies(subject: Subject): Promise<number[]> {
   return samples;
 }
 
+/** Microseconds for BEGIN, one INSERT, `add` and COMMIT. Commits do not wait for the disk, which would hide the rest. */
+async function smallTransaction(client: pg.PoolClient, subject: Subject | null): Promise<number> {
+  const count = 300;
+  const startMs = performance.now();
+  for (let n = 0; n < count; n++) {
+    await client.query('BEGIN');
+    await client.query('INSERT INTO orders (note) VALUES ($1)', [n]);
+    await subject?.add(client, String(n));
+    await client.query('COMMIT');
+  }
+  return ((performance.now() - startMs) / count) * 1_000;
+}
+
+/** Milliseconds for which the COMMIT of many records holds the caller's locks. */
+async function largeCommit(client: pg.PoolClient, records: number): Promise<number> {
+  await client.query('BEGIN');
+  await ours.addMany(client, records);
+  const startMs = performance.now();
+  await client.query('COMMIT');
+  return performance.now() - startMs;
+}
+
+const includes = (part: string): boolean => values.only === undefined || values.only === part;
 const goals: Record<string, { measured: number; goal: string }> = {};
 const goal = (name: string, measured: number, target: string): void => {
   goals[name] = { measured: Number(measured.toFixed(2)), goal: target };
 };
 
-if (values.only !== 'latency') {
+if (includes('rate')) {
   const cases = [
     [ours, backlog],
     [bare, backlog],
@@ -118,7 +141,7 @@ if (values.only !== 'latency') {
   goal('rate at ten times the backlog / rate', longRate / rate, 'about 1');
 }
 
-if (values.only !== 'rate') {
+if (includes('latency')) {
   const rows = [];
   for (const subject of [ours, bare, ...peers]) {
     const samples = await latencies(subject);
@@ -126,8 +149,29 @@ if (values.only !== 'rate') {
     rows.push({ relay: subject.name, 'p50 ms': p50, 'p99 ms': p99 });
     if (subject === ours) goal('median commit-to-Kafka / 20 ms', p50! / 20, 'under 1');
   }
-  console.log('From COMMIT to the acknowledgement, when idle');
+  console.log('From COMMIT to the acknowledgement, at ten commits a second');
   console.table(rows);
+}
+
+if (includes('add')) {
+  await Promise.all([ours.prepare(0), bare.prepare(0)]);
+  const client = await pool.connect();
+  await client.query('SET synchronous_commit = off; CREATE TABLE orders (id bigserial PRIMARY KEY, note text)');
+  const cases = Object.entries({
+    'one INSERT, µs': () => smallTransaction(client, null),
+    'with a plain outbox INSERT, µs': () => smallTransaction(client, bare),
+    'with add, µs': () => smallTransaction(client, ours),
+    'COMMIT of 20,000 records, ms': () => largeCommit(client, 20_000),
+  });
+  const samples = cases.map((): number[] => []);
+  for (let round = 0; round < rounds * 3; round++) {
+    for (const [index, [, measure]] of cases.entries()) samples[index]!.push(await measure());
+  }
+  client.release(true);
+  console.log(`The cost of add, median of ${rounds * 3}`);
+  console.table(
+    cases.map(([transaction], index) => ({ transaction, time: Math.round(quantile(samples[index]!, 0.5)) })),
+  );
 }
 console.table(goals);
 await pool.end();

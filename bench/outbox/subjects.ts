@@ -35,13 +35,20 @@ function sendonceProducer({ brokers }: Services, onAcknowledged: (records: numbe
   return createProducer({
     transport: createKafkaTransport({ brokers }),
     logger: quiet,
-    hooks: { onBatchSettled: ({ recordCount }, { fate }) => void (fate === 'stored' && onAcknowledged(recordCount)) },
+    hooks: {
+      onBatchSettled: ({ recordCount }, { deliveryStatus }) =>
+        void (deliveryStatus === 'stored' && onAcknowledged(recordCount)),
+    },
   });
 }
 
-export function sendonce(services: Services): Subject {
+export function sendonce(
+  services: Services,
+): Subject & { addMany(client: pg.PoolClient, records: number): Promise<void> } {
   const { pool, topic, keys } = services;
   const outbox = createOutbox({ pool, table: 'sendonce.outbox' });
+  // As in another instance, whose `add` does not wake the relay.
+  const writer = createOutbox({ pool, table: 'sendonce.outbox' });
   return {
     name: '@sendonce/outbox',
     async prepare(rows) {
@@ -55,7 +62,12 @@ export function sendonce(services: Services): Subject {
       );
       await pool.query('VACUUM ANALYZE sendonce.outbox');
     },
-    add: (client, key) => outbox.add(client, { topic, key, value }),
+    add: (client, key) => writer.add(client, { topic, key, value }),
+    addMany: (client, length) =>
+      writer.add(
+        client,
+        Array.from({ length }, (_, n) => ({ topic, key: String(n), value })),
+      ),
     async start(onAcknowledged) {
       const producer = await sendonceProducer(services, onAcknowledged);
       const relay = outbox.startRelay({ producer, logger: quiet });

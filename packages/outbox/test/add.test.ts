@@ -341,11 +341,11 @@ describe('O1: add', () => {
   it('causes no conflict between serializable transactions', async () => {
     const { outbox } = await setUp(pool);
     const clients = await Promise.all([1, 2, 3].map(() => begin(pool, 'BEGIN ISOLATION LEVEL SERIALIZABLE')));
-    for (const client of clients) await outbox.add(client, record('1'));
+    for (const client of clients) await outbox.add(client, [record('1'), record('2')]);
     // Runs the trigger in all of them before any commits, as overlapping commits do.
     for (const [index, client] of clients.entries()) await client.query(`PREPARE TRANSACTION '${index}'`);
     for (const index of clients.keys()) await pool.query(`COMMIT PREPARED '${index}'`);
-    expect((await outbox.stats()).backlog).toBe(3);
+    expect((await outbox.stats()).backlog).toBe(6);
   });
 });
 
@@ -359,6 +359,7 @@ describe('migrations', () => {
     await pool.query(outboxSchemaSql(table));
     expect((await pool.query(`SELECT version FROM ${table}_versions ORDER BY 1`)).rows).toEqual([
       { version: 1 },
+      { version: 2 },
       { version: 99 },
     ]);
   });

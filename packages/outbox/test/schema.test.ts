@@ -111,9 +111,9 @@ it('is inspected without a change', async () => {
     missing: expect.arrayContaining([`table ${table}`]),
   });
   await outbox.ensureSchema();
-  expect(await outbox.inspectSchema()).toEqual({ version: 1, requiredVersion: 1, latestVersion: 1, missing: [] });
+  expect(await outbox.inspectSchema()).toEqual({ version: 2, requiredVersion: 1, latestVersion: 2, missing: [] });
   await pool.query(`DROP SEQUENCE ${table}_commit_seq`);
-  expect(await outbox.inspectSchema()).toMatchObject({ version: 1, missing: [`sequence ${table}_commit_seq`] });
+  expect(await outbox.inspectSchema()).toMatchObject({ version: 2, missing: [`sequence ${table}_commit_seq`] });
 });
 
 it('lets a running relay continue after a repair', async () => {

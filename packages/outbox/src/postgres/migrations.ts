@@ -2,6 +2,9 @@ import type { TableNames } from './names.ts';
 
 const unqualified = (name: string): string => name.split('.')[1]!;
 
+const updateRow = (rows: string, change: string): string => `UPDATE ${rows} SET ${change} WHERE ctid = NEW.ctid;
+    IF NOT FOUND THEN UPDATE ${rows} SET ${change} WHERE id = NEW.id; END IF;`;
+
 /**
  * A row has a negative id until its transaction commits. A deferred trigger then gives it the next positive one. By that time the
  * transaction holds all its locks, so a transaction that waited for it, or read its writes, gets higher ids. Ids taken at the INSERT
@@ -55,11 +58,9 @@ END IF;`;
 
 type Repairable = 'index' | 'sequence' | 'leaseTable' | `${'assignId' | 'release'}${'Function' | 'Trigger'}`;
 
-/** The statements that a repair runs again. */
+/** A repair runs these statements again, unless a later migration has replaced their object. */
 export function objectsOfMigration1(names: TableNames): Record<Repairable, string> {
   const { rows, ids, lease, assignId, release, failedIndex } = names;
-  const updateRow = (change: string): string => `UPDATE ${rows} SET ${change} WHERE ctid = NEW.ctid;
-    IF NOT FOUND THEN UPDATE ${rows} SET ${change} WHERE id = NEW.id; END IF;`;
   return {
     index: `CREATE INDEX ${unqualified(failedIndex)} ON ${rows} (topic, sha256(key)) WHERE failed_at IS NOT NULL;`,
     sequence: `CREATE SEQUENCE IF NOT EXISTS ${ids};`,
@@ -74,9 +75,9 @@ SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off 
 BEGIN
   IF TG_OP = 'INSERT' OR NEW.created_at <> statement_timestamp() THEN
     SET CONSTRAINTS ${assignId} DEFERRED;
-    ${updateRow('created_at = statement_timestamp()')}
+    ${updateRow(rows, 'created_at = statement_timestamp()')}
   ELSE
-    ${updateRow(`id = nextval('${ids}'), created_at = clock_timestamp()`)}
+    ${updateRow(rows, `id = nextval('${ids}'), created_at = clock_timestamp()`)}
   END IF;
   RETURN NULL;
 END $function$;`,
@@ -94,7 +95,54 @@ FOR EACH ROW WHEN (OLD.failed_at IS NOT NULL) EXECUTE FUNCTION ${release}();`,
 }
 
 /**
+ * Numbers a transaction's rows with one UPDATE instead of two for each, which shortens the time for which a large commit holds its locks.
+ *
+ * Only the first row defers the trigger again. The following ones extend its range of ids, which a transaction-local setting holds. A
+ * range ends at a gap, so that it spans few rows of other transactions; the rows after that are numbered one by one. So are those of a
+ * SERIALIZABLE transaction, which must not read the index.
+ */
+export function assignIdFunction({ rows, ids, assignId }: TableNames): string {
+  const setting = `'sendonce.outbox_' || TG_RELID`;
+  // An assignment is cheaper than PERFORM.
+  const setPending = (text: string): string => `ignored := set_config(${setting}, ${text}, true);`;
+  const inRange = 'id BETWEEN pending[1] AND pending[2]';
+  return `CREATE OR REPLACE FUNCTION ${assignId}() RETURNS trigger LANGUAGE plpgsql
+SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $function$
+DECLARE
+  pending bigint[] := nullif(current_setting(${setting}, true), '');
+  ignored text;
+BEGIN
+  IF TG_OP = 'INSERT' AND NEW.id - pending[2] BETWEEN 1 AND 1000 THEN
+    ${setPending('ARRAY[pending[1], NEW.id]::text')}
+  ELSIF TG_OP = 'INSERT' OR NEW.created_at <> statement_timestamp() THEN
+    SET CONSTRAINTS ${assignId} DEFERRED;
+    ${updateRow(rows, 'created_at = statement_timestamp()')}
+    IF FOUND AND pending IS NULL AND TG_OP = 'INSERT' AND current_setting('transaction_isolation') <> 'serializable' THEN
+      ${setPending('ARRAY[NEW.id, NEW.id]::text')}
+    ELSIF NOT FOUND AND pending[1] = NEW.id THEN
+      -- The transaction has deleted the first row, so the next one takes over.
+      UPDATE ${rows} SET created_at = statement_timestamp() WHERE id = (SELECT min(id) FROM ${rows} WHERE ${inRange})
+        RETURNING ARRAY[id, pending[2]] INTO pending;
+      ${setPending("coalesce(pending::text, '')")}
+    END IF;
+  ELSE
+    IF pending[1] = NEW.id AND pending[2] > NEW.id THEN
+      UPDATE ${rows} SET created_at = clock_timestamp(), id = (ARRAY(SELECT nextval('${ids}') FROM ${rows} WHERE ${inRange}))
+        [width_bucket(id, ARRAY(SELECT id FROM ${rows} WHERE ${inRange} ORDER BY id))] WHERE ${inRange};
+    ELSE
+      ${updateRow(rows, `id = nextval('${ids}'), created_at = clock_timestamp()`)}
+    END IF;
+    IF pending[1] = NEW.id THEN ${setPending("''")} END IF;
+  END IF;
+  RETURN NULL;
+END $function$;`;
+}
+
+/**
  * Migration N is at index N - 1. Append only: never edit one that was released. A migration must leave earlier releases working, since
  * they run beside it during a rolling deploy and after a rollback.
  */
-export const migrations: readonly ((names: TableNames) => string)[] = [migration1];
+export const migrations: readonly ((names: TableNames) => string)[] = [migration1, assignIdFunction];
+
+/** Later migrations only add speed, so a role that may not apply them goes on without. */
+export const requiredVersion = 1;

@@ -1,6 +1,6 @@
 /** Installs the outbox's objects, and restores those that a schema tool or an operator has dropped since. */
 import { incompleteSchemaState } from '../model/errors.ts';
-import { migrations, objectsOfMigration1 } from './migrations.ts';
+import { assignIdFunction, migrations, objectsOfMigration1, requiredVersion } from './migrations.ts';
 import type { TableNames } from './names.ts';
 
 interface Part {
@@ -77,7 +77,7 @@ function partsOf(names: TableNames): Part[] {
       isMissing: `${relation(ids)} IS NULL`,
       repair: `${sql.sequence} ${likeTable(`SEQUENCE ${ids}`)}`,
     },
-    ...trigger(names.assignId, sql.assignIdFunction, sql.assignIdTrigger),
+    ...trigger(names.assignId, assignIdFunction(names), sql.assignIdTrigger),
     ...trigger(names.release, sql.releaseFunction, sql.releaseTrigger),
     {
       name: `index ${unquoted(failedIndex)}`,
@@ -135,12 +135,16 @@ END; END IF;`;
  */
 export function schemaSql(names: TableNames): string {
   const { schema, versions, lease } = names;
-  const steps = migrations.map(
-    (sql, index) => `IF NOT EXISTS (SELECT FROM ${versions} WHERE version = ${index + 1}) THEN
-${sql(names)}
-INSERT INTO ${versions} (version) VALUES (${index + 1});
-END IF;`,
-  );
+  const isOwner = `pg_has_role(${lookUp(names).relation(names.rows, 'relowner')}, 'USAGE')`;
+  const steps = migrations.map((sql, index) => {
+    const isPending = `NOT EXISTS (SELECT FROM ${versions} WHERE version = ${index + 1})`;
+    const apply = `${sql(names)}\nINSERT INTO ${versions} (version) VALUES (${index + 1});`;
+    if (index < requiredVersion) return `IF ${isPending} THEN\n${apply}\nEND IF;`;
+    return `IF ${isPending} AND ${isOwner} THEN BEGIN
+${apply}
+EXCEPTION WHEN insufficient_privilege OR read_only_sql_transaction THEN NULL;
+END; END IF;`;
+  });
   const advice = `Restore a missing column, or ${names.label} itself, from a backup; for the rest, run ensureSchema() as the owner of that table. To start with an empty outbox instead, drop it, ${unquoted(lease)} and ${unquoted(versions)}`;
   return `DO $migration$
 DECLARE

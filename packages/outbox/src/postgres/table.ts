@@ -1,5 +1,6 @@
 import { randomInt } from 'node:crypto';
-import { codeOf, reasonOf, sqlStateOf } from '../model/errors.ts';
+import { reasonOf } from '@sendonce/kafka-protocol/common';
+import { codeOf, sqlStateOf } from '../model/errors.ts';
 import {
   beforeAllIds,
   type Committers,
@@ -14,7 +15,7 @@ import {
   type TopicKey,
 } from '../model/rows.ts';
 import { type Database, type Results, type Row, textLiteral } from './database.ts';
-import { migrations } from './migrations.ts';
+import { migrations, requiredVersion } from './migrations.ts';
 import type { TableNames } from './names.ts';
 import { missingPartsSql, schemaSql } from './schema.ts';
 import { conditionsFor, isNoneOf, packedRow, stampOfRow, storedRow } from './stored-rows.ts';
@@ -68,7 +69,7 @@ export class OutboxTable {
     const [applied] =
       table === null ? [] : await this.#run(null, `SELECT max(version)::text AS version FROM ${versions}`);
     const version = Number(applied?.[0]?.version ?? 0);
-    return { version, requiredVersion: 1, latestVersion: migrations.length, missing: JSON.parse(missing!) };
+    return { version, requiredVersion, latestVersion: migrations.length, missing: JSON.parse(missing!) };
   }
 
   /** Takes or renews the lease, by the database's clock. Resolves to whether `holder` has it. */
