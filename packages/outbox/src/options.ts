@@ -1,4 +1,4 @@
-import { ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
+import { ConfigError, isTopicName, type Runtime } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   checkFields,
@@ -13,7 +13,7 @@ import {
 } from '@sendonce/kafka-protocol/option-reader';
 import type { IdempotencyKeyReader, Producer, ProducerOptions } from '@sendonce/producer-core';
 import type { OutboxHooks } from './model/hooks.ts';
-import { isTopicName, type RecordRules } from './model/record.ts';
+import type { RecordRules } from './model/record.ts';
 import type { RowSelector } from './model/rows.ts';
 import {
   type Database,
@@ -63,7 +63,7 @@ export interface RelayOptions {
   readonly producer: Producer;
   /**
    * The pause between reads while the active relay has nothing to read.
-   * @defaultValue 10 ms, growing to 265 ms over two seconds without rows
+   * @defaultValue 10 to 30 ms while rows arrive, growing to 265 ms over two seconds without any
    */
   readonly pollIntervalMs?: number | undefined;
   /**

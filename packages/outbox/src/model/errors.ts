@@ -1,4 +1,4 @@
-import { inOneLine, SendonceError } from '@sendonce/kafka-protocol/common';
+import { reasonOf, SendonceError } from '@sendonce/kafka-protocol/common';
 import type { FailedRow } from './rows.ts';
 
 export function noTransactionError(): SendonceError {
@@ -73,11 +73,4 @@ export function sqlStateOf(error: unknown): unknown {
 
 export function codeOf(error: Error): string {
   return error instanceof SendonceError ? error.code : 'INTERNAL';
-}
-
-export function reasonOf(error: unknown): string {
-  // Under Jest, Node's own errors are not instances of Error.
-  const { message, code, name = 'unknown error' } = (error ?? {}) as Partial<NodeJS.ErrnoException>;
-  // A failed connection to a host with several addresses has a code and no message.
-  return inOneLine(String(message || (code ?? name)), 500);
 }

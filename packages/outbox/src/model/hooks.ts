@@ -17,26 +17,3 @@ export interface OutboxHooks {
   aroundRelay?: ((start: () => void, relay: RelayInfo) => void) | undefined;
   onRelayClosed?: ((relay: RelayInfo) => void) | undefined;
 }
-
-/** Calls an observer, which must affect nothing: neither by throwing nor by returning a promise that rejects. */
-export function observed<T>(call: () => T): T | undefined {
-  try {
-    const result = call();
-    if (!(result instanceof Promise)) return result;
-    result.catch(() => {});
-  } catch {
-    // Ignored, like the errors of a producer's hooks.
-  }
-  return undefined;
-}
-
-/** Runs `work` exactly once, inside `hook` if that calls it. `work` must not throw. */
-export function around<T>(hook: (work: () => T) => unknown, work: () => T): T {
-  let done: { readonly result: T } | undefined;
-  const once = (): T => {
-    done ??= { result: work() };
-    return done.result;
-  };
-  observed(() => hook(once));
-  return once();
-}

@@ -36,8 +36,6 @@ export interface NewRow {
 const recordFields: readonly (keyof ProducerRecord)[] = ['topic', 'key', 'value', 'headers', 'partition', 'timestamp'];
 const maxPartition = 2 ** 31 - 1;
 
-export { isTopicName };
-
 /** The key of a record that has none of its own; `null` for a random one. */
 type DefaultKey = (record: ProducerRecord) => string | null;
 

@@ -1,5 +1,4 @@
-import { backoffMs, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
-import { observed } from '../model/hooks.ts';
+import { backoffMs, guarded, type Runtime, type TimerHandle } from '@sendonce/kafka-protocol/common';
 import { retryPolicy } from './row-buffer.ts';
 
 /** Repeats a step that uses the database, with backoff after errors. The step resolves to the pause before the next one, which may be infinite. */
@@ -56,7 +55,7 @@ export class Loop {
         this.error = null;
         failures = 0;
       } catch (error) {
-        observed(() => this.#onError(error as Error));
+        guarded(() => this.#onError(error as Error));
         this.error = error as Error;
         pauseMs = backoffMs(retryPolicy, ++failures, runtime.random());
       }

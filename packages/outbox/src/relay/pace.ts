@@ -1,4 +1,6 @@
 const minPauseMs = 10;
+/** Under load each row of a read lengthens the next pause by a millisecond, since a read costs as much as dozens of its rows. */
+const maxBusyPauseMs = 30;
 /** With the lease's and the health's statements, an idle relay stays under five transactions a second. */
 const maxPauseMs = 265;
 /** A row waits for at most this share of the silence before it. */
@@ -11,21 +13,28 @@ const pausePerQuietMs = 1 / 8;
 export class Pace {
   readonly #fixedPauseMs: number | undefined;
   #activeAtMs = Number.NEGATIVE_INFINITY;
+  #busyPauseMs = minPauseMs;
 
   constructor(pollIntervalMs: number | undefined) {
     this.#fixedPauseMs = pollIntervalMs;
   }
 
-  /** Rows were added, read or sent. Returns whether the current pause is now too long to wait for. */
+  /** Rows were added or sent. Returns whether the current pause is now too long to wait for. */
   noteActivity(nowMs: number): boolean {
     const pauseBeforeMs = this.pauseMs(nowMs);
     this.#activeAtMs = nowMs;
     return pauseBeforeMs > 2 * this.pauseMs(nowMs);
   }
 
+  noteRead(rows: number, nowMs: number): void {
+    this.#busyPauseMs = Math.min(maxBusyPauseMs, minPauseMs + rows);
+    if (rows > 0) this.#activeAtMs = nowMs;
+  }
+
   pauseMs(nowMs: number): number {
     return (
-      this.#fixedPauseMs ?? Math.min(maxPauseMs, Math.max(minPauseMs, (nowMs - this.#activeAtMs) * pausePerQuietMs))
+      this.#fixedPauseMs ??
+      Math.min(maxPauseMs, Math.max(this.#busyPauseMs, (nowMs - this.#activeAtMs) * pausePerQuietMs))
     );
   }
 

@@ -1,8 +1,8 @@
 import { setMaxListeners } from 'node:events';
-import type { Runtime } from '@sendonce/kafka-protocol/common';
+import { type Runtime, runWrapped } from '@sendonce/kafka-protocol/common';
 import type { Producer, ProducerRecord, RecordMetadata, SendOptions } from '@sendonce/producer-core';
 import { RecordRun, withFixedKey } from '@sendonce/producer-core/transport';
-import { around, type OutboxHooks } from '../model/hooks.ts';
+import type { OutboxHooks } from '../model/hooks.ts';
 import type { ReadRequest, StoredRow } from '../model/rows.ts';
 import type { OutboxTable, Position } from '../postgres/table.ts';
 import type { Lease } from './lease.ts';
@@ -32,6 +32,8 @@ type ReadOutcome = 'more' | 'all' | 'outdated';
 const settleEveryMs = 250;
 /** While no rows arrive, it only notices a sequence that was dropped or reset. */
 const idleSettleEveryMs = 5_000;
+/** A removal is a commit that waits for the disk, so it collects the rows of several polls. */
+const writeEveryMs = 100;
 /** Finding the keys behind a backlog scans it, which may take a fifth of the time at most. */
 const minScanPauseMs = 100;
 const pausePerScannedMs = 4;
@@ -47,6 +49,7 @@ export class Publisher {
   readonly #pace: Pace;
   #settled = new SettledIds();
   #settledAtMs = Number.NEGATIVE_INFINITY;
+  #writeAtMs = Number.NEGATIVE_INFINITY;
   #scanAtMs = Number.NEGATIVE_INFINITY;
   #revision: string | null = null;
   /** Withdraws the records that wait in the producer for metadata or memory. */
@@ -72,7 +75,7 @@ export class Publisher {
       const internalError = this.#internalError;
       this.#internalError = null;
       if (internalError !== null) throw internalError;
-      await this.writeOutcomes();
+      if (this.#isWriteDue()) await this.writeOutcomes();
       if (this.#mustRewind || !this.#lease.isHeld()) this.#rewind();
       if (!this.#lease.isHeld()) return this.#lease.pollMs;
       await this.#settle();
@@ -94,6 +97,12 @@ export class Publisher {
     if (this.#pace.noteActivity(this.#options.runtime.monotonicMs())) this.#listener.wake();
   }
 
+  /** Somebody waits for rows to leave the table. */
+  hurry(): void {
+    this.#writeAtMs = Number.NEGATIVE_INFINITY;
+    this.#listener.wake();
+  }
+
   requestRewind(): void {
     this.#mustRewind = true;
   }
@@ -101,6 +110,7 @@ export class Publisher {
   async writeOutcomes(): Promise<void> {
     const outcomes = this.buffer.outcomes();
     if (outcomes === null) return;
+    this.#writeAtMs = this.#options.runtime.monotonicMs() + writeEveryMs;
     const { acknowledged, refused } = outcomes;
     if (acknowledged.length > 0) await this.#table.remove(acknowledged);
     if (refused.length > 0) this.#revision = await this.#table.markFailed(this.#position(), refused);
@@ -116,6 +126,11 @@ export class Publisher {
       this.#waiting.abort();
       if (this.buffer.sendingRows === 0) resolve();
     });
+  }
+
+  #isWriteDue(): boolean {
+    const nowMs = this.#options.runtime.monotonicMs();
+    return this.#hasMore || nowMs >= this.#writeAtMs || !this.#lease.isHeld(nowMs);
   }
 
   /** Known once a row has been read. */
@@ -171,7 +186,7 @@ export class Publisher {
       return 'outdated';
     }
     const nowMs = this.#options.runtime.monotonicMs();
-    if (result.rows.length > 0) this.#pace.noteActivity(nowMs);
+    this.#pace.noteRead(result.rows.length, nowMs);
     const hasMore = request === null || this.buffer.received(target, request, result.rows, this.#settled.upTo, nowMs);
     for (const topic of this.buffer.topics.values()) this.#dispatch(topic, nowMs);
     return hasMore ? 'more' : 'all';
@@ -221,7 +236,17 @@ export class Publisher {
   #send(record: ProducerRecord, options: SendOptions): Promise<RecordMetadata> {
     const { producer, hooks } = this.#options;
     const send = (): Promise<RecordMetadata> => producer.send(withFixedKey(record), options);
-    return hooks.aroundSend === undefined ? send() : around((once) => hooks.aroundSend!(record, once), send);
+    if (hooks.aroundSend === undefined) return send();
+    let sending: Promise<RecordMetadata>;
+    const wrap = (start: () => void): void =>
+      hooks.aroundSend!(record, () => {
+        start();
+        return sending;
+      });
+    return runWrapped(wrap, () => {
+      sending = send();
+      return sending;
+    });
   }
 
   #sent(lane: Lane, error: Error | null): void {

@@ -1,15 +1,18 @@
 import {
   type AnyLogger,
+  guarded,
   inOneLine,
   type LogDetails,
+  log,
   outsideCallers,
+  reasonOf,
+  runWrapped,
   type TimerHandle,
-  writeLog,
 } from '@sendonce/kafka-protocol/common';
 import { duration, readOptions } from '@sendonce/kafka-protocol/option-reader';
-import { flushTimeoutError, reasonOf, relayClosedError } from '../model/errors.ts';
+import { flushTimeoutError, relayClosedError } from '../model/errors.ts';
 import type { BlockedTopic, RelayHealth, RelayState } from '../model/health.ts';
-import { around, observed, type RelayInfo } from '../model/hooks.ts';
+import type { RelayInfo } from '../model/hooks.ts';
 import { beforeAllIds, type OutboxStats, type StoredRow } from '../model/rows.ts';
 import type { OutboxTable } from '../postgres/table.ts';
 import { Flushes } from './flushes.ts';
@@ -97,12 +100,12 @@ export class Relay implements OutboxRelay {
     this.#electing = loop(() => this.#elect());
     this.#publishing = loop(() => this.#publisher.step());
     this.#measuring = loop(() => this.#measure());
-    this.#flushes = new Flushes(table, runtime, () => this.#publishing.wake());
+    this.#flushes = new Flushes(table, runtime, () => this.#publisher.hurry());
     const start = (): void => {
       for (const each of [this.#electing, this.#publishing, this.#measuring, this.#flushes.loop]) each.start();
     };
     // A relay that is started during a request must not run in that request's trace.
-    outsideCallers(() => around((once) => hooks.aroundRelay?.(once, this.#info), start));
+    outsideCallers(() => runWrapped((once) => hooks.aroundRelay?.(once, this.#info), start));
   }
 
   health(): RelayHealth {
@@ -195,7 +198,7 @@ export class Relay implements OutboxRelay {
     void this.#electing.stop();
     for (const timer of timers) runtime.cancel(timer);
     this.#state = 'closed';
-    observed(() => hooks.onRelayClosed?.(this.#info));
+    guarded(() => hooks.onRelayClosed?.(this.#info));
   }
 
   async #reportBacklog(lastId: number): Promise<void> {
@@ -315,7 +318,6 @@ export class Relay implements OutboxRelay {
   #log(level: 'info' | 'warn', text: string, details: LogDetails): void {
     const { logger } = this.#settings;
     const message = inOneLine(`The outbox relay of ${this.#info.table} ${text}`, 1_000);
-    if (logger !== undefined) observed(() => writeLog(logger, level, message, details));
-    else if (level === 'warn') process.emitWarning(message, { type: 'SendonceWarning', code: details.code! });
+    log(logger, level, message, details);
   }
 }
