@@ -1,9 +1,7 @@
 import type { LegacyKeysAnswer, LegacyKeysQuery } from '../model/store.ts';
 import { aliasNote } from './alias.ts';
 
-interface Connection {
-  query(sql: string, parameters: readonly unknown[], timeoutMs: number): Promise<readonly Record<string, unknown>[]>;
-}
+type Query = (sql: string, parameters: unknown[], timeoutMs: number) => Promise<readonly Record<string, unknown>[]>;
 
 /** The search reads every key of a namespace that has none in format 1. */
 const searchTimeoutMs = 600_000;
@@ -13,13 +11,13 @@ const searchTimeoutMs = 600_000;
  * result of a search holds for one retention, for all consumers. `migration1RanLast` is an SQL condition.
  */
 export async function findLegacyKeys(
-  open: Connection,
+  send: Query,
   { keys, surveys, versions }: { keys: readonly string[]; surveys: string; versions: string },
   migration1RanLast: string,
   { namespace, retentionMs, scopedKey }: LegacyKeysQuery,
 ): Promise<LegacyKeysAnswer> {
   const query = async (sql: string, ...parameters: unknown[]): Promise<unknown> =>
-    (await open.query(sql, parameters, searchTimeoutMs))[0]?.found ?? null;
+    (await send(sql, parameters, searchTimeoutMs))[0]?.found ?? null;
   const since = `now() - $2::float8 * interval '1 ms'`;
   const setUpAt = `(SELECT applied_at FROM ${versions} WHERE version = 1)`;
   const known = await query(

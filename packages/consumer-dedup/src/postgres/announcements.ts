@@ -1,20 +1,18 @@
 import type { Announcement } from '../model/store.ts';
-import type { OpenTransaction } from './database.ts';
 import type { TableNames } from './names.ts';
+import type { Query } from './own-transaction.ts';
 import { inMs } from './retention.ts';
-
-const timeoutMs = 30_000;
 
 /** See `announce` of a store. An entry can be longer than an index allows, so its digest is the key. */
 export async function announce(
-  open: Pick<OpenTransaction<unknown>, 'query'>,
+  query: Query,
   { groups }: TableNames,
   namespace: string,
   entry: string,
   keepMs: number,
 ): Promise<readonly Announcement[]> {
   const isExpired = `announced_at < now() - ${keepMs} * interval '1 ms'`;
-  const rows = await open.query(
+  const rows = await query(
     `WITH own AS (
   INSERT INTO ${groups} VALUES ($1, sha256(convert_to($2, 'UTF8')), $2, clock_timestamp())
   ON CONFLICT (namespace, digest) DO UPDATE SET announced_at = excluded.announced_at
@@ -22,11 +20,10 @@ export async function announce(
 SELECT entry, ${inMs('announced_at')} AS at_ms, ${isExpired} AND has_table_privilege('${groups}', 'DELETE') AS is_removable
 FROM ${groups} WHERE namespace = $1 AND entry <> $2`,
     [namespace, entry],
-    timeoutMs,
   );
   if (rows.some((row) => row.is_removable)) {
     const expired = `SELECT ctid FROM ${groups} WHERE ${isExpired} FOR UPDATE SKIP LOCKED`;
-    await open.query(`DELETE FROM ${groups} WHERE ctid = ANY (ARRAY(${expired}))`, [], timeoutMs);
+    await query(`DELETE FROM ${groups} WHERE ctid = ANY (ARRAY(${expired}))`);
   }
   return rows.map((row) => ({ entry: row.entry as string, atMs: row.at_ms as number }));
 }

@@ -2,7 +2,7 @@ import { tablesInUse } from './generations.ts';
 import { safeSearchPath, type TableNames } from './names.ts';
 
 /** A key that was already processed. `key` and `fingerprint` are hexadecimal. */
-export interface RefusedKey {
+export interface StoredKey {
   readonly key: string;
   readonly fingerprint: string | null;
   readonly topic: string | null;
@@ -14,7 +14,7 @@ export interface RefusedKey {
 }
 
 /** The function's result, as JSON. */
-export interface ClaimAnswer {
+export interface ClaimResult {
   /**
    * The current epoch. If it is not the caller's, nothing was done and the other fields are absent.
    */
@@ -23,7 +23,7 @@ export interface ClaimAnswer {
   readonly taken: number;
   readonly started_at_ms: number;
   /** Once for each table that a refused key is in; `null` for none. */
-  readonly refused: readonly RefusedKey[] | null;
+  readonly refused: readonly StoredKey[] | null;
 }
 
 /**
@@ -54,7 +54,7 @@ const record = `encode(key, 'hex') AS key, encode(fingerprint, 'hex') AS fingerp
  * for an empty table still suits one with millions of rows.
  *
  * Parameters: 1 the caller's epoch, 2 `lock_timeout` for the claim alone, 3 namespace, 4 keys, 5
- * fingerprints, 6 topics, 7 partitions, 8 offsets, 9 notes. Returns a {@link ClaimAnswer} as a
+ * fingerprints, 6 topics, 7 partitions, 8 offsets, 9 notes. Returns a {@link ClaimResult} as a
  * single value, since rows with many columns cost the client more.
  *
  * It also makes the commit synchronous, locally and on any synchronous standbys: `processed` lets

@@ -1,6 +1,6 @@
 import { expect, it } from 'vitest';
 import type { ClaimRequest } from '../model/store.ts';
-import { claimLiterals } from './claim-literals.ts';
+import { claimLiterals, claimOneLiterals, offsetLiterals } from './claim-literals.ts';
 
 const hostile = `'); DROP TABLE effects; -- \\ $claim$ "`;
 
@@ -13,7 +13,7 @@ function request(partition: number | null = 0): ClaimRequest {
   };
 }
 
-it('D1: nothing of a message stands in the SQL but hexadecimal digits and integers', () => {
+it('D1: special characters of a message reach the SQL only as hexadecimal digits', () => {
   const literals = claimLiterals(3, 1000, hostile, [request(), request(null)])!;
   const plain = (literal: string) =>
     literal
@@ -32,7 +32,17 @@ it('D1: nothing of a message stands in the SQL but hexadecimal digits and intege
   ]);
 });
 
-it('a claim of many keys, or with a partition that is no integer, goes by parameters', () => {
+it.each([hostile, "o'clock", 'a\\', 'é', 'a\n', '\0'])('D1: %j is encoded for one key and one offset too', (text) => {
+  const claim = { ...request(), source: { topic: text, partition: 0, offset: 1n }, note: text };
+  const offset = { topic: text, topicId: text, reader: text, partition: 0, nextOffset: 1n, processedFrom: null };
+  for (const literal of [...claimOneLiterals(text, claim)!, ...offsetLiterals(text, offset)!]) {
+    expect(literal).toMatch(
+      /^(NULL|'[0-9a-f]+'|pg_catalog.convert_from\(pg_catalog.decode\('[0-9a-f]+', 'hex'\), 'UTF8'\))$/,
+    );
+  }
+});
+
+it('a claim of many keys, or with a partition that is no integer, uses parameters', () => {
   expect(
     claimLiterals(
       0,

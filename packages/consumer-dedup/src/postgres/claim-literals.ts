@@ -1,11 +1,11 @@
-import type { ClaimRequest } from '../model/store.ts';
+import type { ClaimRequest, NextOffset } from '../model/store.ts';
 
 /** Above this many keys, binary parameters save more than their extra round trip costs. */
 const maxKeys = 4;
 
 /**
  * A claim's arguments as SQL literals, so that a small claim can be sent with its BEGIN. Everything
- * from a message is hexadecimal or a checked integer here, so no injection is possible under any
+ * from a message is hexadecimal, a checked integer or plain text here, so no injection is possible under any
  * server setting. `null` if parameters must be used.
  */
 export function claimLiterals(
@@ -30,14 +30,43 @@ export function claimLiterals(
   ];
 }
 
+/** The same for `claimOne` of the statements. */
+export function claimOneLiterals(namespace: string, request: ClaimRequest): readonly string[] | null {
+  const { key, fingerprint, source, note } = request;
+  const { topic, partition, offset } = source;
+  if (partition !== null && !Number.isSafeInteger(partition)) return null;
+  return [text(namespace), hex(key), hex(fingerprint), text(topic), integer(partition), integer(offset), text(note)];
+}
+
+/** The same for `storeOffset` of the statements. */
+export function offsetLiterals(namespace: string, offset: NextOffset): readonly string[] | null {
+  const { topic, partition, nextOffset, topicId, processedFrom, reader, expectedOffset = null } = offset;
+  if (!Number.isSafeInteger(partition)) return null;
+  const position = [text(namespace), text(topic), integer(partition), integer(nextOffset), text(topicId)];
+  return [...position, integer(processedFrom), text(reader), integer(expectedOffset)];
+}
+
 function array<T>(values: readonly T[], literal: (value: T) => string): string {
   return `ARRAY[${values.map(literal).join(', ')}]`;
 }
 
-function bytes(value: Buffer | null): string {
-  return value === null ? 'NULL' : `pg_catalog.decode('${value.toString('hex')}', 'hex')`;
+function integer(value: number | bigint | null): string {
+  return value === null || value === undefined ? 'NULL' : `'${BigInt(value)}'`;
 }
 
+function hex(value: Buffer | null): string {
+  return value === null ? 'NULL' : `'${value.toString('hex')}'`;
+}
+
+function bytes(value: Buffer | null): string {
+  return value === null ? 'NULL' : `pg_catalog.decode(${hex(value)}, 'hex')`;
+}
+
+/** No quote, backslash or byte outside ASCII: such text means the same in every encoding. Decoding costs the server far more. */
+const plainText = /^[\w .:/@+=-]*$/;
+
 function text(value: string | null): string {
-  return value === null ? 'NULL' : `pg_catalog.convert_from(${bytes(Buffer.from(String(value)))}, 'UTF8')`;
+  if (value === null || value === undefined) return 'NULL';
+  const given = String(value);
+  return plainText.test(given) ? `'${given}'` : `pg_catalog.convert_from(${bytes(Buffer.from(given))}, 'UTF8')`;
 }

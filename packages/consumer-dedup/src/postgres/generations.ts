@@ -74,7 +74,7 @@ export interface GenerationState {
  * What retention has to do next. `clear`: empty the spare table, when no transaction of the epoch before reads it any
  * more. `begin-overlap`: go to the odd epoch. `advance`: go to the even one, when no transaction of the epoch before runs.
  */
-export type Step = 'none' | 'clear' | 'begin-overlap' | 'advance';
+type Step = 'none' | 'clear' | 'begin-overlap' | 'advance';
 
 export function nextStep({ epoch, spareDirty, ageMs, retentionMs }: GenerationState): Step {
   if (epoch % 2 === 1) return 'advance';

@@ -2,7 +2,6 @@ import { setImmediate } from 'node:timers/promises';
 import { DedupError } from '../model/errors.ts';
 import { isOutboxProbe } from '../run/handler-call.ts';
 import { withTimeout } from '../run/timeout.ts';
-import type { IsolationLevel, Session, TransactionConnection } from './database.ts';
 import {
   InnerTransactions,
   IsolationLevelRequired,
@@ -12,13 +11,25 @@ import {
   unsupported,
 } from './inner-transactions.ts';
 import { wantsRetry } from './sql-state.ts';
-import { type Control, type Statement, statementsOf } from './transaction-control.ts';
+import { type Control, type IsolationLevel, type Statement, statementsOf } from './transaction-control.ts';
 
 /**
  * The method of a handler's client that gives a further one, in the form of `pg`'s, for the same handler call. The inner transactions of
  * these clients are kept apart.
  */
 export const connectKey: unique symbol = Symbol.for('@sendonce/consumer-dedup/connect');
+
+/** What a handler's session needs of its transaction. */
+export interface TransactionConnection {
+  /** Why nothing more may be sent: the connection is dead, or the transaction is over. */
+  readonly fault: DedupError | null;
+  /** Runs statements on the handler's behalf, so without a timeout. Resolves to the rows of the last one. */
+  exec(sql: string): Promise<readonly Readonly<Record<string, unknown>>[]>;
+  /** Waits for everything that was sent, and brings {@link fault} up to date. Never rejects. */
+  verify(): Promise<void>;
+  /** Gives up a connection that is blocked by the handler. `cause` becomes the {@link fault}. */
+  abandon(cause: DedupError): void;
+}
 
 /** SQL text from the handler, in a driver's terms. */
 export interface TextRequest<Result> {
@@ -35,7 +46,7 @@ export interface TextRequest<Result> {
  * One handler call's use of the deduplication transaction. Runs its statements one at a time, turns its transactions into savepoints,
  * and knows at the end whether its work may commit.
  */
-export class HandlerSession implements Session {
+export class HandlerSession {
   readonly #connection: TransactionConnection;
   readonly #inner: InnerTransactions;
   #queue: Promise<void> = Promise.resolve();
@@ -55,10 +66,12 @@ export class HandlerSession implements Session {
     return this.#closed;
   }
 
+  /** Why the handler's work must not commit, or `null`. Final once {@link close} has resolved. */
   get failure(): unknown {
     return this.#connection.fault ?? this.#failure ?? this.#inner.unfinished;
   }
 
+  /** What calls for a new transaction if this one fails, or `null`. The session sees it first, so it does not matter how an ORM wraps it. */
   get retryCause(): unknown {
     return this.#failure instanceof IsolationLevelRequired ? this.#failure : this.#conflict;
   }
@@ -103,6 +116,7 @@ export class HandlerSession implements Session {
     return this.#enqueue(true, () => this.#send(attributed, send));
   }
 
+  /** Refuses further statements, and waits for those that the handler did not await. Never rejects. */
   async close(timeoutMs: number): Promise<void> {
     this.#closed = true;
     if (!this.busy) return;

@@ -1,9 +1,9 @@
 import { DedupConfigError } from '../model/errors.ts';
-import { type ClientOf, PgDatabase, type PostgresClient, type PostgresPool } from './pg-database.ts';
+import { type ClientOf, PgDatabase, type PostgresPool } from './pg-database.ts';
+import type { PostgresClient } from './pg-transaction.ts';
 import { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from './pglite-database.ts';
 import { DatabaseStore, type PostgresStore, type PostgresStoreOptions } from './store.ts';
 
-export type { IsolationLevel } from './database.ts';
 export {
   type CompatiblePool,
   type HandlerClient,
@@ -15,9 +15,11 @@ export {
   typeormManager,
   withPrisma,
 } from './orm.ts';
-export type { ClientOf, PostgresClient, PostgresPool } from './pg-database.ts';
+export type { ClientOf, PostgresPool } from './pg-database.ts';
+export type { PostgresClient } from './pg-transaction.ts';
 export type { PGliteDatabaseLike, PGliteTransaction } from './pglite-database.ts';
 export type { PostgresStore, PostgresStoreOptions, SchemaStatus } from './store.ts';
+export type { IsolationLevel } from './transaction-control.ts';
 
 export interface PostgresPoolOptions {
   /**

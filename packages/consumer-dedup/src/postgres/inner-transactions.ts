@@ -1,6 +1,5 @@
 import { DedupError } from '../model/errors.ts';
-import { type IsolationLevel, isolationLevels } from './database.ts';
-import type { Control, Modes } from './transaction-control.ts';
+import { type Control, type IsolationLevel, isStricter, type Modes } from './transaction-control.ts';
 
 /** Who sends a statement: the handler's client, or one connection of a `transactionPool`. */
 export type Sender = object;
@@ -80,10 +79,7 @@ export class InnerTransactions {
   }
 
   #setModes({ isolationLevel, readOnly }: Modes): string | null {
-    if (
-      isolationLevel !== null &&
-      isolationLevels.indexOf(isolationLevel) > isolationLevels.indexOf(this.#isolationLevel)
-    ) {
+    if (isolationLevel !== null && isStricter(isolationLevel, this.#isolationLevel)) {
       throw new IsolationLevelRequired(isolationLevel);
     }
     // It lasts until the savepoint is released.

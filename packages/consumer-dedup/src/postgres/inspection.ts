@@ -48,6 +48,8 @@ export interface Inspection {
   /** Whether only the functions are left, so that all keys are gone. */
   readonly isWiped: boolean;
   readonly withoutPrimaryKey: readonly string[];
+  /** Whether this role may call the functions of migration 5. They are trusted only once it has checked their owner. */
+  readonly hasScalarFunctions: boolean;
 }
 
 /** Only reads, and works whichever objects exist. `query` must run with the safe search_path. */
@@ -89,6 +91,7 @@ export async function inspect(query: (sql: string) => Promise<readonly Row[]>, n
   const absent = (kind: string, wanted: readonly string[]): string[] =>
     wanted.filter((name) => !found.has(name)).map((name) => `${kind} ${name}`);
   const hasClaims = names.claims.some((name) => found.has(name));
+  const scalarFunctions = version >= 5 ? [names.claimOne, names.storeOffset] : [];
   const installed = Math.max(version, hasClaims ? 3 : 1);
   const missing = [
     ...absent(
@@ -96,7 +99,7 @@ export async function inspect(query: (sql: string) => Promise<readonly Row[]>, n
       tables.filter(({ since }) => since <= installed).map(({ name }) => name),
     ),
     ...absent('view', [names.view]),
-    ...absent('function', installed >= 3 ? names.claims : []),
+    ...absent('function', installed >= 3 ? [...names.claims, ...scalarFunctions] : []),
     ...withoutPrimaryKey.map((name) => `the primary key of ${name}`),
     ...(isStateGone ? [stateRow] : []),
     ...lost,
@@ -109,6 +112,7 @@ export async function inspect(query: (sql: string) => Promise<readonly Row[]>, n
     lost,
     isWiped: hasClaims && state === null && !names.keys.some((name) => found.has(name)),
     withoutPrimaryKey,
+    hasScalarFunctions: version >= 5 && scalarFunctions.every((name) => found.get(name)?.may_read),
   };
 }
 
@@ -119,7 +123,7 @@ function filledTables(epoch: number): readonly number[] {
 }
 
 /** Reads one snapshot of the catalog. `to_regclass` does not, and could show half of a concurrent installation. */
-function selectObjects({ schema, view, claims }: TableNames, tables: readonly Table[]): string {
+function selectObjects({ schema, view, claims, claimOne, storeOffset }: TableNames, tables: readonly Table[]): string {
   const relations = [...tables, { name: view, primaryKey: [] }].map(
     ({ name, primaryKey }) => `('${name}', '{${primaryKey.join(',')}}'::text[])`,
   );
@@ -130,7 +134,7 @@ function selectObjects({ schema, view, claims }: TableNames, tables: readonly Ta
 FROM (VALUES ${relations.join(', ')}) AS wanted (name, key)
 JOIN pg_class ON relname = ${ownName} AND relnamespace = (${selectSchema(schema)})
 UNION ALL
-SELECT name, NULL, NULL, NULL, NULL FROM unnest(ARRAY[${claims.map((name) => `'${name}'`).join(', ')}]) AS name
+SELECT name, NULL, has_function_privilege(pg_proc.oid, 'EXECUTE'), NULL, NULL FROM unnest(ARRAY[${[...claims, claimOne, storeOffset].map((name) => `'${name}'`).join(', ')}]) AS name
 JOIN pg_proc ON proname = ${ownName} AND pronamespace = (${selectSchema(schema)})`;
 }
 

@@ -5,7 +5,8 @@ import { ownRefusal } from './sql-state.ts';
 /**
  * Rejects tables and functions that another role created first in a shared schema: their owner
  * could run anything with the consumer's privileges. Also rejects tables that earlier versions
- * found elsewhere on the search_path, whose keys would be lost beside new, empty ones.
+ * found elsewhere on the search_path, whose keys would be lost beside new, empty ones. A function
+ * without parameter types has those of a claim function.
  */
 export function trustedOnly(
   { state, schema, unqualifiedState }: TableNames,
@@ -13,7 +14,9 @@ export function trustedOnly(
   claims: readonly string[],
 ): string {
   const relations = tables.map((name) => `'${name}'`).join(', ');
-  const functions = claims.map((name) => `'${name}(${claimTypes.join(', ')})'`).join(', ');
+  const functions = claims
+    .map((name) => (name.endsWith(')') ? `'${name}'` : `'${name}(${claimTypes.join(', ')})'`))
+    .join(', ');
   const elsewhere = unqualifiedState === null ? 'NULL' : `pg_catalog.to_regclass('${unqualifiedState}')`;
   return pinned(
     `  IF elsewhere IS NOT NULL AND elsewhere IS DISTINCT FROM to_regclass('${state}') THEN
@@ -21,7 +24,7 @@ export function trustedOnly(
   END IF;
   SELECT name, rolname INTO stranger
   FROM (
-    SELECT name, relowner AS owner FROM unnest(ARRAY[${relations}]) AS name JOIN pg_class ON pg_class.oid = to_regclass(name)
+    SELECT name, relowner AS owner FROM unnest(ARRAY[${relations || 'NULL'}]) AS name JOIN pg_class ON pg_class.oid = to_regclass(name)
     UNION ALL
     SELECT name, proowner FROM unnest(ARRAY[${functions || 'NULL'}]) AS name JOIN pg_proc ON pg_proc.oid = to_regprocedure(name)
   ) AS there JOIN pg_roles ON pg_roles.oid = owner

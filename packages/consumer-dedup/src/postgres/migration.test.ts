@@ -80,7 +80,7 @@ it.each([1, 2])(
   },
 );
 
-it.each([2, 3])('the owner of tables of migration %i upgrades them when the store opens', async (last) => {
+it.each([2, 3, 4])('the owner of tables of migration %i upgrades them when the store opens', async (last) => {
   const table = `implicit_${last}`;
   for (let version = 2; version <= last; version++) await run(version, table);
   await ledgerOn(table).ready();
@@ -112,6 +112,33 @@ it('without migration 4, another role handles messages and warns once, and check
   } finally {
     await db.exec('RESET ROLE');
   }
+});
+
+it.each([
+  ['without migration 5', 'four', 4, ''],
+  ['without the right to call its functions', 'revoked', 5, 'REVOKE ALL ON FUNCTION revoked_v5_claim FROM PUBLIC'],
+])('%s, another role handles messages and stores offsets', async (_, table, last, sql) => {
+  for (let version = 2; version <= last; version++) await run(version, table);
+  await db.exec(
+    `${sql}; CREATE ROLE ${table}; GRANT ALL ON ALL TABLES IN SCHEMA public TO ${table}; SET ROLE ${table}`,
+  );
+  try {
+    const dedup = createDeduplicator({ store: pgliteStore({ db, table }), namespace: 'ledger', commitOffsets: true });
+    const process = async () => (await dedup.process(messageOf('a', { offset: 7n }), () => undefined)).status;
+    expect([await process(), await process()]).toEqual(['processed', 'duplicate']);
+    expect(await dedup.offsets(['payments'])).toMatchObject([{ nextOffset: 8n }]);
+  } finally {
+    await db.exec('RESET ROLE');
+  }
+});
+
+it('a running store falls back to the general claim when the functions of migration 5 disappear', async () => {
+  await pgliteStore({ db, table: 'restored' }).ensureSchema();
+  const dedup = ledgerOn('restored');
+  const process = async (key: string) => (await dedup.process(messageOf(key), () => undefined)).status;
+  await process('a');
+  await db.exec('DROP FUNCTION restored_v5_claim');
+  expect([await process('b'), await process('b'), await process('a')]).toEqual(['failed', 'processed', 'duplicate']);
 });
 
 it('a role that is not the owner must run the migration, and needs no new grants after it', async () => {

@@ -15,6 +15,9 @@ export interface TableNames {
   readonly offsets: string;
   /** The functions that claim, one for each phase of the epochs. */
   readonly claims: readonly string[];
+  /** The functions for one key and for one offset. */
+  readonly claimOne: string;
+  readonly storeOffset: string;
   /** Those of migrations 1 and 2. Earlier releases call them, and replace them in their `ensureSchema()`. */
   readonly legacyClaims: readonly string[];
   /** One row for each migration that was applied. */
@@ -67,6 +70,8 @@ export function tableNames(configured: string = defaultTable): TableNames {
     epochs: Array.from({ length: epochLocks }, (_, index) => name(`_epoch_${index}`)),
     offsets: name('_offsets'),
     claims: Array.from({ length: epochPhases }, (_, phase) => name(`_v3_claim_${phase}`)),
+    claimOne: name('_v5_claim'),
+    storeOffset: name('_v5_offset'),
     legacyClaims: Array.from({ length: epochPhases }, (_, phase) => name(`_claim_${phase}`)),
     versions: name('_versions'),
     surveys: name('_surveys'),

@@ -1,9 +1,10 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
 import { DedupConfigError } from '../model/errors.ts';
-import { isolationLevels } from './database.ts';
 import { connectKey } from './handler-session.ts';
-import type { PostgresClient, PostgresPool } from './pg-database.ts';
+import type { PostgresPool } from './pg-database.ts';
+import type { PostgresClient } from './pg-transaction.ts';
+import { isolationLevels } from './transaction-control.ts';
 
 /** The `client` of a handler, on Postgres or PGlite. */
 export interface HandlerClient {

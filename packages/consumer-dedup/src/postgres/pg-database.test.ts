@@ -1,5 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from 'vitest';
-import { PgDatabase, type PostgresClient } from './pg-database.ts';
+import { PgDatabase } from './pg-database.ts';
+import type { PostgresClient } from './pg-transaction.ts';
 
 const leaseMs = 3_000;
 
@@ -8,11 +9,11 @@ class NativeClient implements PostgresClient {
   readonly native = {};
   readonly #waiting: (() => void)[] = [];
   isGone = false;
-  questions = 0;
+  keepAlives = 0;
   released: boolean | Error | undefined | null = null;
 
   async query(sql: string): Promise<unknown> {
-    if (sql === 'SELECT 1') this.questions++;
+    if (sql === 'SELECT 1') this.keepAlives++;
     if (this.isGone || this.#waiting.length > 0) await new Promise<void>((resolve) => this.#waiting.push(resolve));
     return [];
   }
@@ -37,8 +38,7 @@ class NativeClient implements PostgresClient {
 async function begin(client: NativeClient) {
   const database = new PgDatabase({ connect: async () => client });
   const waits = { timeoutMs: 1_000, waitMs: 1_000, leaseMs };
-  const { open } = await database.begin({ isolationLevel: 'read committed', preamble: 'SELECT 2', ...waits });
-  return open;
+  return database.begin({ isolationLevel: 'read committed', preamble: 'SELECT 2', ...waits });
 }
 
 describe('D3: with pg-native', () => {
@@ -49,11 +49,11 @@ describe('D3: with pg-native', () => {
     const client = new NativeClient();
     const open = await begin(client);
     await vi.advanceTimersByTimeAsync(leaseMs + 1);
-    expect([open.outage, client.questions]).toEqual([null, 3]);
+    expect([open.outage, client.keepAlives]).toEqual([null, 3]);
     client.isGone = true;
     await vi.advanceTimersByTimeAsync(2 * leaseMs);
     expect([open.outage?.code, client.released]).toEqual(['STORE_UNAVAILABLE', true]);
-    expect(client.questions, 'one question at a time').toBe(4);
+    expect(client.keepAlives, 'one keep-alive at a time').toBe(4);
   });
 
   it('one that works on a statement of the handler for longer has not vanished', async () => {
@@ -65,6 +65,6 @@ describe('D3: with pg-native', () => {
     done();
     await statement;
     await vi.advanceTimersByTimeAsync(leaseMs + 1);
-    expect([open.outage, client.questions]).toEqual([null, 3]);
+    expect([open.outage, client.keepAlives]).toEqual([null, 3]);
   });
 });

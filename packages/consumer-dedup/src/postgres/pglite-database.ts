@@ -1,10 +1,9 @@
-import { type DedupError, InProgressError } from '../model/errors.ts';
+import { InProgressError } from '../model/errors.ts';
 import { ArrayParameter } from './array-parameter.ts';
 import { closeGuard, declareGuard, endedByHandler, isGuardGone, touchGuard } from './commit-guard.ts';
-import type { BeginOptions, Begun, Database, IsolationLevel, Loan, OpenTransaction, Row } from './database.ts';
-import { HandlerSession } from './handler-session.ts';
+import { type BeginOptions, type Database, OpenTransaction, type Row, resultParsers } from './database.ts';
+import type { HandlerSession } from './handler-session.ts';
 import { pgliteHandlerClient } from './pglite-handler-client.ts';
-import { resultParsers } from './result-parsers.ts';
 
 interface Results {
   readonly rows: unknown[];
@@ -39,37 +38,19 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Da
     this.#db = db;
   }
 
-  /** PGlite has its own queue. */
-  withPoolSlot<T>(work: () => Promise<T>): Promise<T> {
-    return work();
-  }
-
-  async begin(options: BeginOptions): Promise<Begun<Transaction>> {
-    const { isolationLevel, preamble, guarded = false } = options;
-    const open = await this.#turn(options);
-    try {
-      const results = await open.script(`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}; ${preamble}`);
-      if (guarded) await open.script(declareGuard);
-      return { open, preamble: results.slice(1) };
-    } catch (error) {
-      await open.rollback();
-      throw error;
-    }
-  }
-
-  #turn({ waitMs, isolationLevel, guarded = false }: BeginOptions): Promise<PGliteOpenTransaction<Transaction>> {
+  begin(options: BeginOptions): Promise<OpenTransaction<Transaction>> {
     return new Promise((resolve, reject) => {
       let waiting = true;
       const timer = setTimeout(() => {
         waiting = false;
         reject(new InProgressError('another transaction of this process is open, and PGlite runs one at a time'));
-      }, waitMs);
+      }, options.waitMs);
       const ended: Promise<unknown> = this.#db.transaction(async (transaction) => {
         clearTimeout(timer);
         if (!waiting) return;
-        const open = new PGliteOpenTransaction(transaction, isolationLevel, guarded, () => ended);
-        resolve(open);
-        await open.end;
+        const open = new PGliteOpenTransaction(transaction, options, () => ended);
+        resolve(open.start());
+        await open.end.promise;
       });
       ended.catch((error: unknown) => {
         clearTimeout(timer);
@@ -79,61 +60,43 @@ export class PGliteDatabase<Transaction extends PGliteTransaction> implements Da
   }
 }
 
-class PGliteOpenTransaction<Transaction extends PGliteTransaction> implements OpenTransaction<Transaction> {
-  /** The database lives and dies with this process. */
-  readonly isLeaseLost = false;
-  readonly outage = null;
+class PGliteOpenTransaction<Transaction extends PGliteTransaction> extends OpenTransaction<Transaction> {
+  readonly combinesRequests = false;
   /** PGlite commits when this resolves, unless the transaction was rolled back before. */
-  readonly end: Promise<void>;
-  readonly #finish: () => void;
-  readonly #ended: () => Promise<unknown>;
+  readonly end = Promise.withResolvers<void>();
+  readonly #completion: () => Promise<unknown>;
   readonly #client: Transaction & WithOptions;
-  readonly #isolationLevel: IsolationLevel;
-  readonly #guarded: boolean;
-  #fault: DedupError | null = null;
   #over = false;
 
-  constructor(client: Transaction, isolationLevel: IsolationLevel, guarded: boolean, ended: () => Promise<unknown>) {
+  constructor(client: Transaction, options: BeginOptions, completion: () => Promise<unknown>) {
+    super(options);
     this.#client = client;
-    this.#isolationLevel = isolationLevel;
-    this.#guarded = guarded;
-    const { promise, resolve } = Promise.withResolvers<void>();
-    this.end = promise;
-    this.#finish = resolve;
-    this.#ended = ended;
+    this.#completion = completion;
   }
 
-  get fault(): DedupError | null {
-    return this.#fault;
+  protected async sendBegin(): Promise<readonly Row[]> {
+    const { isolationLevel, preamble, guarded } = this.options;
+    const rows = await this.exec(`SET TRANSACTION ISOLATION LEVEL ${isolationLevel}; ${preamble}`);
+    if (guarded) await this.exec(declareGuard);
+    return rows;
   }
 
-  lend(): Loan<Transaction> {
-    const session = new HandlerSession(this, this.#isolationLevel);
-    return { session, client: pgliteHandlerClient<Transaction>(this.#client, session) };
-  }
-
-  /** The rows of each statement. */
-  async script(sql: string): Promise<readonly (readonly Row[])[]> {
-    const results = await this.#client.exec(sql, ownParsers);
-    return results.map(({ rows }) => rows as Row[]);
+  protected clientOf(session: HandlerSession): Transaction {
+    return pgliteHandlerClient<Transaction>(this.#client, session);
   }
 
   async exec(sql: string): Promise<readonly Row[]> {
-    return (await this.script(sql)).at(-1) ?? [];
-  }
-
-  abandon(cause: DedupError): void {
-    this.#fault ??= cause;
+    return ((await this.#client.exec(sql, ownParsers)).at(-1)?.rows ?? []) as Row[];
   }
 
   async verify(): Promise<void> {
     await this.#client.exec(touchGuard).catch((error: unknown) => {
-      if (isGuardGone(error)) this.#fault ??= endedByHandler();
+      if (isGuardGone(error)) this.ended ??= endedByHandler();
     });
   }
 
   async query(sql: string, parameters: readonly unknown[]): Promise<readonly Row[]> {
-    if (this.#fault !== null) throw this.#fault;
+    if (this.fault !== null) throw this.fault;
     const { rows } = await this.#client.query(sql, parameters.map(plain), ownParsers);
     return rows as Row[];
   }
@@ -141,7 +104,7 @@ class PGliteOpenTransaction<Transaction extends PGliteTransaction> implements Op
   async commit(): Promise<'committed' | 'ended'> {
     // PGlite does not report a COMMIT that became a ROLLBACK, but an aborted transaction rejects
     // every statement.
-    const alive = await this.#client.exec(this.#guarded ? closeGuard : 'SELECT 1').then(
+    const alive = await this.#client.exec(this.options.guarded ? closeGuard : 'SELECT 1').then(
       () => true,
       () => false,
     );
@@ -150,8 +113,8 @@ class PGliteOpenTransaction<Transaction extends PGliteTransaction> implements Op
       return 'ended';
     }
     this.#over = true;
-    this.#finish();
-    await this.#ended();
+    this.end.resolve();
+    await this.#completion();
     return 'committed';
   }
 
@@ -159,8 +122,8 @@ class PGliteOpenTransaction<Transaction extends PGliteTransaction> implements Op
     if (this.#over) return;
     this.#over = true;
     await this.#client.rollback().catch(() => undefined);
-    this.#finish();
-    await this.#ended().catch(() => undefined);
+    this.end.resolve();
+    await this.#completion().catch(() => undefined);
   }
 }
 

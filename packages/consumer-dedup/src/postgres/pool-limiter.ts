@@ -25,17 +25,21 @@ export class PoolLimiter {
     return limiter;
   }
 
-  /** Runs `work` when it is its turn. That wait has no timeout: the database is fine, and busy with other handlers. */
+  get hasWaiting(): boolean {
+    return this.#waiting.length > 0;
+  }
+
+  /** Runs `work` when a slot is free. That wait has no timeout: the database is fine, and busy with other handlers. */
   async run<T>(work: () => Promise<T>): Promise<T> {
-    // A handler that calls a deduplicator would wait for its own turn to end. It uses a reserved connection, like its other queries.
+    // A handler that calls a deduplicator would wait for its own slot. It uses a reserved connection, like its other queries.
     if (this.#current.getStore()?.isRunning) return work();
     if (this.#running < this.#limit) this.#running++;
     else await new Promise<void>((resolve) => this.#waiting.push(resolve));
-    const turn = { isRunning: true };
+    const slot = { isRunning: true };
     try {
-      return await this.#current.run(turn, work);
+      return await this.#current.run(slot, work);
     } finally {
-      turn.isRunning = false;
+      slot.isRunning = false;
       const next = this.#running > this.#limit ? undefined : this.#waiting.shift();
       if (next === undefined) this.#running--;
       else next();

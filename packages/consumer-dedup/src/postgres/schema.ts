@@ -2,6 +2,7 @@ import { claimTypes } from './claim-function.ts';
 import { migration2 } from './migration-2.ts';
 import { migration3, versionsTable } from './migration-3.ts';
 import { migration4 } from './migration-4.ts';
+import { migration5 } from './migration-5.ts';
 import { pinned, trustedOnly } from './migration-sql.ts';
 import type { TableNames } from './names.ts';
 
@@ -18,9 +19,10 @@ export const migrations: readonly Migration[] = [
   { version: 2, sql: migration2 },
   recorded(3, migration3),
   recorded(4, migration4),
+  recorded(5, migration5),
 ];
 
-/** The oldest version that this release works with, although without announcements. */
+/** The oldest version that this release works with, although more slowly and without announcements. */
 export const requiredVersion = 3;
 /** The latest version. This release also works with later ones. */
 export const schemaVersion: number = migrations.at(-1)!.version;

@@ -10,6 +10,8 @@ const connectionStates = /^(08|57P)/;
 const maxCauses = 10;
 /** Raised by the migration itself, with a complete message. */
 export const ownRefusal = 'SDUP1';
+/** Raised where the stored offset is below the expected one. The message ends with the stored offset. */
+export const storeBehind = 'SDUP2';
 
 /** The SQLSTATE of an error that the database itself sent. */
 export function sqlState(error: unknown): string | null {

@@ -1,5 +1,6 @@
 import { claimTypes } from './claim-function.ts';
-import { phaseOf, tablesInUse } from './generations.ts';
+import { lockOf, phaseOf, tablesInUse } from './generations.ts';
+import { claimOneTypes, storeOffsetTypes } from './migration-5.ts';
 import type { TableNames } from './names.ts';
 
 /**
@@ -16,56 +17,65 @@ function rowsOf(...arrays: readonly string[]): string {
 }
 
 /** The statements of one epoch. */
-export interface ClaimStatements {
+export interface Statements {
+  readonly epoch: number;
+  /**
+   * Comes first, and takes no snapshot: what is read after it is true for as long as the lock is held, at every isolation level. The claim
+   * reads the epoch under it, and does nothing when it is not the one the lock is for.
+   */
+  readonly lock: string;
   /** See `claim-function.ts` for its parameters and result. */
   readonly claim: string;
   /** The same with its arguments in the text. */
   claimOf(literals: readonly string[]): string;
+  /** The lock, and the claim of one key: see `migration-5.ts`. */
+  claimOne(waitMs: number, literals: readonly string[]): string;
   /** Gives up keys that this transaction inserted, one statement for each table. 1 namespace, 2 keys. */
   readonly forget: readonly string[];
   /** One statement for each table. 1 namespace, 2 keys, 3 results. */
   readonly keepResults: readonly string[];
   /** Likewise, with notes. */
   readonly keepNotes: readonly string[];
-}
-
-export function claimStatements({ keys, claims }: TableNames, epoch: number): ClaimStatements {
-  const written = tablesInUse(epoch).written.map((table) => keys[table]!);
-  const claimOf = (args: readonly string[]): string => {
-    const typed = claimTypes.map((type, index) => `${args[index]}::${type}`);
-    return `SELECT ${claims[phaseOf(epoch)]}(${typed.join(', ')}) AS answer`;
-  };
-  const update = (column: string): string[] =>
-    written.map(
-      (table) =>
-        `UPDATE ${table} AS kept SET ${column} = given.value FROM ${rowsOf('$2::pg_catalog.bytea[]', '$3::pg_catalog.text[]')} AS given (key, value) WHERE kept.namespace ${equals} $1 AND kept.key ${equals} given.key`,
-    );
-  return {
-    claim: claimOf(claimTypes.map((_, index) => `$${index + 1}`)),
-    claimOf,
-    forget: written.map(
-      (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
-    ),
-    keepResults: update('result'),
-    keepNotes: update('note'),
-  };
-}
-
-export interface OffsetStatements {
   /**
    * 1 namespace, 2 topics, 3 partitions, 4 next offsets, 5 topic ids, 6 first offsets that were processed, 7 readers, 8 expected offsets.
    * Returns the rows that it wrote. `found` is below the expected offset where the row was: then it is the row's offset, or 0 for no row of this
    * topic, and the transaction must roll back. The check is part of the upsert: under `serializable`, a SELECT on so small a table would make
    * the transactions of all partitions conflict.
    */
-  readonly store: string;
+  readonly storeOffsets: string;
+  storeOffset(literals: readonly string[]): string;
   /** 1 namespace, 2 topics. */
-  readonly read: string;
+  readonly readOffsets: string;
 }
 
-export function offsetStatements({ offsets }: TableNames): OffsetStatements {
+/** Every argument has its exact type, or another role's overload could be a better match. */
+function call(name: string, types: readonly string[], args: readonly string[]): string {
+  return `SELECT ${name}(${types.map((type, index) => `${args[index]}::${type}`).join(', ')})`;
+}
+
+export function statementsFor(names: TableNames, epoch: number): Statements {
+  const { keys, claims, offsets } = names;
+  const lock = `LOCK TABLE ${names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
+  const written = tablesInUse(epoch).written.map((table) => keys[table]!);
+  const claimOf = (args: readonly string[]): string => `${call(claims[phaseOf(epoch)]!, claimTypes, args)} AS claim`;
+  const update = (column: string): string[] =>
+    written.map(
+      (table) =>
+        `UPDATE ${table} AS kept SET ${column} = given.value FROM ${rowsOf('$2::pg_catalog.bytea[]', '$3::pg_catalog.text[]')} AS given (key, value) WHERE kept.namespace ${equals} $1 AND kept.key ${equals} given.key`,
+    );
   return {
-    store: `INSERT INTO ${offsets} AS stored (namespace, topic, partition, next_offset, topic_id, reader)
+    epoch,
+    lock,
+    claim: claimOf(claimTypes.map((_, index) => `$${index + 1}`)),
+    claimOf,
+    claimOne: (waitMs, literals) =>
+      `${lock}; ${call(names.claimOne, claimOneTypes, [`'${epoch}'`, `'${Number(waitMs)}'`, ...literals])} AS claim`,
+    forget: written.map(
+      (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
+    ),
+    keepResults: update('result'),
+    keepNotes: update('note'),
+    storeOffsets: `INSERT INTO ${offsets} AS stored (namespace, topic, partition, next_offset, topic_id, reader)
 SELECT $1, given.* FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$4::pg_catalog.int8[]', '$5::pg_catalog.text[]', '$7::pg_catalog.text[]')} AS given
 ON CONFLICT (namespace, topic, partition) DO UPDATE SET reader = excluded.reader, updated_at = pg_catalog.now(),
   next_offset = coalesce((
@@ -79,6 +89,7 @@ WHERE stored.next_offset ${less} excluded.next_offset OR stored.topic_id ${diffe
   WHERE given.topic ${equals} excluded.topic AND given.partition ${equals} excluded.partition AND given.processed_from ${less} stored.next_offset
 )
 RETURNING topic, partition::pg_catalog.text AS partition, (CASE WHEN stored.xmax ${equals} 0 THEN 0 ELSE next_offset END)::pg_catalog.text AS found`,
-    read: `SELECT topic, topic_id, partition, next_offset::pg_catalog.text AS next_offset, reader FROM ${offsets} WHERE namespace ${equals} $1 AND topic ${equals} ANY ($2::pg_catalog.text[]) ORDER BY topic, partition`,
+    storeOffset: (literals) => call(names.storeOffset, storeOffsetTypes, literals),
+    readOffsets: `SELECT topic, topic_id, partition, next_offset::pg_catalog.text AS next_offset, reader FROM ${offsets} WHERE namespace ${equals} $1 AND topic ${equals} ANY ($2::pg_catalog.text[]) ORDER BY topic, partition`,
   };
 }

@@ -15,18 +15,19 @@ import type {
   TransactionStore,
 } from '../model/store.ts';
 import { announce } from './announcements.ts';
-import { type Begun, type Database, type IsolationLevel, isolationLevels, ownLeaseMs } from './database.ts';
-import { lockOf } from './generations.ts';
+import type { Database, Row } from './database.ts';
 import { IsolationLevelRequired } from './inner-transactions.ts';
 import { type Inspection, inspect, prepareSql, refuseLosses, repairSql } from './inspection.ts';
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
+import { ownTransaction, type Query } from './own-transaction.ts';
 import { applyRetention, promise, readClocks } from './retention.ts';
 import { migration1RanLast, requiredVersion, schemaSql, schemaVersion, upgradeSql } from './schema.ts';
 import { checkSetup, notMigrated, selectSetup } from './setup.ts';
 import { wantsRetry } from './sql-state.ts';
-import { type ClaimStatements, claimStatements, type OffsetStatements, offsetStatements } from './statements.ts';
-import { explain, PostgresTransaction, StaleEpoch } from './transaction.ts';
+import { type Statements, statementsFor } from './statements.ts';
+import { PostgresTransaction, StaleEpoch } from './transaction.ts';
+import { type IsolationLevel, isolationLevels, isStricter } from './transaction-control.ts';
 
 export interface PostgresStoreOptions {
   /**
@@ -78,7 +79,6 @@ export interface SchemaStatus {
   readonly retentionMs: number | null;
 }
 
-const setupTimeoutMs = 30_000;
 /** Adding a primary key reads its whole table. */
 const repairTimeoutMs = 600_000;
 const withoutKey: TransactionSettings = {
@@ -96,16 +96,7 @@ const announcementsVersion = 4;
 /** Serializes concurrent `ensureSchema`: CREATE TABLE IF NOT EXISTS fails when two run at the same moment. */
 const schemaLock = 7_310_582_441;
 
-interface EpochInUse {
-  readonly epoch: number;
-  readonly statements: ClaimStatements;
-}
-
-function epochOf(names: TableNames, epoch: number): EpochInUse {
-  return { epoch, statements: claimStatements(names, epoch) };
-}
-
-/** The store on a {@link Database}, which hides the differences between PostgreSQL and PGlite. */
+/** The store on PostgreSQL or PGlite. */
 export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly kind = 'transaction';
   readonly checksOffsets = true;
@@ -113,13 +104,12 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   readonly #names: TableNames;
   readonly #isolationLevel: IsolationLevel;
   readonly #maxAttempts: number;
-  readonly #offsetStatements: OffsetStatements;
   /** The longest retention requested in this process; `null` before the first `open`. */
   #retentionMs: number | null = null;
-  /** The last known; a transaction that finds another one begins again. */
-  #epochInUse: EpochInUse;
-  /** The schema version when it was last read. */
-  #version = 0;
+  /** Of the last known epoch; a transaction that finds another one begins again. */
+  #statements: Statements;
+  /** The tables as they were last inspected. */
+  #found: Inspection | null = null;
 
   constructor(database: Database<Client>, options: PostgresStoreOptions) {
     checkOptions(options, ['table', 'isolationLevel', 'maxAttempts']);
@@ -127,8 +117,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     this.#names = tableNames((given(options.table) ?? options.table) as string | undefined);
     this.#isolationLevel = choice('isolationLevel', options.isolationLevel, isolationLevels);
     this.#maxAttempts = wholeNumber('maxAttempts', options.maxAttempts, 10, 1, Number.MAX_SAFE_INTEGER);
-    this.#offsetStatements = offsetStatements(this.#names);
-    this.#epochInUse = epochOf(this.#names, 0);
+    this.#statements = statementsFor(this.#names, 0);
   }
 
   get name(): string {
@@ -140,8 +129,9 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     await this.#migrate(prepareSql(names));
     const found = await this.#inspect();
     refuseLosses(found);
-    const timeoutMs = found.withoutPrimaryKey.length > 0 ? repairTimeoutMs : setupTimeoutMs;
+    const timeoutMs = found.withoutPrimaryKey.length > 0 ? repairTimeoutMs : undefined;
     await this.#migrate(`${repairSql(names, found)}${schemaSql(names)}`, timeoutMs);
+    await this.#inspect();
     if (!found.isWiped) return;
     const what = `The tables (${names.state} and others) had been dropped, and were recreated without keys: duplicates of earlier messages are not detected. Exclude them from schema tools such as drizzle-kit push and prisma db push`;
     warn({}, 'SENDONCE_KEYS_LOST', what);
@@ -153,15 +143,14 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
   }
 
   async #inspect(): Promise<Inspection> {
-    const found = await this.#apart(useSafeSearchPath, ({ open }) =>
-      inspect((sql) => open.query(sql, [], setupTimeoutMs), this.#names),
-    );
-    this.#version = found.version;
+    const found = await this.#own('', (query) => inspect(query, this.#names));
+    this.#found = found;
     return found;
   }
 
-  async #migrate(sql: string, timeoutMs?: number): Promise<void> {
-    await this.#apart(`SELECT pg_catalog.pg_advisory_xact_lock(${schemaLock}); ${sql}`, async () => {}, timeoutMs);
+  #migrate(sql: string, timeoutMs?: number): Promise<void> {
+    const locked = `SELECT pg_catalog.pg_advisory_xact_lock(${schemaLock}); ${sql}`;
+    return ownTransaction(this.#database, locked, () => {}, timeoutMs);
   }
 
   /** Upgrades tables that this role owns, so that a program which never calls `ensureSchema()` survives an upgrade. */
@@ -180,18 +169,19 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
       );
     }
     // Messages do not need these migrations: `announce` reports it if they are missing.
-    if (version < schemaVersion && isUpgradable) await this.#migrate(upgradeSql(names, version)).catch(() => {});
+    if (version >= schemaVersion || !isUpgradable) return;
+    await this.#migrate(upgradeSql(names, version)).catch(() => {});
+    await this.#inspect();
   }
 
   async open(retentionMs: number): Promise<readonly string[]> {
     await this.#requireSchema();
     const clocks = readClocks();
-    return this.#apart(`${useSafeSearchPath}; ${selectSetup(this.#names, clocks)}`, async ({ open, preamble }) => {
-      const [row] = preamble[1]!;
+    return this.#own(selectSetup(this.#names, clocks), async (query, [row]) => {
       const warnings = checkSetup(row, this.#names);
       this.#moveTo(row!.epoch as number);
-      await open.query(promise(this.#names, retentionMs, clocks), [], setupTimeoutMs);
-      await open.query(applyRetention(this.#names, clocks), [], setupTimeoutMs);
+      await query(promise(this.#names, retentionMs, clocks));
+      await query(applyRetention(this.#names, clocks));
       this.#retentionMs = Math.max(this.#retentionMs ?? 0, retentionMs);
       return [...warnings, ...this.#database.warnings];
     });
@@ -199,20 +189,21 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
 
   async findLegacyKeys(query: LegacyKeysQuery): Promise<LegacyKeysAnswer> {
     if (query.scopedKey === null) return { keys: 'absent' };
-    return this.#apart(useSafeSearchPath, ({ open }) =>
-      findLegacyKeys(open, this.#names, migration1RanLast(this.#names), query),
-    );
+    return this.#own('', (send) => findLegacyKeys(send, this.#names, migration1RanLast(this.#names), query));
   }
 
   async announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
     // A table of that name is trusted only once the migration has checked its owner.
-    if (this.#version < announcementsVersion && (await this.#inspect()).version < announcementsVersion) {
+    const { version } =
+      this.#found && this.#found.version >= announcementsVersion ? this.#found : await this.#inspect();
+    if (version < announcementsVersion) {
       throw new StoreSetupError(
-        `the tables have schema version ${this.#version}; run ensureSchema() or migrations/postgres/004.sql as their owner`,
+        `the tables have schema version ${version}; run ensureSchema() or migrations/postgres/004.sql as their owner`,
       );
     }
-    const preamble = `${useSafeSearchPath}; SET LOCAL synchronous_commit = off`;
-    return this.#apart(preamble, ({ open }) => announce(open, this.#names, namespace, entry, keepMs));
+    return this.#own('SET LOCAL synchronous_commit = off', (query) =>
+      announce(query, this.#names, namespace, entry, keepMs),
+    );
   }
 
   transaction<T>(
@@ -234,13 +225,21 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     claims: boolean,
     work: (transaction: PostgresTransaction<Client>) => Promise<T>,
   ): Promise<T> {
-    let level = this.#isolationLevel;
+    const database = this.#database;
+    let isolationLevel = this.#isolationLevel;
     for (let attempt = 1, staleEpochs = 0; ; ) {
       try {
-        const run = (): Promise<T> => this.#next(settings, claims, attempt, level).run(work);
+        const run = (): Promise<T> => {
+          const statements = this.#statements;
+          const hasScalarFunctions = this.#found?.hasScalarFunctions === true;
+          const plan = { database, settings, attempt, isolationLevel, statements, hasScalarFunctions };
+          return new PostgresTransaction(plan).run(work);
+        };
         // The slots are for handlers. A request's transaction must not wait behind those, which has no timeout.
-        return await (claims ? this.#database.withPoolSlot(run) : run());
+        return await (claims && database.withPoolSlot ? database.withPoolSlot(run) : run());
       } catch (error) {
+        // Perhaps an older backup was restored. Until the next inspection, only the required version is relied on.
+        if (error instanceof StoreSetupError) this.#found = null;
         if (error instanceof StaleEpoch) {
           this.#moveTo(error.epoch);
           if (++staleEpochs < maxStaleEpochs) continue;
@@ -248,11 +247,8 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
             "the key tables were rotated repeatedly during the transaction's attempts; nothing was committed",
           );
         }
-        if (
-          error instanceof IsolationLevelRequired &&
-          isolationLevels.indexOf(error.level) > isolationLevels.indexOf(level)
-        ) {
-          level = error.level;
+        if (error instanceof IsolationLevelRequired && isStricter(error.level, isolationLevel)) {
+          isolationLevel = error.level;
           settings.onRetry(attempt++, error);
           continue;
         }
@@ -266,57 +262,13 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     }
   }
 
-  #next(
-    settings: TransactionSettings,
-    claims: boolean,
-    attempt: number,
-    level: IsolationLevel,
-  ): PostgresTransaction<Client> {
-    const { epoch, statements } = this.#epochInUse;
-    return new PostgresTransaction<Client>(
-      (first, responseTimeoutMs) => this.#begin(settings, level, claims ? epoch : null, first, responseTimeoutMs),
-      attempt,
-      settings,
-      epoch,
-      statements,
-      this.#offsetStatements,
-    );
-  }
-
-  /**
-   * The lock comes first, and LOCK TABLE takes no snapshot: what is read after it is true for as long as the lock is held,
-   * at every isolation level. The claim reads the epoch under it, and does nothing when it is not the one the lock is for.
-   */
-  async #begin(
-    { waitMs, storeTimeoutMs, leaseMs }: TransactionSettings,
-    isolationLevel: IsolationLevel,
-    epoch: number | null,
-    first: string | null,
-    responseTimeoutMs: number,
-  ): Promise<Begun<Client>> {
-    const lock = epoch === null ? '' : `LOCK TABLE ${this.#names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
-    try {
-      return await this.#database.begin({
-        isolationLevel,
-        guarded: true,
-        preamble: first === null ? lock : `${lock}; ${first}`,
-        timeoutMs: storeTimeoutMs,
-        responseTimeoutMs,
-        waitMs,
-        leaseMs,
-      });
-    } catch (error) {
-      throw explain(error);
-    }
-  }
-
   #moveTo(epoch: number): void {
-    if (epoch !== this.#epochInUse.epoch) this.#epochInUse = epochOf(this.#names, epoch);
+    if (epoch !== this.#statements.epoch) this.#statements = statementsFor(this.#names, epoch);
   }
 
   offsets(namespace: string, topics: readonly string[]): Promise<readonly StoredOffset[]> {
-    return this.#apart(useSafeSearchPath, async ({ open }) => {
-      const rows = await open.query(this.#offsetStatements.read, [namespace, topics], setupTimeoutMs);
+    return this.#own('', async (query) => {
+      const rows = await query(this.#statements.readOffsets, [namespace, topics]);
       return rows.map((row) => ({
         topic: row.topic as string,
         topicId: row.topic_id as string | null,
@@ -331,28 +283,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     return maintain(this.#database, this.#names, this.#retentionMs);
   }
 
-  /** Runs one of the store's own transactions, separate from any message. */
-  async #apart<T>(
-    preamble: string,
-    work: (begun: Begun<Client>) => Promise<T>,
-    timeoutMs = setupTimeoutMs,
-  ): Promise<T> {
-    let begun: Begun<Client> | null = null;
-    try {
-      begun = await this.#database.begin({
-        isolationLevel: 'read committed',
-        preamble,
-        timeoutMs: setupTimeoutMs,
-        responseTimeoutMs: timeoutMs,
-        waitMs: setupTimeoutMs,
-        leaseMs: ownLeaseMs,
-      });
-      const result = await work(begun);
-      await begun.open.commit(setupTimeoutMs);
-      return result;
-    } catch (error) {
-      await begun?.open.rollback();
-      throw explain(error);
-    }
+  #own<T>(preamble: string, work: (query: Query, rows: readonly Row[]) => Promise<T>): Promise<T> {
+    return ownTransaction(this.#database, `${useSafeSearchPath}; ${preamble}`, work);
   }
 }

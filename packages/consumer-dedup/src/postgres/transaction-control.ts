@@ -1,5 +1,12 @@
 import { guardCursor } from './commit-guard.ts';
-import { type IsolationLevel, isolationLevels } from './database.ts';
+
+export type IsolationLevel = 'read committed' | 'repeatable read' | 'serializable';
+/** The weakest first. */
+export const isolationLevels: readonly IsolationLevel[] = ['read committed', 'repeatable read', 'serializable'];
+
+export function isStricter(level: IsolationLevel, than: IsolationLevel): boolean {
+  return isolationLevels.indexOf(level) > isolationLevels.indexOf(than);
+}
 
 /** What `BEGIN` and `SET TRANSACTION` ask for. */
 export interface Modes {
@@ -25,6 +32,8 @@ const letter = String.raw`A-Za-z_\u0080-\uffff`;
 const word = new RegExp(`[${letter}][${letter}0-9$]*`, 'y');
 const dollarTag = new RegExp(String.raw`\$(?:[${letter}][${letter}0-9]*)?\$`, 'y');
 const blank = /[ \t\n\r\f\v]+|--[^\n\r]*/y;
+/** Most statements need no closer look. */
+const ordinary = /^\s*(?:select|insert|update|delete|with)\s/i;
 const createsRoutine = /^create (or replace )?(function|procedure)\b/;
 
 /**
@@ -33,6 +42,7 @@ const createsRoutine = /^create (or replace )?(function|procedure)\b/;
  */
 export function statementsOf(sql: string, backslashEscapes = false): readonly Statement[] {
   const isSingle = !sql.includes(';');
+  if (isSingle && ordinary.test(sql)) return [{ sql, control: null }];
   const statements: Statement[] = [];
   let leading: string[] = [];
   let start = 0;

@@ -1,29 +1,23 @@
-import {
-  DedupError,
-  InProgressError,
-  LeaseLostError,
-  networkCode,
-  StoreSetupError,
-  StoreUnavailableError,
-} from '../model/errors.ts';
+import { DedupError, StoreUnavailableError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { ClaimRequest, DedupTransaction, NextOffset, StoredRecord, TransactionSettings } from '../model/store.ts';
 import { ArrayParameter } from './array-parameter.ts';
-import type { ClaimAnswer, RefusedKey } from './claim-function.ts';
-import { claimLiterals } from './claim-literals.ts';
-import type { Begun, Loan, OpenTransaction, Row } from './database.ts';
-import { IsolationLevelRequired } from './inner-transactions.ts';
+import type { ClaimResult, StoredKey } from './claim-function.ts';
+import { claimLiterals, claimOneLiterals, offsetLiterals } from './claim-literals.ts';
 import {
-  isLeaseLost,
-  isLockTimeout,
-  isRefusal,
-  isSetupProblem,
-  ownRefusal,
-  sqlState,
-  transactionAborted,
-  wantsRetry,
-} from './sql-state.ts';
-import type { ClaimStatements, OffsetStatements } from './statements.ts';
+  type BeginOptions,
+  type Database,
+  LastStatementFailed,
+  type Loan,
+  type OpenTransaction,
+  type Row,
+  type WithCommit,
+} from './database.ts';
+import { endedEarly, explain, leaseLost, transactionEnded } from './errors.ts';
+import { IsolationLevelRequired } from './inner-transactions.ts';
+import { isLeaseLost, isRefusal, sqlState, storeBehind, wantsRetry } from './sql-state.ts';
+import type { Statements } from './statements.ts';
+import type { IsolationLevel } from './transaction-control.ts';
 
 /** The tables have moved on to another epoch: nothing was claimed, and a fresh transaction must hold that epoch's lock. */
 export class StaleEpoch extends Error {
@@ -35,53 +29,53 @@ export class StaleEpoch extends Error {
   }
 }
 
-/**
- * Begins the transaction, optionally with a first statement in the same request, whose result comes
- * last in the preamble's.
- */
-export type Begin<Client> = (first: string | null, responseTimeoutMs: number) => Promise<Begun<Client>>;
+/** One attempt at a transaction. */
+interface Attempt<Client> {
+  readonly database: Database<Client>;
+  readonly settings: TransactionSettings;
+  readonly attempt: number;
+  readonly isolationLevel: IsolationLevel;
+  readonly statements: Statements;
+  /** Whether the functions of migration 5 can be called. */
+  readonly hasScalarFunctions: boolean;
+}
+
+/** How long a claim that is made in advance waits for a concurrent one. */
+const advanceWaitMs = 50;
 
 /** One of the store's transactions, in the tables of its epoch, whose lock it holds. Begins with the claim. */
 export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   readonly attempt: number;
-  readonly #begin: Begin<Client>;
-  #begun: OpenTransaction<Client> | null = null;
+  startedAtMs = Number.NaN;
+  readonly #plan: Attempt<Client>;
   readonly #settings: TransactionSettings;
-  readonly #epoch: number;
-  readonly #statements: ClaimStatements;
-  readonly #offsets: OffsetStatements;
-  #startedAtMs = Number.NaN;
+  readonly #statements: Statements;
+  #open: OpenTransaction<Client> | null = null;
   /** Of the handler call that is running. */
   #loan: Loan<Client> | null = null;
   #retryCause: unknown = null;
+  /** Stored by the request that commits. */
+  #deferred: { readonly offset: NextOffset; readonly sql: string } | null = null;
+  #next: WithCommit['next'] = null;
 
-  constructor(
-    begin: Begin<Client>,
-    attempt: number,
-    settings: TransactionSettings,
-    epoch: number,
-    statements: ClaimStatements,
-    offsets: OffsetStatements,
-  ) {
-    this.attempt = attempt;
-    this.#begin = begin;
-    this.#settings = settings;
-    this.#epoch = epoch;
-    this.#statements = statements;
-    this.#offsets = offsets;
+  constructor(plan: Attempt<Client>) {
+    this.attempt = plan.attempt;
+    this.#plan = plan;
+    this.#settings = plan.settings;
+    this.#statements = plan.statements;
   }
 
   /** Runs `work` and commits, or rolls back. */
   async run<T>(work: (transaction: this) => Promise<T>): Promise<T> {
     try {
       const result = await work(this);
-      await this.endHandler();
+      if (this.#loan !== null) await this.endHandler();
       // Without a claim there is nothing to commit.
-      if (this.#begun !== null) await this.#commit(this.#begun);
+      if (this.#open !== null) await this.#commit(this.#open);
       return result;
     } catch (error) {
       await this.#endLoan();
-      await this.#begun?.rollback();
+      await this.#open?.rollback();
       throw this.#rootCauseOf(error);
     }
   }
@@ -90,8 +84,9 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     if (open.fault !== null) throw open.fault;
     let end: 'committed' | 'ended';
     try {
-      end = await open.commit(this.#settings.storeTimeoutMs);
+      end = await open.commit(this.#settings.storeTimeoutMs, { last: this.#deferred?.sql ?? null, next: this.#next });
     } catch (cause) {
+      if (cause instanceof LastStatementFailed) throwOffsetError(this.#deferred!.offset, explain(cause.cause));
       if (wantsRetry(cause)) throw cause;
       if (isRefusal(cause))
         throw transactionEnded(`the database refused to commit: ${(cause as Error).message}`, cause);
@@ -105,14 +100,31 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
 
   /** What the handler or its ORM threw may only be a consequence of what happened to the connection. */
   #rootCauseOf(error: unknown): unknown {
-    if (this.#begun?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
+    if (this.#open?.isLeaseLost || isLeaseLost(error)) return leaseLost(error);
     if (error instanceof StoreUnavailableError) return error;
-    return this.#begun?.outage ?? this.#retryCause ?? error;
+    return this.#open?.outage ?? this.#retryCause ?? error;
   }
 
-  /** For a transaction without a claim. */
-  async begin(): Promise<void> {
-    this.#begun = (await this.#begin(null, this.#settings.storeTimeoutMs)).open;
+  /** Only a transaction without a claim needs this call. */
+  async begin(options: BeginOptions = this.#beginOptions('')): Promise<readonly Row[]> {
+    try {
+      this.#open = await this.#plan.database.begin(options);
+      return this.#open.preambleRows;
+    } catch (error) {
+      throw explain(error);
+    }
+  }
+
+  #beginOptions(preamble: string, mayWait = false): BeginOptions {
+    const { storeTimeoutMs: timeoutMs, waitMs, leaseMs } = this.#settings;
+    const { isolationLevel } = this.#plan;
+    const responseTimeoutMs = mayWait ? timeoutMs + this.#waitMs : timeoutMs;
+    return { isolationLevel, guarded: true, preamble, timeoutMs, responseTimeoutMs, waitMs, leaseMs };
+  }
+
+  /** For `lock_timeout`, where 0 would mean no limit. */
+  get #waitMs(): number {
+    return Math.max(1, this.#settings.waitMs);
   }
 
   get client(): Client {
@@ -135,15 +147,15 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     return session.failure;
   }
 
-  get startedAtMs(): number {
-    return this.#startedAtMs;
-  }
-
   async claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]> {
-    const row = await this.#claimRow(requests);
-    const { epoch, taken, started_at_ms: startedAtMs, refused } = row.answer as ClaimAnswer;
-    if (epoch !== this.#epoch) throw new StaleEpoch(epoch);
-    this.#startedAtMs = startedAtMs;
+    const result = (await this.#sendClaim(requests))[0]!.claim as ClaimResult | number;
+    if (typeof result === 'number') {
+      this.startedAtMs = result;
+      return ['fresh'];
+    }
+    const { epoch, taken, started_at_ms: startedAtMs, refused } = result;
+    if (epoch !== this.#statements.epoch) throw new StaleEpoch(epoch);
+    this.startedAtMs = startedAtMs;
     if (taken === requests.length) return requests.map(() => 'fresh');
     const records = new Map((refused ?? []).map((one) => [one.key, recordOf(one)]));
     if (taken + records.size !== requests.length) {
@@ -161,19 +173,35 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
    * A few keys are sent with the BEGIN, which saves a round trip; many are sent as parameters,
    * which saves CPU.
    */
-  async #claimRow(requests: readonly ClaimRequest[]): Promise<Row> {
-    const { namespace, waitMs: mostMs, storeTimeoutMs } = this.#settings;
-    // 0 would mean no limit.
-    const waitMs = Math.max(1, mostMs);
-    const literals = claimLiterals(this.#epoch, waitMs, namespace, requests);
-    const first = literals === null ? null : this.#statements.claimOf(literals);
-    const responseTimeoutMs = first === null ? storeTimeoutMs : storeTimeoutMs + waitMs;
-    const { open, preamble } = await this.#begin(first, responseTimeoutMs);
-    this.#begun = open;
-    if (first !== null) return preamble.at(-1)![0]!;
+  #sendClaim(requests: readonly ClaimRequest[]): Promise<readonly Row[]> {
+    const { epoch, lock, claimOf } = this.#statements;
+    const one = requests.length === 1 ? this.#claimOne(requests[0]!) : null;
+    if (one !== null) return this.begin(this.#beginOptions(one(this.#waitMs), true));
+    const literals = claimLiterals(epoch, this.#waitMs, this.#settings.namespace, requests);
+    if (literals !== null) return this.begin(this.#beginOptions(`${lock}; ${claimOf(literals)}`, true));
+    return this.#claimByParameters(requests);
+  }
+
+  /** The preamble that claims one key, by how long it waits; `null` if the general claim is needed. */
+  #claimOne(request: ClaimRequest): ((waitMs: number) => string) | null {
+    const literals = this.#plan.hasScalarFunctions ? claimOneLiterals(this.#settings.namespace, request) : null;
+    return literals === null ? null : (waitMs) => this.#statements.claimOne(waitMs, literals);
+  }
+
+  expectNext(request: ClaimRequest): void {
+    // A later attempt may have another isolation level than the next transaction.
+    const one = this.attempt === 1 && this.#open?.combinesRequests ? this.#claimOne(request) : null;
+    if (one === null) return;
+    const preamble = one(Math.min(this.#waitMs, advanceWaitMs));
+    this.#next = { options: this.#beginOptions(one(this.#waitMs), true), preamble };
+  }
+
+  async #claimByParameters(requests: readonly ClaimRequest[]): Promise<readonly Row[]> {
+    const { namespace, storeTimeoutMs } = this.#settings;
+    await this.begin(this.#beginOptions(this.#statements.lock));
     const parameters = [
-      this.#epoch,
-      String(waitMs),
+      this.#statements.epoch,
+      String(this.#waitMs),
       namespace,
       ArrayParameter.bytea(requests.map(({ key }) => key)),
       ArrayParameter.bytea(requests.map(({ fingerprint }) => fingerprint)),
@@ -183,11 +211,11 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
       // An array of nulls would cost as much as one of notes.
       requests.some(({ note }) => note !== null) ? ArrayParameter.text(requests.map(({ note }) => note)) : null,
     ];
-    return (await this.#send(this.#statements.claim, parameters, storeTimeoutMs + waitMs))[0]!;
+    return this.#send(this.#statements.claim, parameters, storeTimeoutMs + this.#waitMs);
   }
 
   #opened(): OpenTransaction<Client> {
-    if (this.#begun !== null) return this.#begun;
+    if (this.#open !== null) return this.#open;
     throw new DedupError('the transaction was used before its claim, which begins it', { code: 'INTERNAL' });
   }
 
@@ -212,8 +240,17 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     for (const statement of statements) await this.#query(statement, parameters);
   }
 
-  async storeOffsets(offsets: readonly NextOffset[]): Promise<void> {
-    const rows = await this.#query(this.#offsets.store, [
+  async storeOffsets(offsets: readonly NextOffset[], mayDefer = false): Promise<void> {
+    const offset = offsets.length === 1 && this.#plan.hasScalarFunctions ? offsets[0]! : null;
+    const literals = offset && offsetLiterals(this.#settings.namespace, offset);
+    if (offset === null || literals === null) return this.#storeByParameters(offsets);
+    const sql = this.#statements.storeOffset(literals);
+    if (mayDefer && this.#deferred === null && this.#opened().combinesRequests) this.#deferred = { offset, sql };
+    else await this.#command(sql).catch((error: unknown) => throwOffsetError(offset, error));
+  }
+
+  async #storeByParameters(offsets: readonly NextOffset[]): Promise<void> {
+    const rows = await this.#query(this.#statements.storeOffsets, [
       ArrayParameter.text(offsets.map(({ topic }) => topic)),
       ArrayParameter.int4(offsets.map(({ partition }) => partition)),
       ArrayParameter.int8(offsets.map(({ nextOffset }) => nextOffset)),
@@ -265,46 +302,14 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 }
 
-/**
- * Maps errors of the store's own statements to this package's errors. Retriable database errors
- * pass unchanged.
- */
-export function explain(cause: unknown): unknown {
-  if (cause instanceof DedupError || wantsRetry(cause)) return cause;
-  if (isLeaseLost(cause)) return leaseLost(cause);
-  if (isLockTimeout(cause)) {
-    return new InProgressError('another consumer is processing one of the keys', { cause });
-  }
-  if (sqlState(cause) === ownRefusal) return new StoreSetupError((cause as Error).message, { cause });
-  if (isSetupProblem(cause)) {
-    return new StoreSetupError(
-      `the deduplication tables are missing, outdated or inaccessible: ${(cause as Error).message}; run ensureSchema() or the migration, as a user with access to them`,
-      { cause },
-    );
-  }
-  const state = sqlState(cause);
-  if (state === transactionAborted) return transactionEnded(endedEarly, cause);
-  return new StoreUnavailableError(
-    `the database ${state === null ? `is unreachable${networkCode(cause)}` : `rejected the request (SQLSTATE ${state})`}; nothing was committed`,
-    { cause },
-  );
+/** `error` is what `explain` made of an error of the function that stores one offset. */
+function throwOffsetError(offset: NextOffset, error: unknown): never {
+  const { cause } = error as Error;
+  if (sqlState(cause) === storeBehind) checkExpectedOffset(offset, BigInt(/-?\d+$/.exec((cause as Error).message)![0]));
+  throw error;
 }
 
-const endedEarly =
-  'the transaction ended before the handler did, most likely because a statement failed and the handler caught its error; nothing was committed. Rethrow the error, or run that statement in an inner transaction';
-
-function transactionEnded(message: string, cause?: unknown): DedupError {
-  return new DedupError(message, { code: 'TRANSACTION_ENDED', cause });
-}
-
-function leaseLost(cause: unknown): LeaseLostError {
-  return new LeaseLostError(
-    'the transaction was idle for leaseMs, so the database aborted it and released the claim; nothing was committed. Check for a blocked event loop or a network outage',
-    { cause },
-  );
-}
-
-function recordOf({ topic, partition, offset, fingerprint, note, result, processed_at_ms }: RefusedKey): StoredRecord {
+function recordOf({ topic, partition, offset, fingerprint, note, result, processed_at_ms }: StoredKey): StoredRecord {
   return {
     processedAtMs: processed_at_ms,
     source: { topic, partition, offset: offset === null ? null : BigInt(offset) },

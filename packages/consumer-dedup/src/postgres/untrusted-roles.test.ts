@@ -6,7 +6,7 @@ import { claimTypes } from './claim-function.ts';
 import { pgliteStore } from './index.ts';
 import { tableNames } from './names.ts';
 import { schemaSql } from './schema.ts';
-import { claimStatements, offsetStatements } from './statements.ts';
+import { statementsFor } from './statements.ts';
 
 /** A role that may do nothing to the ledger, in a database where everybody may create things in `public`, as Postgres 13 and 14 let them. */
 const ledger = `GRANT CREATE ON SCHEMA public TO PUBLIC;
@@ -41,7 +41,7 @@ async function asStranger(sql: string): Promise<void> {
 /** All of PostgreSQL's functions that our SQL names, and the operators between its types, once more in `public`, each of which pays the stranger. */
 function traps(): string {
   const names = tableNames();
-  const sql = [schemaSql(names), ...[0, 1].map((epoch) => claimStatements(names, epoch)), offsetStatements(names)];
+  const sql = [schemaSql(names), ...[0, 1].map((epoch) => statementsFor(names, epoch))];
   const called = new Set(JSON.stringify(sql).match(/[a-z_0-9]+(?=\()/g));
   const functions = [...called, 'clock_timestamp', 'date_part', 'pg_advisory_xact_lock']
     .map((name) => `'${name}'`)

@@ -1,0 +1,145 @@
+import { type PostgresService, startPostgres } from '@sendonce/test-services/databases';
+import pg from 'pg';
+import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it, vi } from 'vitest';
+import { createDeduplicator, type DeduplicatorOptions } from '../src/index.ts';
+import { type PostgresStore, postgresStore } from '../src/postgres/index.ts';
+
+let service: PostgresService;
+let direct: pg.Pool;
+beforeAll(async () => {
+  service = await startPostgres();
+  direct = new pg.Pool({ connectionString: service.url });
+  await direct.query(
+    'CREATE TABLE effects (namespace text, key text, UNIQUE (namespace, key) DEFERRABLE INITIALLY DEFERRED)',
+  );
+  await postgresStore({ pool: direct }).ensureSchema();
+}, 120_000);
+afterAll(async () => {
+  await direct.end();
+  await service.close();
+});
+
+// How long a connection has been held must not depend on this machine's speed.
+beforeEach(() => void vi.useFakeTimers({ toFake: ['performance'] }));
+afterEach(() => void vi.useRealTimers());
+
+let namespaces = 0;
+const messageOf = (key: string, offset: number) => ({ offset, value: key, headers: { 'idempotency-key': key } });
+
+describe.each(['Postgres', 'PgBouncer'])('the next claim in the request that commits, on %s', (target) => {
+  let pool: pg.Pool;
+  let requests: string[] = [];
+  beforeAll(async () => {
+    pool = new pg.Pool({ connectionString: target === 'Postgres' ? service.url : await service.startPgBouncer() });
+    pool.on('connect', (client) => {
+      const query = client.query.bind(client) as (...args: unknown[]) => never;
+      client.query = (...args: unknown[]) => {
+        requests.push((args[0] as { text?: string }).text ?? String(args[0]));
+        return query(...args);
+      };
+    });
+  }, 60_000);
+  afterAll(() => pool.end());
+
+  const untilIdle = () =>
+    vi.waitUntil(() => pool.waitingCount === 0 && pool.idleCount === pool.totalCount, { timeout: 30_000 });
+
+  async function setUp(options: Partial<DeduplicatorOptions<PostgresStore<pg.PoolClient>>> = {}) {
+    const namespace = options.namespace ?? `ahead-${namespaces++}`;
+    const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace, commitOffsets: true, ...options });
+    // The first message starts a retention check, which needs a connection too.
+    await dedup.process(messageOf('first', 0), () => {}, { topic: 'other', partition: 0 });
+    await untilIdle();
+    requests = [];
+    const process = (key: string, offset: number, next?: string, sql?: string, expectedOffset?: bigint) =>
+      dedup.process(
+        messageOf(key, offset),
+        async (_, { client }) => {
+          await client.query('INSERT INTO effects VALUES ($1, $2)', [namespace, key]);
+          if (sql !== undefined) await client.query(sql).catch(() => {});
+        },
+        { topic: 'payments', partition: 0, expectedOffset, next: next ? messageOf(next, offset + 1) : undefined },
+      );
+    const stored = async () => {
+      const { rows } = await direct.query('SELECT key FROM effects WHERE namespace = $1 ORDER BY 1', [namespace]);
+      return [rows.map(({ key }) => key).join(''), (await dedup.offsets(['payments']))[0]?.nextOffset];
+    };
+    return { dedup, namespace, process, stored };
+  }
+
+  it('D3: a backlog takes two round trips per message, offsets included, and a duplicate one', async () => {
+    const { process, stored } = await setUp();
+    const keys = [...'abbcd'];
+    let statuses = '';
+    for (const [offset, key] of keys.entries()) statuses += (await process(key, offset, keys[offset + 1])).status[0];
+    expect(statuses).toBe('ppdpp');
+    expect(requests).toHaveLength(1 + 4 * 2 + 1);
+    expect(pool.idleCount).toBe(pool.totalCount);
+    expect(await stored()).toEqual(['abcd', 5n]);
+  });
+
+  it('D7: a claim whose message does not follow is released', async () => {
+    const { process, stored } = await setUp();
+    await process('a', 0, 'b');
+    expect((await process('c', 1)).status).toBe('processed');
+    await untilIdle();
+    expect((await process('b', 2)).status).toBe('processed');
+    expect(await stored()).toEqual(['abc', 3n]);
+  });
+
+  it('D2: a message is processed although another consumer holds the next key', async () => {
+    const { process, stored, dedup } = await setUp();
+    const [entered, released] = [Promise.withResolvers<void>(), Promise.withResolvers<void>()];
+    const hold = () => {
+      entered.resolve();
+      return released.promise;
+    };
+    const holding = dedup.process(messageOf('b', 0), hold, { topic: 'payments', partition: 1 });
+    await entered.promise;
+    expect((await process('a', 0, 'b')).status).toBe('processed');
+    expect(requests.at(-1)).toBe('ROLLBACK');
+    const waiting = process('b', 1);
+    released.resolve();
+    expect([(await holding).status, (await waiting).status]).toEqual(['processed', 'duplicate']);
+    expect(await stored()).toEqual(['a', 2n]);
+  });
+
+  it.each([
+    ['a hidden error', 'SELECT 1 / 0'],
+    ['a deferred constraint', 'INSERT INTO effects SELECT * FROM effects'],
+  ])('D7: after %s neither the message, its offset nor the next claim commits', async (_, sql) => {
+    const { process, stored } = await setUp();
+    const outcome = await process('a', 0, 'b', sql);
+    expect(outcome).toMatchObject({ status: 'failed', reason: 'handler', error: { code: 'TRANSACTION_ENDED' } });
+    expect(pool.idleCount).toBe(pool.totalCount);
+    expect(await stored()).toEqual(['', undefined]);
+    expect([(await process('a', 0, 'b')).status, (await process('b', 1)).status]).toEqual(['processed', 'processed']);
+  });
+
+  it('D6: an offset that cannot be stored is a failure of the store, and nothing commits', async () => {
+    const { process, stored } = await setUp();
+    await process('a', 0);
+    expect(await process('f', 5, 'g', undefined, 5n)).toMatchObject({
+      reason: 'store',
+      error: { code: 'STORE_BEHIND', expected: 5n, stored: 1n },
+    });
+    const outcome = await process('b', 1, 'c', 'ALTER TABLE sendonce_dedup_offsets RENAME TO gone');
+    expect(outcome).toMatchObject({ reason: 'store', error: { code: 'STORE_SETUP' } });
+    expect(await stored()).toEqual(['a', 1n]);
+  });
+
+  it('the connection goes back to the pool from time to time', async () => {
+    const { process } = await setUp();
+    await process('a', 0, 'b');
+    vi.advanceTimersByTime(50);
+    await process('b', 1, 'c');
+    expect(requests.at(-1)).toMatch(/COMMIT$/);
+  });
+
+  it('a key function is not called in advance', async () => {
+    const key = vi.fn(({ value }) => value);
+    const { process } = await setUp({ key });
+    await process('a', 0, 'b');
+    expect(key.mock.calls.map(([{ value }]) => value)).toEqual(['first', 'a']);
+  });
+});
