@@ -38,6 +38,8 @@ export type {
   MessageDeduplicator,
   ReadPlace,
   ReadPosition,
+  SharedDedupCall,
+  SharedDedupTransaction,
 } from './model/deduplicator.ts';
 export {
   type Failure,

@@ -103,6 +103,13 @@ export interface ConsumerOptions<
    */
   readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
   /**
+   * With `handle` and a Postgres `dedup`: under a backlog, up to this many already fetched messages of a partition share one database
+   * transaction. It never waits to fill one. Locks are held until the last of them ends, and if one fails, the handlers of the others run
+   * again in their own transactions, which counts as no attempt. Excludes `concurrency`.
+   * @defaultValue `1`
+   */
+  readonly messagesPerTransaction?: number | undefined;
+  /**
    * A producer with a `transactionalId`, or a pool of them. Each handler call runs in a transaction
    * that commits the records sent through `context.tx` atomically with the consumed offsets; with
    * `handleBatch`, one transaction covers the batch. Start positions, seeks and skipped records are
@@ -353,6 +360,7 @@ const readers: FieldReaders<GivenOptions> = {
   concurrency: wholeNumber(1, { min: 1 }),
   maxConcurrentHandlers: limit(Number.POSITIVE_INFINITY, { min: 1 }),
   dedup: optional(withMethods('process', 'processBatch')),
+  messagesPerTransaction: wholeNumber(1, { min: 1, max: 10_000 }),
   transactions: (given, field) => {
     if (given === undefined || typeof (given as Partial<TransactionRunner> | null)?.transaction === 'function')
       return given as TransactionRunner | undefined;
@@ -395,51 +403,14 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   options: ConsumerOptions<Claim, BatchClaim, Transaction, Value, FailureAction>,
 ): ResolvedOptions {
   const resolved = readOptions<GivenOptions>('createConsumer', options, readers);
-  const { handle, handleBatch, concurrency, dedup, transactions, heartbeatIntervalMs, sessionTimeoutMs } = resolved;
+  const { handle, handleBatch, dedup } = resolved;
   if ((handle === undefined) === (handleBatch === undefined)) {
     const what =
       handle === undefined ? 'Options handle and handleBatch are missing' : 'Options handle and handleBatch conflict';
     throw new ConfigError(`${what}: set exactly one of them.`, ['handle', 'handleBatch']);
   }
-  if (handleBatch !== undefined && concurrency > 1) {
-    throw new ConfigError(
-      'Options handleBatch and concurrency conflict: a batch is handled in a single call. Use handle, or remove concurrency.',
-      ['handleBatch', 'concurrency'],
-    );
-  }
-  if (transactions !== undefined && concurrency > 1) {
-    throw new ConfigError(
-      'Options transactions and concurrency conflict: a transaction would commit its offset while earlier messages are still in progress. Use handleBatch, or remove concurrency.',
-      ['transactions', 'concurrency'],
-    );
-  }
-  if (transactions !== undefined && dedup !== undefined) {
-    throw new ConfigError(
-      'Options dedup and transactions conflict: Kafka would commit the offset before the database commits the effect, so a crash in between would lose the effect. Use only dedup if the handler writes to a database, and only transactions if it writes to Kafka.',
-      ['dedup', 'transactions'],
-    );
-  }
-  if (dedup?.commitsOffsets) {
-    withMethods('offsets')(dedup, 'dedup');
-    if (concurrency > 1) {
-      throw new ConfigError(
-        'Options dedup and concurrency conflict: with commitOffsets, the database would store an offset while earlier messages are still in progress. Use handleBatch, or remove concurrency or commitOffsets.',
-        ['dedup', 'concurrency'],
-      );
-    }
-  }
-  if (heartbeatIntervalMs * 2 > sessionTimeoutMs) {
-    throw new ConfigError(
-      `Options heartbeatIntervalMs: ${heartbeatIntervalMs} and sessionTimeoutMs: ${sessionTimeoutMs} conflict: a single lost heartbeat would expire the session. Set heartbeatIntervalMs to at most a third of sessionTimeoutMs.`,
-      ['heartbeatIntervalMs', 'sessionTimeoutMs'],
-    );
-  }
-  if (resolved.fetchMinBytes > Math.max(1, resolved.fetchAheadBytes / 4)) {
-    throw new ConfigError(
-      `Options fetchMinBytes: ${resolved.fetchMinBytes} and fetchAheadBytes: ${resolved.fetchAheadBytes} conflict: a response would not fit in the memory budget. Set fetchMinBytes to at most a quarter of fetchAheadBytes.`,
-      ['fetchMinBytes', 'fetchAheadBytes'],
-    );
-  }
+  if (dedup?.commitsOffsets) withMethods('offsets')(dedup, 'dedup');
+  checkConflicts(resolved);
   const delays = retryTopics(resolved.onFailure.delays ?? [], 'onFailure.delays');
   const both = delays.find(({ topic }) => resolved.topics.includes(topic));
   if (both !== undefined) {
@@ -465,6 +436,84 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
     mayHideDeadLetters: resolved.onFailure !== retryForever && deadLetterTopic === undefined,
     redact,
   };
+}
+
+/** @throws {ConfigError} for the first pair of options that cannot be combined. */
+function checkConflicts(options: GivenOptions): void {
+  const { handleBatch, dedup, transactions, heartbeatIntervalMs, sessionTimeoutMs, fetchMinBytes, fetchAheadBytes } =
+    options;
+  const isConcurrent = options.concurrency > 1;
+  const isSharing = options.messagesPerTransaction > 1;
+  // Each option is written as the error quotes it.
+  const conflicts: readonly (readonly [applies: boolean, one: string, other: string, why: string])[] = [
+    [
+      handleBatch !== undefined && isConcurrent,
+      'handleBatch',
+      'concurrency',
+      'a batch is handled in a single call. Use handle, or remove concurrency.',
+    ],
+    [
+      transactions !== undefined && isConcurrent,
+      'transactions',
+      'concurrency',
+      'a transaction would commit its offset while earlier messages are still in progress. Use handleBatch, or remove concurrency.',
+    ],
+    [
+      transactions !== undefined && dedup !== undefined,
+      'dedup',
+      'transactions',
+      'Kafka would commit the offset before the database commits the effect, so a crash in between would lose the effect. Use only dedup if the handler writes to a database, and only transactions if it writes to Kafka.',
+    ],
+    [
+      Boolean(dedup?.commitsOffsets) && isConcurrent,
+      'dedup',
+      'concurrency',
+      'with commitOffsets, the database would store an offset while earlier messages are still in progress. Use handleBatch, or remove concurrency or commitOffsets.',
+    ],
+    [
+      isSharing && handleBatch !== undefined,
+      'messagesPerTransaction',
+      'handleBatch',
+      'a batch already shares one transaction. Set its size with maxBatchMessages.',
+    ],
+    [
+      isSharing && transactions !== undefined,
+      'messagesPerTransaction',
+      'transactions',
+      'it applies to the database transactions of dedup. Use handleBatch to share a Kafka transaction.',
+    ],
+    [
+      isSharing && isConcurrent,
+      'messagesPerTransaction',
+      'concurrency',
+      'the messages of a transaction share a connection, and run one at a time. Remove one of the two.',
+    ],
+    [
+      isSharing && typeof dedup?.shareTransaction !== 'function',
+      'messagesPerTransaction',
+      'dedup',
+      'there is no database transaction to share. Pass a deduplicator from createDeduplicator with a Postgres store, or remove messagesPerTransaction.',
+    ],
+    [
+      heartbeatIntervalMs * 2 > sessionTimeoutMs,
+      `heartbeatIntervalMs: ${heartbeatIntervalMs}`,
+      `sessionTimeoutMs: ${sessionTimeoutMs}`,
+      'a single lost heartbeat would expire the session. Set heartbeatIntervalMs to at most a third of sessionTimeoutMs.',
+    ],
+    [
+      fetchMinBytes > Math.max(1, fetchAheadBytes / 4),
+      `fetchMinBytes: ${fetchMinBytes}`,
+      `fetchAheadBytes: ${fetchAheadBytes}`,
+      'a response would not fit in the memory budget. Set fetchMinBytes to at most a quarter of fetchAheadBytes.',
+    ],
+  ];
+  for (const [applies, one, other, why] of conflicts) {
+    if (applies)
+      throw new ConfigError(
+        `Options ${one} and ${other} conflict: ${why}`,
+        [one, other].map((option) => option.split(':')[0]!),
+      );
+  }
 }
 
 /** An id is never trimmed, since offsets may already be committed under it. */

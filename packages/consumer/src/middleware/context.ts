@@ -19,8 +19,8 @@ export class HandlerContext implements MessageContext {
   get group(): GroupMetadata {
     if (this.#partition.handling.worker?.isInOrder === false) {
       throw new ConfigError(
-        'With concurrency, a handler cannot commit offsets in a transaction: earlier messages that are still in progress would be skipped. Use handleBatch, or remove concurrency.',
-        ['concurrency'],
+        'With concurrency or messagesPerTransaction, a handler cannot commit offsets in a transaction: earlier messages that are still in progress would be skipped. Use handleBatch, or remove that option.',
+        ['concurrency', 'messagesPerTransaction'],
       );
     }
     this.#partition.commits.useTransactions();

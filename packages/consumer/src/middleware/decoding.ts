@@ -11,6 +11,7 @@ import { AttemptFailure, type MiddlewareParts, type Step } from './delivery.ts';
 export function decoding(next: Step, { options }: MiddlewareParts): Step {
   if (options.decode === undefined) return next;
   return async (delivery) => {
+    if (delivery.runShared) return next(delivery);
     for (const message of delivery.messages) {
       try {
         await decodeValue(message, options);
@@ -23,7 +24,7 @@ export function decoding(next: Step, { options }: MiddlewareParts): Step {
     }
     // The partition may have been revoked meanwhile.
     delivery.context.signal.throwIfAborted();
-    await next(delivery);
+    return await next(delivery);
   };
 }
 
@@ -41,7 +42,7 @@ export function renewedValues(next: Step, { options }: MiddlewareParts): Step {
 }
 
 /** The decoder gets a copy, so that a dead-letter record has the original bytes whatever it does. */
-async function decodeValue(message: DecodedMessage, { decode, delays }: ResolvedOptions): Promise<void> {
+export async function decodeValue(message: DecodedMessage, { decode, delays }: ResolvedOptions): Promise<void> {
   const { key, value, headers } = deepCopyOf(message);
   message.decodedValue = await decode!(value, { topic: originalPositionOf(message, delays).topic, key, headers });
 }

@@ -11,15 +11,19 @@ export interface DedupParts extends MiddlewareParts {
   readonly storeWatch: StoreWatch;
 }
 
+type Mutable<T> = { -readonly [Field in keyof T]: T[Field] };
 type Outcomes = Promise<readonly DedupOutcome[]>;
 
 /** Surrounds each call of a deduplicator: says where the messages were read, shows the call to health, and guards stored offsets. */
 export class DedupCalls {
   readonly #parts: DedupParts;
   readonly #guard: OffsetGuard | null;
+  /** A deduplicator written for an earlier release gets only the fields that it knows. */
+  readonly #takesHints: boolean;
 
   constructor(dedup: MessageDeduplicator<object, object>, parts: DedupParts) {
     this.#parts = parts;
+    this.#takesHints = 'shareTransaction' in dedup;
     this.#guard = dedup.commitsOffsets ? new OffsetGuard(dedup, parts.storeWatch, parts.options.runtime) : null;
   }
 
@@ -34,17 +38,21 @@ export class DedupCalls {
     }
   }
 
-  #positionOf({ partition: { topic, partition, topicId, commits } }: Delivery): ReadPosition {
+  #positionOf({ partition: { topic, partition, topicId, commits }, following }: Delivery): ReadPosition {
     const { options, cluster } = this.#parts;
     const { reading } = commits;
     const reader = reading === null ? undefined : readerOf(reading, options.groupId);
     const expectedOffset = reading === null ? undefined : BigInt(reading.storedTo);
-    const at = { topic, partition, topicId, originalTopic: undefined, reader, expectedOffset };
-    if (!options.delays.some((delay) => delay.topic === topic)) return at;
-    return {
-      ...at,
-      originalTopic: { header: `${retryPrefix}topic` },
-      originalPosition: (message) => positionBeforeRetryTopic(message, (name) => cluster.topicIdOf(name)),
-    };
+    const at: Mutable<ReadPosition> = { topic, partition, topicId, originalTopic: undefined, reader, expectedOffset };
+    if (this.#takesHints) {
+      at.isCopied = true;
+      // Its fingerprint may need its decoded value.
+      at.next = options.decode === undefined ? following : undefined;
+    }
+    if (options.delays.some((delay) => delay.topic === topic)) {
+      at.originalTopic = { header: `${retryPrefix}topic` };
+      at.originalPosition = (message) => positionBeforeRetryTopic(message, (name) => cluster.topicIdOf(name));
+    }
+    return at;
   }
 }

@@ -25,11 +25,15 @@ export function deduplication(next: Step, parts: DedupParts): Step {
 
 function ofMessages(next: Step, dedup: MessageDeduplicator<object, object>, parts: DedupParts): Step {
   const calls = new DedupCalls(dedup, parts);
+  const process = async (delivery: Delivery): Promise<DedupOutcome> => {
+    const copy = copyWithDecodedValue(delivery.messages[0]!);
+    const handler = (_: unknown, claim: object): Promise<void> => runClaimed(next, delivery, [copy], claim);
+    return (await calls.run(delivery, async (at) => [await dedup.process(copy, handler, at)]))[0]!;
+  };
   return async (delivery) => {
     const message = delivery.messages[0]!;
-    const copy = copyWithDecodedValue(message);
-    const handler = (_: unknown, claim: object): Promise<void> => runClaimed(next, delivery, [copy], claim);
-    const outcome = (await calls.run(delivery, async (at) => [await dedup.process(copy, handler, at)]))[0]!;
+    const outcome = await (delivery.runShared?.((copy, claim) => runClaimed(next, delivery, [copy], claim)) ??
+      process(delivery));
     reportIfDuplicate(message, outcome, parts);
     if (!isDone(outcome)) throw failureOf(outcome, message);
   };

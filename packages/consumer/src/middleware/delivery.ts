@@ -1,3 +1,4 @@
+import type { DedupOutcome } from '../model/deduplicator.ts';
 import type { MessageContext } from '../model/handler.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { AttemptWatch } from '../model/watch.ts';
@@ -15,6 +16,10 @@ export interface Delivery {
   readonly done: Set<bigint>;
   /** The fetched message that is expected to be delivered right after this one. */
   readonly following: ConsumerMessage | undefined;
+  /** Replaces the deduplicator's `process` in a shared transaction, which has a handler slot and has decoded the value. */
+  readonly runShared:
+    | ((handler: (message: ConsumerMessage, claim: object) => unknown) => Promise<DedupOutcome>)
+    | undefined;
 }
 
 /** Returns, or resolves, once the messages are handled. */

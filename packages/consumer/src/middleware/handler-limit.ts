@@ -5,7 +5,7 @@ import type { MiddlewareParts, Step } from './delivery.ts';
 /** An attempt holds a slot of `maxConcurrentHandlers` while it runs, and not during the backoff before a retry. */
 export function handlerLimit(next: Step, { options, limit }: MiddlewareParts & { limit: HandlerLimit }): Step {
   if (options.maxConcurrentHandlers === Number.POSITIVE_INFINITY) return next;
-  return (delivery) => limit.run(delivery.partition, () => next(delivery));
+  return (delivery) => (delivery.runShared ? next(delivery) : limit.run(delivery.partition, () => next(delivery)));
 }
 
 interface Waiter {

@@ -68,13 +68,13 @@ function isOutage(outcome: DedupOutcome): boolean {
   return fieldOf(outcome.error, 'code') !== 'STORE_BEHIND';
 }
 
-/** The stored offset stops at the first message that is not done. `null` if no offset was stored for certain. */
+/** The stored offset stops at the first message that is not done, or has not run. `null` if no offset was stored for certain. */
 function storedRange(
   messages: readonly ConsumerMessage[],
   outcomes: readonly DedupOutcome[],
 ): Omit<StoredRange, 'storedBy'> | null {
   const refused = outcomes.findIndex((outcome) => !isDone(outcome));
-  const count = refused < 0 ? messages.length : refused;
+  const count = refused < 0 ? outcomes.length : refused;
   const processed = outcomes.findIndex(({ status }) => status === 'processed');
   // Duplicates alone do not show that the transaction committed: a failed handler rolls it back.
   if (count === 0 || (refused >= 0 && processed < 0)) return null;

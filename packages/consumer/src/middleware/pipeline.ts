@@ -9,6 +9,7 @@ import type { Delivery, MiddlewareParts, Step } from './delivery.ts';
 import { HandlerLimit, handlerLimit } from './handler-limit.ts';
 import { type HandlerTrace, handlerTrace } from './handler-trace.ts';
 import { marks } from './marks.ts';
+import { TransactionSharing } from './shared-transaction.ts';
 import { ownDeadLetterCheck, type PatternMatches, retryTopicCheck } from './topic-checks.ts';
 import { TransactionQueue } from './transaction-queue.ts';
 import { transactions } from './transactions.ts';
@@ -51,6 +52,8 @@ export interface Pipeline {
   /** As `run` for one message, with the other fields from `template`. Without middleware, this calls the handler directly. */
   readonly runOne: (message: ConsumerMessage, template: Delivery, following?: ConsumerMessage) => unknown;
   readonly callPolicy: PolicyCall;
+  /** With `messagesPerTransaction`. */
+  readonly sharing: TransactionSharing | undefined;
   /** With `transactions`: the consumer's own commits take their turn with the handlers' transactions. */
   readonly transactionQueue: TransactionQueue | undefined;
 }
@@ -65,5 +68,6 @@ export function createPipeline(given: PipelineParts): Pipeline {
     run === last
       ? callDirectly(options)
       : (message, template, following) => run({ ...template, messages: [message], following });
-  return { run, runOne, callPolicy: callPolicy(parts), transactionQueue };
+  const sharing = options.messagesPerTransaction > 1 ? new TransactionSharing(run, parts) : undefined;
+  return { run, runOne, sharing, callPolicy: callPolicy(parts), transactionQueue };
 }

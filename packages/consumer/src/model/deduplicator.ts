@@ -51,6 +51,10 @@ export interface ReadPosition extends TopicPartition {
    * `checksOffsets`.
    */
   readonly expectedOffset?: bigint | undefined;
+  /** For a deduplicator that declares `shareTransaction`: the message that is likely to be submitted next. It must not be changed. */
+  readonly next?: ConsumerMessage | undefined;
+  /** For the same: each handler call gets its own copy of the message. */
+  readonly isCopied?: true | undefined;
 }
 
 /** @deprecated Use {@link ReadPosition}. */
@@ -70,6 +74,25 @@ export interface DedupGroupWatch {
   /** Called after each duplicate, so it must not use the store. */
   checkProcess(): Error | null;
   close(): void;
+}
+
+/** A transaction that holds the keys of several messages. */
+export interface SharedDedupTransaction<Claim> {
+  /** How many leading messages can run: those before the first conflict or unreadable key. */
+  readonly count: number;
+  /** Runs the next message, unless it is a duplicate. Resolves when the handler has ended, also if that failed. */
+  run(handler: (message: ConsumerMessage, claim: Claim) => unknown): Promise<SharedDedupCall>;
+}
+
+/** A message that has run in a {@link SharedDedupTransaction}. */
+export interface SharedDedupCall {
+  /** The transaction will roll back. */
+  readonly hasFailed: boolean;
+  /**
+   * Called once, after the transaction has ended. If that did not commit, the message is processed in its own, as by `process`; with
+   * `null` it fails instead.
+   */
+  finish(at: ReadPosition | null): Promise<DedupOutcome>;
 }
 
 /**
@@ -92,6 +115,15 @@ export interface MessageDeduplicator<Claim, BatchClaim> {
     messages: readonly ConsumerMessage[],
     handler: (messages: readonly ConsumerMessage[], claim: BatchClaim) => void,
     options: { readonly at: ReadPosition },
+  ): Promise<readonly DedupOutcome[]>;
+  /**
+   * For `messagesPerTransaction`. Claims the keys, calls `work` at most once, and then commits every message that ran or none. Returns one
+   * outcome per message that ran.
+   */
+  shareTransaction?(
+    messages: readonly ConsumerMessage[],
+    at: ReadPosition,
+    work: (transaction: SharedDedupTransaction<Claim>) => Promise<void>,
   ): Promise<readonly DedupOutcome[]>;
   /** Whether it stores each partition's next offset in the transaction of the effects. Then it must have `offsets`. */
   readonly commitsOffsets?: boolean | undefined;

@@ -14,7 +14,14 @@ import { runningHealth } from './running-health.ts';
 export interface MessagesOfOptions<Value = Buffer | null>
   extends Omit<
     ConsumerOptions<unknown, unknown, never, Value>,
-    'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'dedup' | 'transactions' | 'onFailure'
+    | 'handle'
+    | 'handleBatch'
+    | 'maxBatchMessages'
+    | 'concurrency'
+    | 'dedup'
+    | 'messagesPerTransaction'
+    | 'transactions'
+    | 'onFailure'
   > {
   /**
    * Ends after the last message that existed when the loop began, instead of waiting for more. Later messages are

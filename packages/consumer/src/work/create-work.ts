@@ -8,6 +8,7 @@ import { FailureHandler, type FailureHandlerParts } from './failure-handler.ts';
 import type { Handling, HandlingParts } from './handling.ts';
 import { InBatches } from './in-batches.ts';
 import { InOrder } from './in-order.ts';
+import { InSharedTransactions } from './in-shared-transactions.ts';
 import { Worker } from './worker.ts';
 
 interface WorkParts extends FailureHandlerParts {
@@ -25,7 +26,14 @@ export function createWork(parts: WorkParts): (partition: Partition) => Promise<
   const work = async (partition: Partition): Promise<void> => {
     if (options.transactions !== undefined) partition.commits.useTransactions();
     const context = new HandlerContext(partition, partition.triesBefore + 1);
-    const firstAttempt = { partition, messages: [], context, done: new Set<bigint>(), following: undefined };
+    const firstAttempt = {
+      partition,
+      messages: [],
+      context,
+      done: new Set<bigint>(),
+      following: undefined,
+      runShared: undefined,
+    };
     const failureHandler = new FailureHandler(firstAttempt, parts);
     const advanceTo = (offset: number): void => {
       partition.handling.handled(offset);
@@ -39,5 +47,6 @@ export function createWork(parts: WorkParts): (partition: Partition) => Promise<
 
 function strategyOf(parts: HandlingParts): Handling {
   if (parts.options.handle === undefined) return new InBatches(parts);
+  if (parts.pipeline.sharing !== undefined) return new InSharedTransactions(parts, parts.pipeline.sharing);
   return parts.options.concurrency > 1 ? new ByKey(parts) : new InOrder(parts);
 }

@@ -1,0 +1,125 @@
+import type { DedupOutcome, SharedDedupCall, SharedDedupTransaction } from '../model/deduplicator.ts';
+import { type ConsumerMessage, copyWithDecodedValue } from '../model/message.ts';
+import { decodeValue } from './decoding.ts';
+import { DedupCalls, type DedupParts } from './dedup-calls.ts';
+import type { Delivery, Step } from './delivery.ts';
+import type { HandlerLimit } from './handler-limit.ts';
+import { isDone } from './offset-guard.ts';
+
+/** No further handler starts in a transaction after this long, so that slow handlers hold neither locks nor effects back. */
+const longestSharingMs = 1_000;
+
+/** A message's first attempt, which has run in a shared transaction and has not ended yet. */
+export interface PendingAttempt {
+  /**
+   * Ends the attempt as a step would. If the transaction did not commit, the message first runs again in its own, unless it is no longer
+   * wanted. Call it once, after the earlier messages have their outcomes.
+   */
+  finish(isWanted: boolean): Promise<unknown>;
+}
+
+export interface SharedResult {
+  readonly isCommitted: boolean;
+  /** For the leading messages that have started. */
+  readonly attempts: PendingAttempt[];
+}
+
+type SharingParts = DedupParts & { readonly limit: HandlerLimit };
+
+/**
+ * The option `messagesPerTransaction`. Each message takes its own way through the pipeline, and waits in the deduplication step for the
+ * commit while the next one starts. The transaction commits all that have started, or none. A failure in it counts against no message, since
+ * it may come from sharing, like a deadlock, or from any of them, like a deferred constraint.
+ */
+export class TransactionSharing {
+  readonly #run: Step;
+  readonly #parts: SharingParts;
+  readonly #calls: DedupCalls;
+
+  constructor(run: Step, parts: SharingParts) {
+    this.#run = run;
+    this.#parts = parts;
+    this.#calls = new DedupCalls(parts.options.dedup!, parts);
+  }
+
+  /** Runs as many of the messages as it can in one transaction, which takes one handler slot. Never rejects. */
+  async share(given: Delivery): Promise<SharedResult> {
+    const { options, limit } = this.#parts;
+    const result = { isCommitted: false, attempts: [] };
+    if (given.messages.length === 1) return result;
+    const messages = options.decode === undefined ? given.messages : await this.#decodeAhead(given);
+    if (messages.length === 0) return result;
+    const work = async (transaction: SharedDedupTransaction<object>): Promise<void> => {
+      const mayContinue = this.#whileWanted(given);
+      for (let index = 0; index < transaction.count && mayContinue(); index++)
+        if (!(await this.#start({ ...given, messages: [messages[index]!] }, transaction, result))) return;
+    };
+    const copies = messages.map(copyWithDecodedValue);
+    const share = () =>
+      this.#calls.run({ ...given, messages }, (at) => options.dedup!.shareTransaction!(copies, at, work));
+    const outcomes = await limit.run(given.partition, share).catch(() => []);
+    result.isCommitted = outcomes.length > 0 && outcomes.every(isDone);
+    return result;
+  }
+
+  /** Keys and fingerprints may need the values. Stops before a value that cannot be decoded, which is left to its own attempt. */
+  async #decodeAhead(delivery: Delivery): Promise<readonly ConsumerMessage[]> {
+    const mayContinue = this.#whileWanted(delivery);
+    const decoded: ConsumerMessage[] = [];
+    for (const message of delivery.messages) {
+      try {
+        // An earlier transaction may have ended before this message.
+        if (!('decodedValue' in message)) await decodeValue(message, this.#parts.options);
+      } catch {
+        break;
+      }
+      decoded.push(message);
+      if (!mayContinue()) break;
+    }
+    return decoded;
+  }
+
+  #whileWanted({ partition }: Delivery): () => boolean {
+    const { runtime } = this.#parts.options;
+    const { pass } = partition;
+    const endMs = runtime.monotonicMs() + longestSharingMs;
+    return () => !pass.isCancelled && !partition.isPaused && runtime.monotonicMs() < endMs;
+  }
+
+  /** Starts a message's attempt. Resolves when its handler has ended, with whether another message may follow. */
+  #start(delivery: Delivery, transaction: SharedDedupTransaction<object>, result: SharedResult): Promise<boolean> {
+    const ran = Promise.withResolvers<boolean>();
+    const turn = Promise.withResolvers<boolean>();
+    const runShared: Delivery['runShared'] = async (handler) => {
+      const call = await transaction.run(handler);
+      ran.resolve(!call.hasFailed);
+      return (await turn.promise) && !result.isCommitted ? this.#runAlone(delivery, call) : call.finish(null);
+    };
+    const attempt = new Promise((resolve) => resolve(this.#run({ ...delivery, runShared })));
+    // An earlier step may end the attempt before it reaches the transaction.
+    const stop = (): void => ran.resolve(false);
+    attempt.then(stop, stop);
+    result.attempts.push({
+      finish(isWanted) {
+        turn.resolve(isWanted);
+        return attempt;
+      },
+    });
+    return ran.promise;
+  }
+
+  async #runAlone(delivery: Delivery, call: SharedDedupCall): Promise<DedupOutcome> {
+    let finishing: Promise<DedupOutcome> | undefined;
+    const finish = () =>
+      this.#calls.run(delivery, async (at) => {
+        finishing = call.finish(at);
+        return [await finishing];
+      });
+    try {
+      return (await this.#parts.limit.run(delivery.partition, finish))[0]!;
+    } finally {
+      // It got no slot, or the stored offset could not be checked. The deduplicator's hooks still expect an outcome.
+      if (finishing === undefined) await call.finish(null);
+    }
+  }
+}

@@ -1,0 +1,68 @@
+import type { PendingAttempt, TransactionSharing } from '../middleware/shared-transaction.ts';
+import type { ConsumerMessage } from '../model/message.ts';
+import type { Pass } from '../partition/pass.ts';
+import type { Handling, HandlingParts } from './handling.ts';
+
+/** Delivers one message at a time, in log order, and lets those that are already fetched share a deduplication transaction. */
+export class InSharedTransactions implements Handling {
+  readonly wanted: number;
+  readonly needed = 1;
+  /** A handler may end while the effects of earlier messages are still uncommitted. */
+  readonly isInOrder = false;
+  readonly #parts: HandlingParts;
+  readonly #sharing: TransactionSharing;
+  /** The attempts of the next messages, which have run in the last shared transaction. */
+  #pending: PendingAttempt[] = [];
+  #isWaitingForResume = false;
+
+  constructor(parts: HandlingParts, sharing: TransactionSharing) {
+    this.wanted = parts.options.messagesPerTransaction;
+    this.#parts = parts;
+    this.#sharing = sharing;
+  }
+
+  get hasStartedMessages(): boolean {
+    return this.#parts.partition.handling.isBusy && !this.#isWaitingForResume;
+  }
+
+  async take(messages: readonly ConsumerMessage[], nextOffset: number): Promise<void> {
+    const { partition, advanceTo } = this.#parts;
+    const { pass } = partition;
+    if ((await this.#work(messages, pass)) && !pass.isCancelled) advanceTo(nextOffset);
+    for (const attempt of this.#pending.splice(0)) await attempt.finish(false).catch(() => {});
+  }
+
+  /** False if a seek or revocation has left some of the messages without an outcome. */
+  async #work(messages: readonly ConsumerMessage[], pass: Pass): Promise<boolean> {
+    const { partition, pipeline, firstAttempt, failureHandler, slicer, committer } = this.#parts;
+    // Once a transaction has not committed, the rest go one by one, so that each handler runs at most once in vain.
+    let isSharing = true;
+    for (const [index, message] of messages.entries()) {
+      if (isSharing && this.#pending.length === 0) {
+        if (!(await this.#mayStart(pass))) return false;
+        const shared = await this.#sharing.share({ ...firstAttempt, messages: messages.slice(index) });
+        this.#pending = shared.attempts;
+        isSharing = shared.isCommitted;
+      }
+      // A committed message gets its outcome also during a pause or a revocation.
+      if (!isSharing && !(await this.#mayStart(pass))) return false;
+      try {
+        await (this.#pending.shift()?.finish(true) ?? pipeline.runOne(message, firstAttempt, messages[index + 1]));
+      } catch (thrown) {
+        if (!(await failureHandler.settle(message, thrown, pass))) return false;
+      }
+      if (pass.isCounted) partition.handling.handledMessage(message);
+      committer.schedule();
+      if (slicer.isOver()) await slicer.next();
+    }
+    return true;
+  }
+
+  async #mayStart(pass: Pass): Promise<boolean> {
+    const { partition } = this.#parts;
+    this.#isWaitingForResume = true;
+    while (partition.isPaused && !pass.isCancelled) await partition.wait();
+    this.#isWaitingForResume = false;
+    return !pass.isCancelled;
+  }
+}
