@@ -1,8 +1,9 @@
 import type { ConsumerMessage } from '@sendonce/consumer';
 import type { ClientBase } from 'pg';
 
-/** One payment, which was sent twice. */
-export const sent = ['one', 'one'];
+/** One payment, which was sent twice, and another if they can share a transaction. */
+export const paymentsFor = (messagesPerTransaction: number): string[] =>
+  messagesPerTransaction > 1 ? ['one', 'one', 'two'] : ['one', 'one'];
 
 /** What all consumers of a topic have in common, so that one may take over from another soon. */
 export const optionsFor = (topic: string) => ({

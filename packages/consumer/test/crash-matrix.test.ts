@@ -10,15 +10,16 @@ import { startPostgres } from '@sendonce/test-services/databases';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import pg from 'pg';
 import { expect, test } from 'vitest';
-import { applyPayment, createApplied, optionsFor, sent } from './crash-consumer.ts';
+import { applyPayment, createApplied, optionsFor, paymentsFor } from './crash-consumer.ts';
 
 /** A dozen processes are started one after the other. */
 const patience = { timeout: 400_000 };
 
-test(
-  'D3, H1: killed at every step from a message’s claim to the commit of its offset, a consumer applies each payment once',
+test.for([1, 50])(
+  'D3, H1: killed at every step from a message’s claim to the commit of its offset, a consumer applies each payment once (messagesPerTransaction %i)',
   patience,
-  async () => {
+  async (messagesPerTransaction) => {
+    const sent = paymentsFor(messagesPerTransaction);
     await using service = await startPostgres();
     const pool = new pg.Pool({ connectionString: service.url });
     await using _poolEnds = { [Symbol.asyncDispose]: () => pool.end() };
@@ -34,7 +35,9 @@ test(
       const topic = `payments-${steps.length + 1}`;
       cluster.createTopic(topic, {});
       for (const value of sent) await producer.send({ topic, value, headers: { 'idempotency-key': value } });
-      steps.push(await killAt(steps.length + 1, [address.brokers.join(','), service.url, topic]));
+      steps.push(
+        await killAt(steps.length + 1, [address.brokers.join(','), service.url, topic, `${messagesPerTransaction}`]),
+      );
     }
     // Whatever else there is, these were among them.
     const points = [
@@ -51,9 +54,10 @@ test(
       ).toBe(true);
 
     const topics = steps.map((_, index) => `payments-${index + 1}`);
-    await Promise.all(topics.map((topic) => takeOver(cluster, pool, topic)));
-    const { rows } = await pool.query('SELECT topic FROM applied');
-    expect(rows.map(({ topic }) => topic).toSorted()).toEqual(topics.toSorted());
+    await Promise.all(topics.map((topic) => takeOver(cluster, pool, topic, sent.length)));
+    const { rows } = await pool.query('SELECT topic, payment FROM applied');
+    const expected = topics.flatMap((topic) => [...new Set(sent)].map((payment) => `${topic} ${payment}`));
+    expect(rows.map(({ topic, payment }) => `${topic} ${payment}`).toSorted()).toEqual(expected.toSorted());
   },
 );
 
@@ -72,9 +76,9 @@ async function killAt(step: number, args: readonly string[]): Promise<string> {
 }
 
 /** The next consumer of the group resumes where the dead one was. */
-async function takeOver(cluster: MemoryCluster, pool: pg.Pool, topic: string): Promise<void> {
+async function takeOver(cluster: MemoryCluster, pool: pg.Pool, topic: string, endOffset: number): Promise<void> {
   const dedup = createDeduplicator({ store: postgresStore({ pool }), namespace: topic });
   const transport = cluster.transport();
   await using _consumer = await createConsumer({ ...optionsFor(topic), transport, dedup, handle: applyPayment });
-  while (cluster.committedOffset(topic, topic, 0) !== sent.length) await pause(10);
+  while (cluster.committedOffset(topic, topic, 0) !== endOffset) await pause(10);
 }

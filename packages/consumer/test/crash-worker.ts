@@ -3,7 +3,7 @@
  * before and after. At the step that it was given it stands still, so that nothing of this process happens any more,
  * and says where. It does so at the end, too.
  *
- *   node test/crash-worker.ts BROKERS DATABASE TOPIC STEP
+ *   node test/crash-worker.ts BROKERS DATABASE TOPIC MESSAGES_PER_TRANSACTION STEP
  */
 import { writeSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
@@ -13,11 +13,19 @@ import { postgresStore } from '@sendonce/consumer-dedup/postgres';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import pg from 'pg';
-import { applyPayment, optionsFor, sent } from './crash-consumer.ts';
+import { applyPayment, optionsFor, paymentsFor } from './crash-consumer.ts';
 
 // A process that is killed would not leave what it compiled for the next one (see scripts/run-tests.ts).
 flushCompileCache();
-const [brokers, connectionString, topic, step] = process.argv.slice(2) as [string, string, string, string];
+const [brokers, connectionString, topic, shared, step] = process.argv.slice(2) as [
+  string,
+  string,
+  string,
+  string,
+  string,
+];
+const messagesPerTransaction = Number(shared);
+const sent = paymentsFor(messagesPerTransaction);
 let stepsLeft = Number(step);
 let hasBegun = false;
 
@@ -56,6 +64,8 @@ const store = postgresStore({ pool: new pg.Pool({ connectionString, Client: Watc
 const onMessage = (): undefined => {
   hasBegun = true;
 };
+// A shared transaction claims its keys before `onMessage`, and after `decode`.
+const decode = messagesPerTransaction > 1 ? (value: Buffer | null) => onMessage() ?? value : undefined;
 const dedup = createDeduplicator({ store, namespace: topic, hooks: { onMessage } });
 await dedup.ready();
-await createConsumer({ ...optionsFor(topic), transport, dedup, handle: applyPayment });
+await createConsumer({ ...optionsFor(topic), transport, dedup, decode, messagesPerTransaction, handle: applyPayment });

@@ -262,6 +262,18 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ],
   },
   {
+    name: 'a message of a rolled-back shared transaction counts as handled',
+    rule: 'H1',
+    ...operations,
+    patches: [
+      {
+        file: 'consumer/src/middleware/shared-transaction.ts',
+        find: 'this.#runAlone(delivery, call)',
+        replace: "{ status: 'processed' }",
+      },
+    ],
+  },
+  {
     name: 'a position is not validated after a leader change, so log truncation skips records',
     rule: 'H1',
     ...operations,

@@ -58,6 +58,10 @@ export class SimulatedDatabase {
     return this.#log.flatMap(({ effects }) => effects);
   }
 
+  get mostEffectsPerTransaction(): number {
+    return Math.max(0, ...this.#log.map(({ effects }) => effects.length));
+  }
+
   hasLostOffsetOf(partition: Pick<StoredOffset, 'topic' | 'partition'>): boolean {
     return this.#rolledBack.has(rowOf(partition));
   }
@@ -125,7 +129,10 @@ export class SimulatedDatabase {
         this.#withLocks(open, settings, offsets.map(rowOf), () => {
           for (const offset of offsets) this.#storeOffset(open, offset);
         }),
-      forget: unused,
+      forget: (keys) =>
+        this.#query(open.process, open, () => {
+          for (const key of keys) open.keys.delete(key.toString('latin1'));
+        }),
       keepResults: unused,
       savepoint: unused,
       wantsRetry: () => false,

@@ -103,6 +103,7 @@ export class Member implements RunningMember {
       groupProtocol: plan.groupProtocol,
       transactions: this.#producer,
       dedup: store && createDeduplicator({ store, namespace: groupId, commitOffsets: true, logger: quiet }),
+      messagesPerTransaction: plan.messagesPerTransaction,
       runtime,
       sessionTimeoutMs: plan.sessionTimeoutMs,
       heartbeatIntervalMs: plan.heartbeatIntervalMs,

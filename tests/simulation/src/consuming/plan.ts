@@ -56,6 +56,7 @@ export interface ConsumingPlan {
   readonly history: number;
   /** Where handlers leave their effects: nowhere, in Kafka's transactions, or in the database of a deduplicator with `commitOffsets`. */
   readonly effects: 'none' | 'transactions' | 'database';
+  readonly messagesPerTransaction: number;
   /** Nothing happens that excuses running a handler twice. */
   readonly handlesOnce: boolean;
   /** So many of the seats have a `groupInstanceId`. */
@@ -115,6 +116,7 @@ function planGroup(seed: number, mode: 'calm' | 'rough', dice: Dice): ConsumingP
     from: 'earliest',
     history: 0,
     effects: 'none',
+    messagesPerTransaction: 1,
     handlesOnce: mode === 'calm',
     staticSeats: 0,
     burstMax: 20,
@@ -196,6 +198,7 @@ function planOperations(seed: number, dice: Dice): ConsumingPlan {
   ];
   const kinds = [...losses, ...(dice.chance(0.4) ? (['addPartitions'] as const) : [])];
   const messagesMax = dice.int(20, 80);
+  const isSharing = effects === 'database' && base.style === 'in order' && seed % 3 > 0;
   return {
     ...base,
     mode: 'operations',
@@ -205,8 +208,9 @@ function planOperations(seed: number, dice: Dice): ConsumingPlan {
     from: dice.pick(['earliest', 'earliest', 'latest']),
     history: dice.pick([0, 10]),
     effects,
-    // A rebalance aborts transactions.
-    handlesOnce: !isRough && losses.length === 0 && effects !== 'transactions',
+    messagesPerTransaction: isSharing ? 6 : 1,
+    // A rebalance aborts transactions, and a failure rolls back a shared one.
+    handlesOnce: !isRough && losses.length === 0 && effects !== 'transactions' && !isSharing,
     seats: dice.int(1, 3),
     staticSeats: dice.pick([0, 0, 1, 3]),
     durationMs,

@@ -89,6 +89,8 @@ export async function runConsumingSeed(
   coverage.add('runs');
   coverage.add(`runs: ${plan.groupProtocol} protocol`);
   coverage.add(`runs: effects ${plan.effects}`);
+  if (plan.messagesPerTransaction > 1 && world.database.mostEffectsPerTransaction > 1)
+    coverage.add('runs: messages shared a transaction');
   coverage.add('messages handled again', ledger.repeats);
   return { seed, violations: ledger.violations, coverage, trace: trace.lines, steps: runtime.steps };
 }

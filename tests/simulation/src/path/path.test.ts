@@ -8,7 +8,7 @@ test('each event has one effect along the whole path, through retry topics and d
     expect.arrayContaining([
       ...['shop', 'ledger', 'bank'].map((service) => `${service}: effects lost in failovers`),
       ...['offsets', 'keys', 'leases', 'classic protocol', 'consumer protocol'].map((each) => `ledger: ${each}`),
-      ...['single', 'batches', 'concurrent'].map((style) => `instances: ${style}`),
+      ...['single', 'shared', 'batches', 'concurrent'].map((style) => `instances: ${style}`),
       'handler calls in retry topics',
       'bank: duplicate',
     ]),

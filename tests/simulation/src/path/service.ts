@@ -1,5 +1,5 @@
 import type { Transaction } from '@electric-sql/pglite';
-import { type Consumer, type ConsumerMessage, createConsumer, delayThenPark } from '@sendonce/consumer';
+import { type Consumer, type ConsumerMessage, createConsumer, retryTopicsThenDeadLetter } from '@sendonce/consumer';
 import { createDeduplicator, type DedupStore, memoryStore } from '@sendonce/consumer-dedup';
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
 import type { AddOptions } from '@sendonce/outbox';
@@ -27,7 +27,7 @@ interface Instance {
   close(): Promise<void>;
 }
 
-/** A consumer group that writes a row for each message. Each instance chooses anew between single messages, concurrency and batches. */
+/** A consumer group that writes a row for each message. Each instance chooses anew between single messages, shared transactions, concurrency and batches. */
 export class Service {
   readonly #world: PathWorld;
   readonly #options: ServiceOptions;
@@ -90,7 +90,8 @@ export class Service {
       hooks: { onOutcome: ({ status }) => coverage.add(`${database.schema}: ${status}`) },
       logger: quiet,
     });
-    const style = dice.pick(plan.mode === 'offsets' ? ['single', 'batches'] : ['single', 'batches', 'concurrent']);
+    const picked = dice.pick(plan.mode === 'offsets' ? ['single', 'batches'] : ['single', 'batches', 'concurrent']);
+    const style = picked === 'single' && plan.mode !== 'leases' && this.#starts % 2 === 0 ? 'shared' : picked;
     coverage.add(`instances: ${style}`);
     const consumer: Consumer = await createConsumer({
       transport: cluster.transport(),
@@ -105,7 +106,8 @@ export class Service {
           }
         : { handle: (message: ConsumerMessage, context: object) => this.#handle([message], context, false) }),
       ...(style === 'concurrent' && { concurrency: 3 }),
-      onFailure: delayThenPark({
+      ...(style === 'shared' && { messagesPerTransaction: 5 }),
+      onFailure: retryTopicsThenDeadLetter({
         producer,
         delays: [
           { topic: first, afterMs: 200 },
