@@ -110,7 +110,7 @@ test.for(['dlq', 'missing'])('redact also applies to logs and health (dead-lette
   expect(text.includes(iban)).toBe(false);
 });
 
-test("the sender's headers survive a retry topic, dead-lettering and redrives, whatever their names", async () => {
+test("the sender's headers survive a retry topic, dead-lettering and replays, whatever their names", async () => {
   const fields = ['topic', 'partition', 'offset', 'timestamp', 'group', 'attempts', 'error', 'error-code', 'at'];
   const own: [string, string | null][] = [
     ...fields.flatMap((field): [string, string][] => [

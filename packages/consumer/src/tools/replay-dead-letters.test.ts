@@ -35,7 +35,7 @@ async function runOnce(
 }
 
 /** As `retryThenPark` writes them. */
-async function park(group: SimulatedGroup, values: readonly string[], partition = 0, more = {}): Promise<void> {
+async function deadLetter(group: SimulatedGroup, values: readonly string[], partition = 0, more = {}): Promise<void> {
   const headers = { 'parked-topic': 'payments', 'parked-partition': String(partition + 1), ...more };
   await group.send(values, partition, { topic, headers });
 }
@@ -53,7 +53,7 @@ async function readAll(group: SimulatedGroup, read = 'payments'): Promise<Consum
 
 const valuesOf = (messages: readonly ConsumerMessage[]): string[] => messages.map(({ value }) => String(value));
 
-test('H3: dead-lettered messages are redriven to their origin unchanged, with a count of their redrives', async () => {
+test('H3: dead-lettered messages are replayed to their origin unchanged, with a count of their replays', async () => {
   const group = createGroup();
   await group.play(async () => {
     await group.send(numbers(3), 2, { key: 'k', headers: { trace: 't' } });
@@ -82,10 +82,10 @@ test('H3: dead-lettered messages are redriven to their origin unchanged, with a 
 test('messages that select rejects, or that have no origin, stay and are offered again', async () => {
   const group = createGroup();
   await group.play(async () => {
-    await park(group, ['a', 'b'], 0, { 'parked-error-code': 'E_ACCOUNT' });
-    await park(group, ['c', 'd']);
-    await park(group, ['gone'], 0, { 'parked-topic': 'refunds' });
-    await park(group, ['grown'], 0, { 'parked-partition': '7' });
+    await deadLetter(group, ['a', 'b'], 0, { 'parked-error-code': 'E_ACCOUNT' });
+    await deadLetter(group, ['c', 'd']);
+    await deadLetter(group, ['gone'], 0, { 'parked-topic': 'refunds' });
+    await deadLetter(group, ['grown'], 0, { 'parked-partition': '7' });
     await group.send(['stranger'], 1, { topic });
     const select = ({ headers }: ConsumerMessage) => String(headers.get('parked-error-code')) !== 'E_ACCOUNT';
     expect(await runOnce(group, { select })).toEqual({ returned: 3, left: 2, withoutOrigin: 2 });
@@ -113,11 +113,11 @@ test.each([
   });
 });
 
-test('a dead letter behind many records without an origin is redriven, and those are offered again', async () => {
+test('a dead letter behind many records without an origin is replayed, and those are offered again', async () => {
   const group = createGroup();
   await group.play(async () => {
     await group.send(numbers(600), 0, { topic });
-    await park(group, ['a']);
+    await deadLetter(group, ['a']);
     expect(await runOnce(group)).toEqual({ returned: 1, left: 0, withoutOrigin: 600 });
     expect(await runOnce(group)).toEqual({ returned: 0, left: 0, withoutOrigin: 600 });
     expect(valuesOf(await readAll(group))).toEqual(['a']);
@@ -138,8 +138,8 @@ test('X1, H3: killed between any two requests, it loses nothing, and the next ru
     };
     await group.play(async () => {
       // Two transactions of one partition, and one of another. They take long enough for a consumer to commit by itself meanwhile.
-      await park(group, numbers(502));
-      await park(group, ['a', 'b'], 1);
+      await deadLetter(group, numbers(502));
+      await deadLetter(group, ['a', 'b'], 1);
       group.cluster.faults.delay({ api: 'endTxn', times: 10 }, { replyMs: 700 });
       outcomes.push(await Promise.race([run(), mortal.death]));
       await runOnce(group);
@@ -156,7 +156,7 @@ test('X1, H3: killed between any two requests, it loses nothing, and the next ru
 test('an aborted run ends at once, and the next one continues', async () => {
   const group = createGroup();
   await group.play(async () => {
-    await park(group, numbers(600));
+    await deadLetter(group, numbers(600));
     const abort = new AbortController();
     const select = ({ value }: ConsumerMessage): boolean => {
       if (String(value) === '550') abort.abort(new Error('enough'));
@@ -170,10 +170,10 @@ test('an aborted run ends at once, and the next one continues', async () => {
   });
 });
 
-test('a message that its topic rejects ends the run, and those before it are redriven', async () => {
+test('a message that its topic rejects ends the run, and those before it are replayed', async () => {
   const group = createGroup();
   await group.play(async () => {
-    await park(group, ['a', 'b', 'x'.repeat(5_000), 'c']);
+    await deadLetter(group, ['a', 'b', 'x'.repeat(5_000), 'c']);
     await expect(runOnce(group, {}, { maxRequestSize: 1_000 })).rejects.toMatchObject({
       code: 'NOT_RETURNED',
       message: expect.stringContaining('offset 2 of payments.failed-0'),
@@ -188,7 +188,7 @@ test('a message that its topic rejects ends the run, and those before it are red
 test('an invalid setup is rejected at once', async () => {
   const group = createGroup();
   await group.play(async () => {
-    await park(group, ['a']);
+    await deadLetter(group, ['a']);
     await expect(runOnce(group, { topic: 'payment.failed' })).rejects.toMatchObject({ code: 'TOPIC_UNKNOWN' });
     const producer = (await group.producer()) as never;
     await expect(runOnce(group, { producer })).rejects.toThrow('transactionalId');
@@ -201,8 +201,8 @@ test('an invalid setup is rejected at once', async () => {
 test('two runs at once return everything, and nothing twice', async () => {
   const group = createGroup();
   await group.play(async () => {
-    await park(group, numbers(700));
-    await park(group, numbers(700, 700), 1);
+    await deadLetter(group, numbers(700));
+    await deadLetter(group, numbers(700, 700), 1);
     const runs = ['one', 'other'].map((transactionalId) => runOnce(group, {}, { transactionalId } as never));
     const [one, other] = await Promise.all(runs);
     expect(one!.returned + other!.returned).toBe(1_400);
@@ -213,7 +213,7 @@ test('two runs at once return everything, and nothing twice', async () => {
 test('a run whose transactional id another one takes ends with that', async () => {
   const group = createGroup();
   await group.play(async () => {
-    await park(group, ['a']);
+    await deadLetter(group, ['a']);
     const select = async (): Promise<boolean> => {
       await (await createReturner(group)).close();
       return true;
@@ -230,9 +230,9 @@ test('H3: regular runs keep the offset of a partition without new dead letters f
     offsetsRetentionMs,
   });
   await group.play(async () => {
-    await park(group, ['once'], 1);
+    await deadLetter(group, ['once'], 1);
     for (const value of numbers(5)) {
-      await park(group, [value]);
+      await deadLetter(group, [value]);
       await runOnce(group);
       await group.pause(offsetsRetentionMs / 2);
     }
@@ -243,7 +243,7 @@ test('H3: regular runs keep the offset of a partition without new dead letters f
 test('H3: a run ends if the dead-letter topic is recreated, and the next one replays the new topic', async () => {
   const group = createGroup();
   await group.play(async () => {
-    await park(group, numbers(5));
+    await deadLetter(group, numbers(5));
     const select = async (): Promise<boolean> => {
       group.cluster.deleteTopic(topic);
       group.cluster.createTopic(topic, { partitions: 2 });
@@ -252,7 +252,7 @@ test('H3: a run ends if the dead-letter topic is recreated, and the next one rep
     };
     let recreating: Promise<boolean> | undefined;
     await runOnce(group, { select: () => (recreating ??= select()) });
-    await park(group, ['new']);
+    await deadLetter(group, ['new']);
     expect(await runOnce(group)).toMatchObject({ returned: 1 });
     expect(valuesOf(await readAll(group))).toContain('new');
   }, 300_000);

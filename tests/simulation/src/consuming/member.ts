@@ -44,7 +44,7 @@ export class Member implements RunningMember {
   readonly assignedAtMs = new Map<PartitionLedger, number>();
   readonly running: PartitionLedger[] = [];
   readonly paused = new Set<PartitionLedger>();
-  readonly begun = new Set<PartitionLedger>();
+  readonly started = new Set<PartitionLedger>();
   awakeSinceMs = 0;
   /** Messages whose latest attempt failed, by value. */
   readonly #failing = new Map<string, PartitionLedger>();
@@ -202,7 +202,7 @@ export class Member implements RunningMember {
   #release(partitions: readonly PartitionLedger[]): void {
     for (const partition of partitions) {
       this.assignedAtMs.delete(partition);
-      this.begun.delete(partition);
+      this.started.delete(partition);
       partition.releasedAtMs = this.#world.runtime.monotonicMs();
     }
   }
@@ -246,7 +246,7 @@ export class Member implements RunningMember {
     const partition = ledger.partition(first);
     const durationMs = Math.max(this.#dice.int(0, plan.handlingMaxMs), partition.hangsUntilMs - runtime.monotonicMs());
     this.running.push(partition);
-    this.begun.add(partition);
+    this.started.add(partition);
     if (durationMs > 0) await new Promise<void>((resolve) => runtime.schedule(durationMs, resolve));
     this.running.splice(this.running.indexOf(partition), 1);
     if (runtime.monotonicMs() < partition.failsUntilMs) throw lastingFailure;

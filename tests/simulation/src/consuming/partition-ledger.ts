@@ -87,11 +87,11 @@ export class PartitionLedger {
   begins(member: string, offset: number, record: LedgerRecord, orderByKey: boolean): void {
     this.#readTo(offset + 1);
     const versions = this.#versions.filter(({ records }) => records[offset] === record);
-    const place = `${this.name}:${offset}`;
+    const position = `${this.name}:${offset}`;
     if (versions.length === 0) {
       this.#report({
         property: 'a handler gets what the log holds',
-        message: `${member} got ${record.id} at ${place}`,
+        message: `${member} got ${record.id} at ${position}`,
       });
       return;
     }
@@ -100,7 +100,7 @@ export class PartitionLedger {
     if (missing.includes(null)) return;
     this.#report({
       property: 'H2 a message begins when all before it have their outcome',
-      message: `${member} began ${place}, and ${missing[0]} was not done`,
+      message: `${member} began ${position}, and ${missing[0]} was not done`,
     });
   }
 

@@ -38,8 +38,8 @@ export type ConsumingFault =
 const harmless: readonly ConsumingFault[] = ['moveLeader', 'addPartitions'];
 
 /** What becomes of a member after a while. */
-const fates = ['close', 'kill', 'freeze', 'stay'] as const;
-export type MemberFate = (typeof fates)[number] | 'redeploy';
+const memberActions = ['close', 'kill', 'freeze', 'stay'] as const;
+export type MemberAction = (typeof memberActions)[number] | 'redeploy';
 
 /** How a member handles its messages. */
 export type Style = 'in order' | 'by key' | 'in batches';
@@ -73,7 +73,7 @@ export interface ConsumingPlan {
   readonly keys: number;
   /** How long a member lives on average. */
   readonly lifeMs: number;
-  readonly fates: readonly MemberFate[];
+  readonly memberActions: readonly MemberAction[];
   readonly style: Style;
   readonly groupProtocol: 'auto' | 'classic' | 'consumer';
   readonly handlingMaxMs: number;
@@ -126,7 +126,7 @@ function planGroup(seed: number, mode: 'calm' | 'rough', dice: Dice): ConsumingP
     sendGapMs: dice.scale(2, 500),
     keys: dice.int(1, 12),
     lifeMs: dice.scale(1_000, 30_000),
-    fates: mode === 'calm' ? ['close'] : fates.filter(() => dice.chance(0.6)),
+    memberActions: mode === 'calm' ? ['close'] : memberActions.filter(() => dice.chance(0.6)),
     style,
     groupProtocol: dice.pick(['classic', 'classic', 'consumer', 'auto']),
     handlingMaxMs,
@@ -218,7 +218,7 @@ function planOperations(seed: number, dice: Dice): ConsumingPlan {
     burstMax: 8,
     sendGapMs: Math.round((4 * durationMs) / messagesMax),
     lifeMs: dice.scale(3_000, 30_000),
-    fates: redeploys ? [...base.fates, 'redeploy', 'redeploy'] : base.fates,
+    memberActions: redeploys ? [...base.memberActions, 'redeploy', 'redeploy'] : base.memberActions,
     // Neither goes with `concurrency`.
     style: effects !== 'none' && base.style === 'by key' ? 'in batches' : base.style,
     handlingMaxMs: Math.min(base.handlingMaxMs, 500),

@@ -37,7 +37,7 @@ const stepsMax = 2_000_000;
 const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000 };
 const restartMs = 8_000;
 
-/** Runs a group of consumers from its plan to the ledger's verdict. */
+/** Runs a group of consumers from its plan to the ledger's violations. */
 export async function runConsumingSeed(
   seed: number,
   mode: ConsumingMode,

@@ -13,7 +13,7 @@ export interface RunningMember {
   /** When it started or last thawed; in the future while it is frozen. */
   readonly awakeSinceMs: number;
   /** Partitions of which a handler has got a message since they were assigned. */
-  readonly begun: ReadonlySet<PartitionLedger>;
+  readonly started: ReadonlySet<PartitionLedger>;
   health(): ConsumerHealth;
   /** False once its revocation has begun. */
   isAssigned(partition: PartitionLedger): boolean;

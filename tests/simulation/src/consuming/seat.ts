@@ -16,18 +16,18 @@ export async function occupySeat(world: ConsumingWorld, seat: number): Promise<M
     if (deployment.isStatic && life > 1) coverage.add('operation: static member restarted');
     await pauseFor(world, Math.min(dice.gapMs(plan.lifeMs), plan.durationMs - runtime.monotonicMs()));
     if (runtime.monotonicMs() >= plan.durationMs) return [member];
-    const fate = plan.fates.length === 0 ? 'stay' : dice.pick(plan.fates);
-    coverage.add(`fate: ${fate}`);
-    trace.note('fate', () => `${member.name}: ${fate}`);
-    if (fate === 'close' || fate === 'redeploy') await member.close();
-    if (fate === 'kill') member.kill();
-    if (fate === 'freeze') member.freeze(dice.scale(100, plan.sessionTimeoutMs * 3));
-    if (fate === 'stay' || fate === 'freeze') {
+    const action = plan.memberActions.length === 0 ? 'stay' : dice.pick(plan.memberActions);
+    coverage.add(`action: ${action}`);
+    trace.note('action', () => `${member.name}: ${action}`);
+    if (action === 'close' || action === 'redeploy') await member.close();
+    if (action === 'kill') member.kill();
+    if (action === 'freeze') member.freeze(dice.scale(100, plan.sessionTimeoutMs * 3));
+    if (action === 'stay' || action === 'freeze') {
       await pauseFor(world, plan.durationMs - runtime.monotonicMs());
       return [member];
     }
     if (runtime.monotonicMs() >= plan.durationMs) return [];
-    if (fate !== 'redeploy') continue;
+    if (action !== 'redeploy') continue;
     const topics = subscription();
     if (String(topics) !== String(deployment.topics))
       coverage.add(`operation: ${deployment.isStatic ? 'static' : 'dynamic'} member redeployed with other topics`);

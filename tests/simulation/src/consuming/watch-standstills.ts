@@ -135,7 +135,7 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
       return running === 0 && isDisturbed(world);
     case 'commit':
       // Before its first message, the consumer cannot know whether the handler uses transactions.
-      return (plan.effects === 'transactions' || !member.begun.has(partition)) && isDisturbed(world);
+      return (plan.effects === 'transactions' || !member.started.has(partition)) && isDisturbed(world);
     case 'slow-link':
       return world.network !== null;
     case 'resuming':
