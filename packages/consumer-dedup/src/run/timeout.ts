@@ -7,15 +7,10 @@ export function withTimeout<T>(request: Promise<T>, timeoutMs: number, what: str
     const timer = setTimeoutAfterIo(timeoutMs, () =>
       reject(new StoreUnavailableError(`${what} got no response within ${timeoutMs} ms; do not commit the offset`)),
     );
-    request.then(
-      (value) => {
-        clearTimeout(timer);
-        resolve(value);
-      },
-      (error: unknown) => {
-        clearTimeout(timer);
-        reject(error);
-      },
-    );
+    // Node tears down its list for this delay with the last timer that is cleared, unless that one is unreferenced.
+    const stop = (): void => clearTimeout(timer.unref());
+    const settled = Promise.resolve(request);
+    settled.then(stop, stop);
+    settled.then(resolve, reject);
   });
 }
