@@ -4,7 +4,7 @@ import type { CoordinatedSession } from './coordinated-session.ts';
 import { OpenTransaction } from './open-transaction.ts';
 
 test('a partition that is added just when its transaction is spoiled does not join it', async () => {
-  const added = Promise.withResolvers<{ readonly verdict: 'done' }>();
+  const added = Promise.withResolvers<{ readonly action: 'done' }>();
   const session = {
     transactionalId: 'billing-1',
     requestFields: { version: 1 },
@@ -17,14 +17,14 @@ test('a partition that is added just when its transaction is spoiled does not jo
     index: 0,
     joinTransaction: () => joined.push('joined'),
   } as unknown as Partition;
-  const events = { joined: () => joined.push('told'), markAbortOnly: () => {} };
+  const events = { joined: () => joined.push('reported'), markAbortOnly: () => {} };
   const transaction = new OpenTransaction(session, events, {} as never, 1_000);
 
   expect(transaction.admits(partition)).toBe(false);
   await new Promise(setImmediate);
   // Whoever waits for the same response is notified after the transaction has looked at it, and before it goes on.
   void added.promise.then(() => transaction.markAbortOnly(new Error('a send failed')));
-  added.resolve({ verdict: 'done' });
+  added.resolve({ action: 'done' });
   await new Promise(setImmediate);
   expect(joined).toEqual([]);
 });
