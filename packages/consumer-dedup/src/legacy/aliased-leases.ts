@@ -40,13 +40,22 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
     this.#aliasesOf = aliasesOf;
   }
 
-  async claim(
+  claim(
     namespace: string,
     requests: readonly R[],
     times: Parameters<Leases['claim']>[2],
   ): Promise<readonly ClaimResponse[]> {
     const aliases = requests.map(this.#aliasesOf(namespace));
     if (aliases.every(({ length }) => length === 0)) return this.#keys.claim(namespace, requests, times);
+    return this.#claimBoth(namespace, requests, aliases, times);
+  }
+
+  async #claimBoth(
+    namespace: string,
+    requests: readonly R[],
+    aliases: readonly ReturnType<AliasesOf<R>>[],
+    times: Parameters<Leases['claim']>[2],
+  ): Promise<readonly ClaimResponse[]> {
     const claims = [...aliasClaims(requests, aliases).values()];
     const records = new Map<string, StoredRecord>();
     const held = new Map<string, HeldAnswer>();
@@ -116,17 +125,27 @@ export class AliasedLeases<R extends ClaimRequest> implements Leases {
   }
 
   /** A lease counts only with its aliases: a consumer of an earlier release takes over by those. */
-  async #both<L extends Lease>(
+  #both<L extends Lease>(
     leases: readonly L[],
     call: (store: Leases, leases: readonly L[]) => Promise<readonly boolean[]>,
   ): Promise<readonly boolean[]> {
-    const isOwn = (handle: unknown): handle is AliasedHandle =>
-      handle instanceof AliasedHandle && handle.owner === this;
-    if (!leases.some(({ handle }) => isOwn(handle))) return call(this.#keys, leases);
+    return leases.some(({ handle }) => this.#isOwn(handle))
+      ? this.#withAliases(leases, call)
+      : call(this.#keys, leases);
+  }
+
+  #isOwn(handle: unknown): handle is AliasedHandle {
+    return handle instanceof AliasedHandle && handle.owner === this;
+  }
+
+  async #withAliases<L extends Lease>(
+    leases: readonly L[],
+    call: (store: Leases, leases: readonly L[]) => Promise<readonly boolean[]>,
+  ): Promise<readonly boolean[]> {
     const aliases: L[] = [];
     const owners: number[] = [];
     const own = leases.map((lease, index) => {
-      if (!isOwn(lease.handle)) return lease;
+      if (!this.#isOwn(lease.handle)) return lease;
       for (const { key, fence, handle } of lease.handle.aliases) {
         aliases.push({ ...lease, key, fence, handle });
         owners.push(index);

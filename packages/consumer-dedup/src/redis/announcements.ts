@@ -1,13 +1,12 @@
 import type { Announcement } from '../model/store.ts';
 import { leaseHead, type RedisClient, runScript } from './client.ts';
-import { script } from './script.ts';
+import { clock, script } from './script.ts';
 
 /**
  * A namespace's entries are one JSON object, from entry to time. One key suits a Cluster, and needs no command that the other scripts do not
  * use. ARGV: 1 the entry, 2 how long it is kept.
  */
-const announceScript = script(`
-local _, now_ms = now()
+const announceScript = script(`${clock}
 local kept = {}
 for entry, at_ms in pairs(cjson.decode(redis.call('GET', KEYS[1]) or '{}')) do
   if math.abs(now_ms - tonumber(at_ms)) < tonumber(ARGV[2]) then kept[entry] = at_ms end

@@ -1,3 +1,4 @@
+import { withoutCommand } from './client-errors.ts';
 import type { Script } from './script.ts';
 
 export type RedisArgument = string | number | Buffer;
@@ -71,7 +72,9 @@ export async function runScript(
     // In lower case: ioredis before 5.9 finds the keys, and so a Cluster's node, of no other spelling.
     return await client.callBuffer('evalsha', sha, names.length, ...names, ...args);
   } catch (error) {
-    if (!(error instanceof Error) || !error.message.startsWith('NOSCRIPT')) throw error;
-    return await client.callBuffer('eval', source, names.length, ...names, ...args);
+    if (!(error instanceof Error) || !error.message.startsWith('NOSCRIPT')) throw withoutCommand(error);
+    return client.callBuffer('eval', source, names.length, ...names, ...args).catch((again: unknown) => {
+      throw withoutCommand(again);
+    });
   }
 }

@@ -126,13 +126,9 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
     }
   }
 
-  async announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
+  announce(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]> {
     const prefix = (this.#client.options?.keyPrefix ?? '') + this.#prefix;
-    try {
-      return await announce(withoutKeyPrefix(this.#client), prefix, namespace, entry, keepMs);
-    } catch (error) {
-      throw withoutCommand(error);
-    }
+    return announce(withoutKeyPrefix(this.#client), prefix, namespace, entry, keepMs);
   }
 
   async #findUnprefixed(query: LegacyKeysQuery): Promise<readonly string[]> {

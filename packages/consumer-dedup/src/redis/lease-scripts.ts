@@ -1,4 +1,4 @@
-import { keysPerCallMax, lineFunctions, type Script, script } from './script.ts';
+import { clock, doneFunction, helpers, keysPerCallMax, type Script, script } from './script.ts';
 
 /**
  * A shared lease is one string: `L`, the number of keys in its claim (a byte), three doubles
@@ -16,8 +16,7 @@ import { keysPerCallMax, lineFunctions, type Script, script } from './script.ts'
 const sharedFunctions = `
 local STATES_AT, MOST_KEYS = 26, ${keysPerCallMax}
 local HELD, FREE, DONE, DONE_ITSELF = string.byte('HFDO', 1, 4)
-local HELD_LET_GO, FREE_LET_GO = string.byte('hf', 1, 2)
-local _, now_ms = now()
+local HELD_ABANDONED, FREE_ABANDONED = string.byte('hf', 1, 2)
 local function lease_of(key, expected_fence)
   local head = redis.call('GETRANGE', key, 0, STATES_AT + MOST_KEYS - 1)
   if #head < STATES_AT then return nil end
@@ -45,19 +44,19 @@ local function change(lease, from, to)
     redis.call('SETRANGE', KEYS[1], STATES_AT, string.rep(string.char(to), count))
     return string.rep('1', count)
   end
-  local states, answers = states_of(lease), {}
-  for place = 1, #ARGV[2] do
-    local index = string.byte(ARGV[2], place) + 1
+  local states, replies = states_of(lease), {}
+  for at = 1, #ARGV[2] do
+    local index = string.byte(ARGV[2], at) + 1
     local was = states[index]
     if was == from then states[index] = to end
-    answers[place] = (was == from or (to == DONE and is_done(was))) and '1' or '0'
+    replies[at] = (was == from or (to == DONE and is_done(was))) and '1' or '0'
   end
   write_states(KEYS[1], states)
-  return table.concat(answers)
+  return table.concat(replies)
 end
 `;
 
-const sharedScript = (body: string): Script => script(lineFunctions, sharedFunctions, body);
+const sharedScript = (body: string): Script => script(clock + helpers + doneFunction + sharedFunctions + body);
 
 /**
  * KEYS begins with the lease's key; ARGV with its fence and one byte per key index. Returns `1` or
@@ -72,7 +71,7 @@ export const sharedLease = {
    * expired, `F` given up after a release. Then the remaining lease time, the fence and the claim
    * time as doubles, and the messages of the `D` keys.
    */
-  look: sharedScript(`
+  inspect: sharedScript(`
 local lease = lease_of(KEYS[1], nil)
 if not lease then return { string.rep('T', #ARGV[1]), struct.pack('>ddd', 0, 0, 0), '' } end
 local believed_ms = math.min(now_ms, tonumber(ARGV[3]))
@@ -83,27 +82,27 @@ if lease.ends_ms > believed_ms then
     redis.call('SETRANGE', KEYS[1], 10, struct.pack('>d', lease.ends_ms))
   end
 end
-local states, answers, of_done, changed, messages = states_of(lease), {}, {}, false, nil
-for place = 1, #ARGV[1] do
-  local index = string.byte(ARGV[1], place) + 1
+local states, replies, of_done, changed, messages = states_of(lease), {}, {}, false, nil
+for at = 1, #ARGV[1] do
+  local index = string.byte(ARGV[1], at) + 1
   local state = states[index]
   if state == HELD and lease.ends_ms > believed_ms then
-    answers[place] = 'H'
+    replies[at] = 'H'
   elseif state == DONE_ITSELF then
-    answers[place] = 'O'
+    replies[at] = 'O'
   elseif state == DONE then
     messages = messages or messages_of(KEYS[1], lease)
-    answers[place] = 'D'
+    replies[at] = 'D'
     of_done[#of_done + 1] = messages[index]
   else
-    local released = state == FREE or state == FREE_LET_GO
-    answers[place] = released and 'F' or 'T'
-    states[index], changed = released and FREE_LET_GO or HELD_LET_GO, true
+    local released = state == FREE or state == FREE_ABANDONED
+    replies[at] = released and 'F' or 'T'
+    states[index], changed = released and FREE_ABANDONED or HELD_ABANDONED, true
   end
 end
 if changed then write_states(KEYS[1], states) end
 local rest_ms = math.max(0, lease.ends_ms - believed_ms)
-return { table.concat(answers), struct.pack('>ddd', rest_ms, lease.fence, lease.claimed_ms), table.concat(of_done) }
+return { table.concat(replies), struct.pack('>ddd', rest_ms, lease.fence, lease.claimed_ms), table.concat(of_done) }
 `),
   /** Returns nil if the lease has expired: `completeEach` must then extend the retention too. */
   complete: sharedScript(`
@@ -121,23 +120,23 @@ return change(lease, HELD, DONE)
   renew: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])
 if not lease then return string.rep('0', #KEYS - 1) end
-local states, answers = states_of(lease), {}
+local states, replies = states_of(lease), {}
 for index = 1, #KEYS - 1 do
   local key = KEYS[index + 1]
   if states[index] == HELD then
     if redis.call('GET', key) == shared(index, ARGV[4]) then
       redis.call('PEXPIRE', key, ARGV[3])
     else
-      states[index] = HELD_LET_GO
+      states[index] = HELD_ABANDONED
     end
   end
-  answers[index] = states[index] == HELD and '1' or '0'
+  replies[index] = states[index] == HELD and '1' or '0'
 end
 write_states(KEYS[1], states)
 redis.call('SETRANGE', KEYS[1], 10, struct.pack('>d', now_ms + tonumber(ARGV[2])))
 set_length(KEYS[1], ARGV[2])
 redis.call('PEXPIRE', KEYS[1], tonumber(ARGV[3]) + 1000)
-return table.concat(answers)
+return table.concat(replies)
 `),
   /**
    * Marks each key as done in its own value, as if it had been claimed alone: for keys with a
@@ -147,21 +146,21 @@ return table.concat(answers)
   completeEach: sharedScript(`
 local lease = lease_of(KEYS[1], ARGV[1])
 if not lease then return string.rep('0', #ARGV[2]) end
-local states, answers, messages = states_of(lease), {}, messages_of(KEYS[1], lease)
+local states, replies, messages = states_of(lease), {}, messages_of(KEYS[1], lease)
 local claim = struct.pack('>dddd', lease.fence, 1, lease.ends_ms, lease.claimed_ms)
-for place = 1, #ARGV[2] do
-  local index, key = string.byte(ARGV[2], place) + 1, KEYS[place + 1]
+for at = 1, #ARGV[2] do
+  local index, key = string.byte(ARGV[2], at) + 1, KEYS[at + 1]
   if states[index] == HELD then
     if redis.call('GET', key) == shared(index, ARGV[4]) then
-      redis.call('SET', key, done(claim .. messages[index], ARGV[place + 4]), 'PX', ARGV[3])
+      redis.call('SET', key, done(claim .. messages[index], ARGV[at + 4]), 'PX', ARGV[3])
       states[index] = DONE_ITSELF
     else
-      states[index] = HELD_LET_GO
+      states[index] = HELD_ABANDONED
     end
   end
-  answers[place] = is_done(states[index]) and '1' or '0'
+  replies[at] = is_done(states[index]) and '1' or '0'
 end
 write_states(KEYS[1], states)
-return table.concat(answers)
+return table.concat(replies)
 `),
 };

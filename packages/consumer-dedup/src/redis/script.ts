@@ -19,14 +19,26 @@ export function lengthDigits(leaseMs: number): string {
   return String(leaseMs).padStart(digitsOfLength, '0');
 }
 
-/** A script that may call what `HEADER` defines. */
-export function script(...parts: readonly string[]): Script {
-  const source = headerFunctions + parts.join('');
+export function script(source: string): Script {
   return { source, sha: createHash('sha1').update(source).digest('hex') };
 }
 
-/** Lua helpers that read and build key values (see `key-scripts.ts`) and get Redis's time. */
-const headerFunctions = `
+/** Reads Redis's time. */
+export const clock = `
+local time = redis.call('TIME')
+local micros = time[1] * 1000000 + time[2]
+local now_ms = micros / 1000
+`;
+
+/** The value of a key that is done (see `key-scripts.ts`). */
+export const doneFunction = `
+local function done(claim_and_message, result)
+  return (result == '' and 'D' or 'R') .. claim_and_message .. string.sub(result, 2)
+end
+`;
+
+/** Lua creates each function anew in every call, so the scripts that run for each message leave these out. */
+export const helpers = `
 local HEADER_BYTES = 33
 local function header(key)
   local bytes = redis.call('GETRANGE', key, 0, HEADER_BYTES - 1)
@@ -34,9 +46,6 @@ local function header(key)
   if #bytes < HEADER_BYTES then return nil end
   local fence, attempt, lease_ends_ms = struct.unpack('>ddd', bytes, 2)
   return string.sub(bytes, 1, 1), fence, attempt, lease_ends_ms
-end
-local function done(claim_and_message, result)
-  return (result == '' and 'D' or 'R') .. claim_and_message .. string.sub(result, 2)
 end
 local function shared(index, id)
   return 'S' .. string.char(index - 1) .. id
@@ -50,22 +59,14 @@ local function set_length(key, digits)
   if length and length ~= digits then redis.call('SETRANGE', key, redis.call('STRLEN', key) - #digits, digits) end
 end
 -- A lease can't last for longer than its length. Where it seems to, the clock was ahead when it was claimed or renewed, and it has its length
--- from now on. That is only looked for when more is left than the asker's own lease would have.
+-- from now on. That is only looked for when more is left than the caller's own lease would have.
 local function left_of_lease(key, left_ms, own_lease_ms)
   if left_ms <= tonumber(own_lease_ms) then return left_ms, false end
   local lease_ms = tonumber(length_of(key))
   if not lease_ms or left_ms <= lease_ms then return left_ms, false end
   return lease_ms, true
 end
-local function now()
-  local time = redis.call('TIME')
-  local micros = tonumber(time[1]) * 1000000 + tonumber(time[2])
-  return micros, micros / 1000
-end
-`;
-
-/** Splits concatenated messages, each of which ends in a line feed. */
-export const lineFunctions = `
+-- Splits concatenated messages, each of which ends in a line feed.
 local function lines_of(text)
   local lines = {}
   for line in string.gmatch(text, '[^\\n]*\\n') do lines[#lines + 1] = line end

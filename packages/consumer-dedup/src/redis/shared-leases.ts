@@ -1,15 +1,15 @@
 import { randomBytes } from 'node:crypto';
 import type { DoneAnswer, HeldAnswer } from '../model/store.ts';
-import { leaseHead, type RedisArgument } from './client.ts';
+import { leaseHead, type RedisArgument, type RedisClient, runScript } from './client.ts';
 import { sharedLease } from './lease-scripts.ts';
 import { lengthDigits, type Script } from './script.ts';
-import { decodeMessages, encodeResult, idBytes, type SharedResponse } from './value.ts';
+import { decodeFlags, decodeMessages, encodeResult, idBytes, type SharedResponse } from './value.ts';
 
 /**
  * One lease for keys that were claimed together, so that one write changes them all. See
  * `lease-scripts.ts`.
  */
-export interface SharedLease {
+interface SharedLease {
   readonly id: string;
   readonly fence: number;
   readonly keyNames: readonly RedisArgument[];
@@ -32,8 +32,8 @@ export class SharedKey {
  * The key must be claimed again. Its shared lease has given it up, and it still holds `value`
  * unless another consumer was faster or it has been overwritten.
  */
-export interface LetGo {
-  readonly state: 'let-go';
+export interface Abandoned {
+  readonly state: 'abandoned';
   /** Empty if the key is known to have been overwritten. */
   readonly value: Buffer;
   /** The previous claim's fence; 0 if the lease is gone. */
@@ -41,13 +41,8 @@ export interface LetGo {
   readonly takeover: boolean;
 }
 
-export type RunScript = (
-  script: Script,
-  names: readonly RedisArgument[],
-  args: readonly RedisArgument[],
-) => Promise<unknown>;
-
-const yes = '1'.charCodeAt(0);
+/** Keys of one shared lease. */
+type Members<Fields = unknown> = readonly (Fields & { readonly handle: SharedKey })[];
 
 const randomBytesPerId = (idBytes * 6) >> 3;
 const idsPerDraw = 64;
@@ -64,93 +59,80 @@ export function newLeaseId(): string {
 /** The requests about shared leases; each is one script call. */
 export class SharedLeases {
   readonly #prefix: string;
-  readonly #run: RunScript;
+  readonly #client: RedisClient;
 
-  constructor(prefix: string, run: RunScript) {
+  constructor(client: RedisClient, prefix: string) {
     this.#prefix = leaseHead(prefix);
-    this.#run = run;
+    this.#client = client;
   }
 
   nameOf(id: string): string {
     return this.#prefix + id;
   }
 
-  /**
-   * Reads the states of one lease's keys. Claimable ones are given up, so that they can be claimed
-   * through {@link LetGo}.
-   */
-  async look(
+  /** Reads the states of one lease's keys. Claimable ones are given up, and become {@link Abandoned}. */
+  async inspect(
     keys: readonly SharedResponse[],
     ownLeaseMs: number,
     latestMs: number,
-  ): Promise<(DoneAnswer | HeldAnswer | LetGo)[]> {
-    const [states, numbers, messages] = (await this.#run(
-      sharedLease.look,
-      [this.nameOf(keys[0]!.leaseId)],
-      [bytesOf(keys.map(({ index }) => index)), ownLeaseMs, latestMs],
-    )) as [Buffer, Buffer, Buffer];
-    const [remainingMs, fence, claimedAtMs] = [0, 8, 16].map((at) => numbers.readDoubleBE(at)) as [
-      number,
-      number,
-      number,
-    ];
-    const records = decodeMessages(messages, claimedAtMs);
-    return keys.map(({ value }, place) => {
-      const state = String.fromCharCode(states[place]!);
+  ): Promise<(DoneAnswer | HeldAnswer | Abandoned)[]> {
+    const args = [bytesOf(keys.map(({ index }) => index)), ownLeaseMs, latestMs];
+    const reply = await runScript(this.#client, sharedLease.inspect, [this.nameOf(keys[0]!.leaseId)], args);
+    const [states, numbers, messages] = reply as [Buffer, Buffer, Buffer];
+    const records = decodeMessages(messages, numbers.readDoubleBE(16));
+    return keys.map(({ value }, at) => {
+      const state = String.fromCharCode(states[at]!);
       if (state === 'D') return { state: 'done', record: records.next().value! };
-      if (state === 'H') return { state: 'held', remainingMs };
+      if (state === 'H') return { state: 'held', remainingMs: numbers.readDoubleBE(0) };
       // Completed between the read of the key and the read of its lease.
-      if (state === 'O') return { state: 'let-go', value: Buffer.alloc(0), fence: 0, takeover: false };
-      return { state: 'let-go', value, fence, takeover: state === 'T' };
+      if (state === 'O') return { state: 'abandoned', value: Buffer.alloc(0), fence: 0, takeover: false };
+      return { state: 'abandoned', value, fence: numbers.readDoubleBE(8), takeover: state === 'T' };
     });
   }
 
-  async renew(keys: readonly SharedKey[], leaseMs: number): Promise<boolean[]> {
-    const { lease } = keys[0]!;
-    const responses = await this.#run(
-      sharedLease.renew,
-      [this.nameOf(lease.id), ...lease.keyNames],
-      [lease.fence, lengthDigits(leaseMs), lease.keptMs, lease.id],
-    );
-    return keys.map(({ index }) => (responses as Buffer)[index] === yes);
+  async renew(keys: Members, leaseMs: number): Promise<boolean[]> {
+    const { lease } = keys[0]!.handle;
+    const flags = await this.#run(sharedLease.renew, lease, lease.keyNames, [
+      lengthDigits(leaseMs),
+      lease.keptMs,
+      lease.id,
+    ]);
+    return keys.map(({ handle }) => flags![handle.index] === true);
   }
 
-  async complete(
-    keys: readonly SharedKey[],
-    results: readonly (string | null)[],
-    retentionMs: number,
-  ): Promise<boolean[]> {
-    if (results.every((result) => result === null)) {
-      const responses = await this.#change(sharedLease.complete, keys);
-      if (responses !== null) return responses;
-    }
-    const { lease } = keys[0]!;
-    const responses = await this.#run(
-      sharedLease.completeEach,
-      [this.nameOf(lease.id), ...keys.map(({ index }) => lease.keyNames[index]!)],
-      [lease.fence, bytesOf(keys.map(({ index }) => index)), retentionMs, lease.id, ...results.map(encodeResult)],
-    );
-    return truths(responses as Buffer);
+  async complete(keys: Members<{ readonly result: string | null }>, retentionMs: number): Promise<boolean[]> {
+    const flags = keys.every(({ result }) => result === null) ? await this.#change(sharedLease.complete, keys) : null;
+    if (flags !== null) return flags;
+    const { lease } = keys[0]!.handle;
+    const indices = keys.map(({ handle }) => handle.index);
+    const names = indices.map((index) => lease.keyNames[index]!);
+    const args = [bytesOf(indices), retentionMs, lease.id, ...keys.map(({ result }) => encodeResult(result))];
+    return (await this.#run(sharedLease.completeEach, lease, names, args))!;
   }
 
-  async release(keys: readonly SharedKey[]): Promise<boolean[]> {
+  async release(keys: Members): Promise<boolean[]> {
     return (await this.#change(sharedLease.release, keys))!;
   }
 
-  async #change(script: Script, keys: readonly SharedKey[]): Promise<boolean[] | null> {
-    const { id, fence, keyNames } = keys[0]!.lease;
-    const indices = keys.map(({ index }) => index);
-    const areAll = indices.length === keyNames.length && new Set(indices).size === keyNames.length;
-    const responses = await this.#run(script, [this.nameOf(id)], [fence, bytesOf(indices), areAll ? 'all' : 'some']);
-    return responses === null ? null : truths(responses as Buffer);
+  #change(script: Script, keys: Members): Promise<boolean[] | null> {
+    const { lease } = keys[0]!.handle;
+    const indices = keys.map(({ handle }) => handle.index);
+    const areAll = indices.length === lease.keyNames.length && new Set(indices).size === indices.length;
+    return this.#run(script, lease, [], [bytesOf(indices), areAll ? 'all' : 'some']);
+  }
+
+  async #run(
+    script: Script,
+    lease: SharedLease,
+    names: readonly RedisArgument[],
+    args: RedisArgument[],
+  ): Promise<boolean[] | null> {
+    const reply = await runScript(this.#client, script, [this.nameOf(lease.id), ...names], [lease.fence, ...args]);
+    return reply === null ? null : decodeFlags(reply);
   }
 }
 
 /** An index is below 128, so its byte is a character that UTF-8 leaves as it is. */
 function bytesOf(indices: readonly number[]): string {
   return String.fromCharCode(...indices);
-}
-
-function truths(responses: Buffer): boolean[] {
-  return Array.from(responses, (response) => response === yes);
 }

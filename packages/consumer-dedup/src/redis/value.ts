@@ -27,6 +27,15 @@ export function encodeResult(result: string | null): string {
   return result === null ? '' : `-${result}`;
 }
 
+const yes = '1'.charCodeAt(0);
+
+/** Decodes a script's `1` or `0` for each key. */
+export function decodeFlags(reply: unknown): boolean[] {
+  const flags: boolean[] = [];
+  for (const flag of reply as Buffer) flags.push(flag === yes);
+  return flags;
+}
+
 /** The key was claimed together with others, and their shared lease holds its state. */
 export interface SharedResponse {
   readonly state: 'shared';

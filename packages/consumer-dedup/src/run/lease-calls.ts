@@ -1,12 +1,31 @@
 import { setTimeout as delay } from 'node:timers/promises';
-import { DedupError, StoreUnavailableError } from '../model/errors.ts';
-import { observed, type StoreOperation } from '../model/hooks.ts';
-import type { ClaimRequest, DoneAnswer, HeldAnswer, Lease, LeasedAnswer, LeaseStore } from '../model/store.ts';
+import { DedupError, LeaseLostError, StoreUnavailableError } from '../model/errors.ts';
+import { callHook, observed, type StoreOperation } from '../model/hooks.ts';
+import { warn } from '../model/logger.ts';
+import type { ClaimRequest, Lease, LeasedAnswer, LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
+import type { KeyGroup } from './batch-plan.ts';
 import { withTimeout } from './timeout.ts';
 
 const completeBackoffMs = 100;
 const completeBackoffMaxMs = 1000;
+
+/** A key that this consumer has claimed, and what has become of it. */
+export interface Claim extends Lease {
+  readonly group: KeyGroup<unknown>;
+  readonly lease: LeasedAnswer;
+  /** The handler's result as JSON, for `keepResult`. */
+  result: string | null;
+  /** Its completion or release has been sent. A renewal fails for it then, which must not count as losing the other leases. */
+  isFinished: boolean;
+  /** `undefined` until the store has responded to its completion; `null` if the key is marked as done. */
+  refusal: LeaseLostError | null | undefined;
+}
+
+export function claimOf(group: KeyGroup<unknown>, lease: LeasedAnswer, result: string | null = null): Claim {
+  const { fence, handle } = lease;
+  return { key: group.key, fence, handle, group, lease, result, isFinished: false, refusal: undefined };
+}
 
 /** Wraps a lease store with a timeout, uniform errors and an event for each call. */
 export class LeaseCalls {
@@ -18,18 +37,9 @@ export class LeaseCalls {
     this.#settings = settings;
   }
 
-  claim(requests: readonly ClaimRequest[]): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]> {
+  claim(requests: readonly ClaimRequest[]): ReturnType<LeaseStore['claim']> {
     const { namespace, leaseMs, retentionMs } = this.#settings;
     return this.#call('claim', requests.length, () => this.#store.claim(namespace, requests, { leaseMs, retentionMs }));
-  }
-
-  /** A claim for an effect that is done already. */
-  async reclaim(requests: readonly ClaimRequest[]): Promise<readonly (DoneAnswer | LeasedAnswer | HeldAnswer)[]> {
-    try {
-      return await this.claim(requests);
-    } catch (cause) {
-      throw this.#notMarked(cause);
-    }
   }
 
   renew(leases: readonly Lease[]): Promise<readonly boolean[]> {
@@ -37,45 +47,100 @@ export class LeaseCalls {
     return this.#call('renew', leases.length, () => this.#store.renew(namespace, leases, leaseMs));
   }
 
-  release(leases: readonly Lease[]): Promise<readonly boolean[]> {
-    return this.#call('release', leases.length, () => this.#store.release(this.#settings.namespace, leases));
+  /** If it fails, the leases simply expire. The caller must see the handler's error, not this one. */
+  async release(claims: readonly Claim[]): Promise<void> {
+    for (const claim of claims) claim.isFinished = true;
+    const request = () => this.#store.release(this.#settings.namespace, claims);
+    await this.#call('release', claims.length, request).catch(() => {});
+  }
+
+  /** Marks keys as done after their effect, and sets each `refusal`. Rejects if the store is unavailable. */
+  async complete(claims: readonly Claim[]): Promise<void> {
+    for (const claim of claims) claim.isFinished = true;
+    try {
+      const refused = await this.#mark(claims);
+      const taken = refused.length === 0 ? null : await this.#reclaimAndMark(refused);
+      for (const claim of claims) claim.refusal = taken?.get(claim.group) ?? null;
+    } catch (cause) {
+      throw new StoreUnavailableError(
+        `the handler ran, but its key could not be marked as done in the ${this.#store.name} store; the effect may be repeated when the message is redelivered`,
+        { commit: 'unknown', cause },
+      );
+    }
   }
 
   /**
-   * Retries until `storeTimeoutMs`: the effect is done, and can be repeated until its key is
-   * marked. Completion is idempotent.
+   * Resolves with the claims that the store no longer has. Retries until `storeTimeoutMs`: the effect is done, and can be repeated until
+   * its key is marked. Completion is idempotent.
    */
-  async complete(leases: readonly (Lease & { readonly result: string | null })[]): Promise<readonly boolean[]> {
+  async #mark(claims: readonly Claim[]): Promise<readonly Claim[]> {
     const { namespace, retentionMs, storeTimeoutMs } = this.#settings;
-    const deadline = performance.now() + storeTimeoutMs;
+    const deadlineMs = performance.now() + storeTimeoutMs;
+    const request = () => this.#store.complete(namespace, claims, retentionMs);
     for (let pauseMs = completeBackoffMs; ; pauseMs = Math.min(2 * pauseMs, completeBackoffMaxMs)) {
       try {
-        return await this.#call('complete', leases.length, () => this.#store.complete(namespace, leases, retentionMs));
-      } catch (cause) {
-        if (performance.now() + pauseMs >= deadline) throw this.#notMarked(cause);
+        const responses = await this.#call('complete', claims.length, request);
+        return claims.filter((_, index) => responses[index] !== true);
+      } catch (error) {
+        if (performance.now() + pauseMs >= deadlineMs) throw error;
       }
       await delay(pauseMs);
     }
   }
 
-  #notMarked(cause: unknown): StoreUnavailableError {
-    return new StoreUnavailableError(
-      `the handler ran, but its key could not be marked as done in the ${this.#store.name} store; the effect may be repeated when the message is redelivered`,
-      { commit: 'unknown', cause },
+  /**
+   * These claims were taken over or lost by the store. A key that is free now is claimed and marked at once, so that the next delivery
+   * does not repeat a finished effect. Resolves with the keys that another consumer has.
+   */
+  async #reclaimAndMark(refused: readonly Claim[]): Promise<ReadonlyMap<Claim['group'], LeaseLostError>> {
+    const taken = new Map<Claim['group'], LeaseLostError>();
+    const free: Claim[] = [];
+    const responses = await this.claim(refused.map(({ group }) => group));
+    for (const [index, { group, result }] of refused.entries()) {
+      const response = responses[index]!;
+      if (response.state === 'leased') free.push(claimOf(group, response, result));
+      else taken.set(group, takenOver(response.state));
+    }
+    if (free.length > 0) for (const { group } of await this.#mark(free)) taken.set(group, takenOver('held'));
+    // A key that another consumer attempted meanwhile was taken over, not forgotten.
+    const forgotten = free.filter(({ group, lease }) => lease.attempt === 1 && !taken.has(group));
+    if (forgotten.length > 0) this.#reportForgotten(forgotten);
+    return taken;
+  }
+
+  #reportForgotten(forgotten: readonly Claim[]): void {
+    const { namespace, hooks } = this.#settings;
+    const keys = businessKeysOf(forgotten);
+    callHook(hooks, hooks.onClaimsForgotten, () => ({ namespace, keys }));
+    warn(
+      this.#settings,
+      'SENDONCE_CLAIMS_FORGOTTEN',
+      `${namespace}: the store lost ${keys.length === 1 ? 'a claim' : `${keys.length} claims`} while the handler ran. The finished messages are still marked as done. If the store was flushed or lost data, it has lost other keys too, and their duplicates will be processed again. Otherwise retentionMs is shorter than the handler's run time`,
+      forgotten[0]!.group.source,
     );
   }
 
   #call<T>(operation: StoreOperation, keys: number, request: () => Promise<T>): Promise<T> {
-    const store = this.#store.name;
-    return observed(this.#settings, store, operation, keys, async () => {
+    const { name } = this.#store;
+    const what = `${operation} on the ${name} store`;
+    return observed(this.#settings, name, operation, keys, async () => {
       try {
-        return await withTimeout(request(), this.#settings.storeTimeoutMs, `${operation} on the ${store} store`);
+        return await withTimeout(request(), this.#settings.storeTimeoutMs, what);
       } catch (cause) {
         if (cause instanceof DedupError) throw cause;
-        throw new StoreUnavailableError(`${operation} on the ${store} store failed; do not commit the offset`, {
-          cause,
-        });
+        throw new StoreUnavailableError(`${what} failed; do not commit the offset`, { cause });
       }
     });
   }
+}
+
+export function businessKeysOf(claims: readonly Claim[]): Buffer[] {
+  return claims.map(({ group }) => group.businessKey);
+}
+
+function takenOver(state: 'held' | 'done'): LeaseLostError {
+  const doing = state === 'held' ? 'is processing' : 'has processed';
+  return new LeaseLostError(
+    `the lease was lost before the handler finished, and another consumer ${doing} the key: its effect may happen twice`,
+  );
 }

@@ -1,89 +1,56 @@
-import { LeaseLostError } from '../model/errors.ts';
-import { callHook } from '../model/hooks.ts';
-import { warn } from '../model/logger.ts';
-import type { Lease, LeasedAnswer } from '../model/store.ts';
-import type { Settings } from '../options.ts';
-import type { KeyGroup } from './batch-plan.ts';
-import type { LeaseCalls } from './lease-calls.ts';
+import { DedupConfigError } from '../model/errors.ts';
+import type { Claim } from './lease-calls.ts';
+import type { LeaseParts } from './lease-keeper.ts';
+import { encodeResult } from './runner.ts';
 
-/** A key that this consumer has claimed. */
-export interface Held<M> {
-  readonly group: KeyGroup<M>;
-  readonly lease: LeasedAnswer;
-}
-
-/** A key whose effect is done: its lease, with the result to store. */
-export interface Handled<M> extends Held<M>, Lease {
-  readonly result: string | null;
-}
-
-export function handled<M>({ group, lease }: Held<M>, result: string | null): Handled<M> {
-  // Field by field: spread costs more than all the rest here.
-  return { key: group.key, fence: lease.fence, handle: lease.handle, result, group, lease };
-}
-
-/** Marks keys as done after their effect. */
+/** What one call of a batch handler marks as done. Marks that are made while a request is in flight share the next one. */
 export class LeaseMarks {
-  readonly #calls: LeaseCalls;
-  readonly #settings: Settings;
+  /** The marked claims, with the results that the handler gave. */
+  readonly results = new Map<Claim, unknown>();
+  /** What `markDone` has thrown for a result: the handler has not reached its other messages then. */
+  readonly errors = new Set<unknown>();
+  readonly #parts: LeaseParts;
+  readonly #byMessage: ReadonlyMap<unknown, Claim>;
+  readonly #queued: Claim[] = [];
+  #sent: Promise<void> = Promise.resolve();
+  #isStoreDown = false;
+  #isEnded = false;
 
-  constructor(calls: LeaseCalls, settings: Settings) {
-    this.#calls = calls;
-    this.#settings = settings;
+  constructor(parts: LeaseParts, claims: readonly Claim[]) {
+    this.#parts = parts;
+    this.#byMessage = new Map(claims.map((claim) => [claim.group.message, claim]));
   }
 
-  /**
-   * Resolves with the keys that another consumer has taken over. Rejects if the store is
-   * unavailable.
-   */
-  async mark<M>(keys: readonly Handled<M>[]): Promise<ReadonlyMap<KeyGroup<M>, LeaseLostError>> {
-    const refused = await this.#complete(keys);
-    return refused.length === 0 ? new Map() : this.#reclaimAndMark(refused);
+  /** The handler has ended, and later marks are ignored. Resolves when the store has responded to all marks, or failed to. */
+  end(): Promise<void> {
+    this.#isEnded = true;
+    return this.#sent;
   }
 
-  /**
-   * These claims were taken over or lost by the store. A key that is free now is claimed and marked
-   * at once, so that the next delivery does not repeat a finished effect.
-   */
-  async #reclaimAndMark<M>(refused: readonly Handled<M>[]): Promise<ReadonlyMap<KeyGroup<M>, LeaseLostError>> {
-    const taken = new Map<KeyGroup<M>, LeaseLostError>();
-    const free: Handled<M>[] = [];
-    const responses = await this.#calls.reclaim(refused.map(({ group }) => group));
-    for (const [index, { group, result }] of refused.entries()) {
-      const response = responses[index]!;
-      if (response.state === 'leased') free.push(handled({ group, lease: response }, result));
-      else taken.set(group, takenOver(response.state));
+  readonly markDone = (message: unknown, result?: unknown): Promise<void> => {
+    const claim = this.#byMessage.get(message);
+    if (claim === undefined) {
+      throw new DedupConfigError('markDone: takes one of the message objects that the handler was given', ['markDone']);
     }
-    if (free.length === 0) return taken;
-    for (const { group } of await this.#complete(free)) taken.set(group, takenOver('held'));
-    // A key that another consumer attempted meanwhile was taken over, not forgotten.
-    this.#reportForgotten(free.filter(({ group, lease }) => lease.attempt === 1 && !taken.has(group)));
-    return taken;
-  }
+    if (this.#isEnded || this.results.has(claim)) return this.#sent;
+    // The effect is done, even if its result can't be kept.
+    this.results.set(claim, result);
+    if (this.#queued.push(claim) === 1) this.#sent = this.#sent.then(() => this.#send());
+    try {
+      if (this.#parts.settings.keepResult) claim.result = encodeResult(result);
+    } catch (error) {
+      this.errors.add(error);
+      throw error;
+    }
+    return this.#sent;
+  };
 
-  /** Resolves with the keys whose claim the store no longer has. */
-  async #complete<M>(keys: readonly Handled<M>[]): Promise<readonly Handled<M>[]> {
-    const responses = await this.#calls.complete(keys);
-    return responses.every((response) => response) ? [] : keys.filter((_, index) => responses[index] !== true);
+  async #send(): Promise<void> {
+    const claims = this.#queued.splice(0);
+    // The runner sends the rest when the handler has ended: each mark would otherwise wait for its own timeout.
+    if (this.#isStoreDown) return;
+    await this.#parts.calls.complete(claims).catch(() => {
+      this.#isStoreDown = true;
+    });
   }
-
-  #reportForgotten<M>(forgotten: readonly Handled<M>[]): void {
-    if (forgotten.length === 0) return;
-    const { namespace, hooks } = this.#settings;
-    const keys = forgotten.map(({ group }) => group.businessKey);
-    callHook(hooks, hooks.onClaimsForgotten, () => ({ namespace, keys }));
-    warn(
-      this.#settings,
-      'SENDONCE_CLAIMS_FORGOTTEN',
-      `${namespace}: the store lost ${keys.length === 1 ? 'a claim' : `${keys.length} claims`} while the handler ran. The finished messages are still marked as done. If the store was flushed or lost data, it has lost other keys too, and their duplicates will be processed again. Otherwise retentionMs is shorter than the handler's run time`,
-      forgotten[0]!.group.source,
-    );
-  }
-}
-
-function takenOver(state: 'held' | 'done'): LeaseLostError {
-  const doing = state === 'held' ? 'is processing' : 'has processed';
-  return new LeaseLostError(
-    `the lease was lost before the handler finished, and another consumer ${doing} the key: its effect may happen twice`,
-  );
 }

@@ -1,9 +1,8 @@
 import type { Isolation } from '../model/handler.ts';
-import type { ConsumedMessage } from '../model/message.ts';
 import type { KeyGroup } from './batch-plan.ts';
 
 /** Messages that have to wait, and so hold back the later ones that must stay in order with them. */
-export class HeldBack<M> {
+export class HeldBack {
   readonly #isolate: Isolation;
   readonly #sequences = new Set<string | null>();
 
@@ -11,20 +10,20 @@ export class HeldBack<M> {
     this.#isolate = isolate;
   }
 
-  add(group: KeyGroup<M>): void {
+  add(group: KeyGroup<unknown>): void {
     const sequence = this.#sequenceOf(group);
     if (sequence !== null) this.#sequences.add(sequence);
   }
 
   /** Whether `group`, which comes after all that were added, has to wait for one of them. */
-  has(group: KeyGroup<M>): boolean {
+  has(group: KeyGroup<unknown>): boolean {
     return this.#sequences.size > 0 && this.#sequences.has(this.#sequenceOf(group));
   }
 
-  #sequenceOf({ source, message }: KeyGroup<M>): string | null {
+  #sequenceOf({ source, message }: KeyGroup<unknown>): string | null {
     const partition = `${source.partition} ${source.topic}`;
     if (this.#isolate === 'batch') return partition;
-    const { key } = message as ConsumedMessage;
+    const { key } = message;
     if (typeof key !== 'string' && !(key instanceof Uint8Array)) return null;
     return `${partition} ${Buffer.from(key).toString('latin1')}`;
   }

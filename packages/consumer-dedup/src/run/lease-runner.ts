@@ -3,32 +3,22 @@ import { LeaseLostError, ResultError } from '../model/errors.ts';
 import type { BatchMarks, LeaseBatchContext } from '../model/handler.ts';
 import { callHook } from '../model/hooks.ts';
 import { reasonOf, warn } from '../model/logger.ts';
-import { inProgress, type Outcome } from '../model/outcome.ts';
+import { inProgress } from '../model/outcome.ts';
 import type { LeaseStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Found, failed, type KeyGroup, repeatOf } from './batch-plan.ts';
+import { type Found, failed, type GroupOutcome, type KeyGroup, repeatOf } from './batch-plan.ts';
 import { callHandler } from './handler-call.ts';
-import { LeaseCalls } from './lease-calls.ts';
-import { type KeptLease, LeaseKeeper } from './lease-keeper.ts';
-import { type Held, handled, LeaseMarks } from './lease-marks.ts';
+import { businessKeysOf, type Claim, claimOf, LeaseCalls } from './lease-calls.ts';
+import { LeaseKeeper, type LeaseParts } from './lease-keeper.ts';
+import { LeaseMarks } from './lease-marks.ts';
 import { callsOf, HeldBack } from './lease-order.ts';
-import { LeaseProgress } from './lease-progress.ts';
 import { encodeResult, type Job, type Runner } from './runner.ts';
 
 const firstPollMs = 10;
 const maxPollMs = 500;
 
-type LeaseJob<M, R> = Job<M, R, LeaseBatchContext & BatchMarks>;
-
-/** A job's state so far. */
-interface Run<M, R> {
-  readonly job: LeaseJob<M, R>;
-  readonly found: Found<M, R>;
-  /** Claims that were released without reaching the handler, which the store counts as attempts too. */
-  readonly unused: Map<KeyGroup<M>, number>;
-  /** With `isolate: 'batch'`, the failure after which no other message is handled. */
-  failure: Failure | null;
-}
+type Context = LeaseBatchContext & Partial<BatchMarks>;
+type Group = KeyGroup<unknown>;
 
 interface Failure {
   readonly reason: 'handler' | 'lease-lost';
@@ -36,270 +26,216 @@ interface Failure {
 }
 
 /** Claim under a lease, run the handler while renewing it, mark as done (rule D4). */
-export class LeaseRunner implements Runner<LeaseBatchContext & BatchMarks> {
-  readonly #calls: LeaseCalls;
-  readonly #marks: LeaseMarks;
-  readonly #settings: Settings;
-  #hasWarnedOfRepeats = false;
+export class LeaseRunner implements Runner<Context> {
+  readonly #parts: LeaseParts;
 
   constructor(store: LeaseStore, settings: Settings) {
-    this.#calls = new LeaseCalls(store, settings);
-    this.#marks = new LeaseMarks(this.#calls, settings);
-    this.#settings = settings;
+    this.#parts = { calls: new LeaseCalls(store, settings), settings };
   }
 
-  async run<M, R>(job: LeaseJob<M, R>): Promise<Found<M, R>> {
-    const found: Found<M, R> = new Map();
-    const run: Run<M, R> = { job, found, unused: new Map(), failure: null };
-    const deadlineMs = performance.now() + this.#settings.waitMs;
-    let open = job.groups;
-    let requested = open;
+  run<M, R>(job: Job<M, R, Context>): Promise<Found<M, R>> {
+    return new LeaseRun(this.#parts, job).run() as Promise<Found<M, R>>;
+  }
+}
+
+const warnedOfRepeats = new WeakSet<Settings>();
+
+/** One job, until each of its groups has an outcome. */
+class LeaseRun {
+  readonly #parts: LeaseParts;
+  readonly #job: Job<unknown, unknown, Context>;
+  readonly #found: Found<unknown, unknown> = new Map();
+  /** The groups that another consumer held at the last claim, with their remaining lease time in milliseconds. */
+  #waiting: Map<Group, number> | null = null;
+  /** Claims that were released without reaching the handler, which the store counts as attempts too. */
+  #unused: Map<Group, number> | null = null;
+
+  constructor(parts: LeaseParts, job: Job<unknown, unknown, Context>) {
+    this.#parts = parts;
+    this.#job = job;
+  }
+
+  async run(): Promise<Found<unknown, unknown>> {
+    const found = this.#found;
+    const { groups, isolate } = this.#job;
+    let [open, requested] = [groups, groups];
+    let sentMs = performance.now();
+    const deadlineMs = sentMs + this.#parts.settings.waitMs;
     for (let pollMs = firstPollMs; ; pollMs = Math.min(2 * pollMs, maxPollMs)) {
-      // No lease is held while waiting, so two batches cannot deadlock.
-      const waiting = await this.#claimAndHandle(run, open, requested);
+      const claims = await this.#claim(open, requested);
+      const failure = claims.length === 0 ? null : await this.#handle(claims, sentMs);
+      if (found.size === groups.length) return found;
+
       open = open.filter((group) => !found.has(group));
-      if (open.length === 0) return found;
+      const waiting = this.#waiting ?? new Map<Group, number>();
       const leftMs = deadlineMs - performance.now();
-      if (run.failure !== null || (waiting.size > 0 && leftMs <= 0)) {
+      if (failure !== null || (waiting.size > 0 && leftMs <= 0)) {
         for (const group of open) {
-          if (run.failure !== null && !waiting.has(group))
-            found.set(group, failed(group, run.failure.reason, run.failure.cause));
+          if (failure !== null && !waiting.has(group)) found.set(group, failed(group, failure.reason, failure.cause));
           else found.set(group, { outcome: inProgress(group.businessKey), record: null });
         }
         return found;
       }
+      // No lease is held while waiting, so two batches cannot deadlock.
       if (waiting.size > 0) await delay(Math.max(1, Math.min(pollMs, leftMs, ...waiting.values())));
       // What is held back is not claimed again until its turn has come.
-      const heldBack = new HeldBack<M>(job.isolate);
+      const heldBack = new HeldBack(isolate);
       requested = open.filter((group) => {
         if (waiting.has(group)) heldBack.add(group);
         return waiting.has(group) || !heldBack.has(group);
       });
+      this.#waiting = null;
+      sentMs = performance.now();
     }
   }
 
-  /**
-   * Claims `requested`, a subset of `open`. Returns the groups that another consumer holds, with
-   * their remaining lease time in milliseconds.
-   */
-  async #claimAndHandle<M, R>(
-    run: Run<M, R>,
-    open: readonly KeyGroup<M>[],
-    requested: readonly KeyGroup<M>[],
-  ): Promise<ReadonlyMap<KeyGroup<M>, number>> {
-    const { job, found, unused } = run;
-    const waiting = new Map<KeyGroup<M>, number>();
-    const sentMs = performance.now();
-    const responses = await this.#calls.claim(requested).catch((error: unknown) => {
-      for (const group of open) found.set(group, failed(group, 'store', error));
-      return null;
-    });
-    if (responses === null) return waiting;
-    const heldBack = new HeldBack<M>(job.isolate);
-    const held: Held<M>[] = [];
-    const early: Held<M>[] = [];
+  /** Claims `requested`, a subset of `open`. Resolves with the claims whose turn it is. */
+  async #claim(open: readonly Group[], requested: readonly Group[]): Promise<readonly Claim[]> {
+    const { calls, settings } = this.#parts;
+    const { namespace, hooks } = settings;
+    let responses: Awaited<ReturnType<LeaseStore['claim']>>;
+    try {
+      responses = await calls.claim(requested);
+    } catch (error) {
+      for (const group of open) this.#found.set(group, failed(group, 'store', error));
+      return [];
+    }
+    let heldBack: HeldBack | undefined;
+    const due: Claim[] = [];
+    const early: Claim[] = [];
     let next = 0;
     for (const group of open) {
       const response = requested[next] === group ? responses[next++]! : null;
-      if (response?.state === 'leased') (heldBack.has(group) ? early : held).push({ group, lease: response });
-      else if (response?.state === 'done')
-        found.set(group, { outcome: repeatOf(group, response.record), record: response.record });
-      else {
+      if (response?.state === 'leased') {
+        (heldBack?.has(group) ? early : due).push(claimOf(group, response));
+        const { takeover, fence, attempt } = response;
+        if (takeover)
+          callHook(hooks, hooks.onLeaseTakeover, () => ({ namespace, key: group.businessKey, fence, attempt }));
+      } else if (response?.state === 'done') {
+        this.#found.set(group, { outcome: repeatOf(group, response.record), record: response.record });
+      } else {
+        heldBack ??= new HeldBack(this.#job.isolate);
         heldBack.add(group);
-        if (response !== null) waiting.set(group, response.remainingMs);
+        if (response !== null) this.#waiting = (this.#waiting ?? new Map()).set(group, response.remainingMs);
       }
     }
-    this.#reportTakeovers(held);
-    if (early.length > 0) {
-      this.#reportTakeovers(early);
-      for (const { group } of early) unused.set(group, (unused.get(group) ?? 0) + 1);
-      await this.#release(early);
-    }
-    if (held.length > 0) await this.#handle(run, held, sentMs);
-    return waiting;
+    if (early.length === 0) return due;
+    this.#unused ??= new Map();
+    for (const { group } of early) this.#unused.set(group, (this.#unused.get(group) ?? 0) + 1);
+    await calls.release(early);
+    return due;
   }
 
-  async #handle<M, R>(run: Run<M, R>, held: readonly Held<M>[], claimSentMs: number): Promise<void> {
-    const { namespace, hooks, leaseMs } = this.#settings;
-    const keeper = new LeaseKeeper(this.#calls, held.map(leaseOf), leaseMs, claimSentMs, (lost) =>
-      callHook(hooks, hooks.onLeaseLost, () => ({ namespace, keys: lost.map(({ businessKey }) => businessKey) })),
-    );
+  /** Resolves with the failure after which no other message is handled, if any. */
+  async #handle(claims: readonly Claim[], claimSentMs: number): Promise<Failure | null> {
+    const keeper = new LeaseKeeper(this.#parts, claims, claimSentMs);
     try {
-      const calls = callsOf(held, ({ group, lease }) => lease.attempt > 1 + (run.unused.get(group) ?? 0));
-      const failure = await this.#invokeEach(run, calls, keeper);
-      if (failure === null) return;
-      if (run.job.isolate === 'batch' || failure.reason === 'lease-lost') run.failure = failure;
-      await this.#giveUp(run, held, keeper, failure);
+      const calls = callsOf(claims, ({ group, lease }) => lease.attempt > 1 + (this.#unused?.get(group) ?? 0));
+      const failure = await this.#invokeEach(calls, keeper.signal);
+      if (failure !== null) await this.#giveUp(claims, failure);
+      return failure;
     } finally {
       keeper.stop();
     }
   }
 
-  /** Returns the failure that ended the calls early. */
-  async #invokeEach<M, R>(
-    run: Run<M, R>,
-    calls: readonly (readonly Held<M>[])[],
-    keeper: LeaseKeeper,
-    before?: Failure,
-  ): Promise<Failure | null> {
+  /** Resolves with the failure that ended the calls early. */
+  async #invokeEach(calls: readonly Claim[][], signal: AbortSignal, before?: Failure): Promise<Failure | null> {
     for (const call of calls) {
-      if (keeper.signal.aborted) {
+      if (signal.aborted) {
         // These leases are no longer renewed, so another consumer may be processing them.
-        const cause = before?.cause ?? keeper.signal.reason;
+        const cause = before?.cause ?? signal.reason;
         const error = new LeaseLostError('a lease was lost before this message could be retried alone', { cause });
         return { reason: 'lease-lost', cause: error };
       }
-      const failure = await this.#invoke(run, call, keeper);
+      const failure = await this.#invoke(call, signal);
       if (failure === null) continue;
-      if (run.job.isolate === 'batch') return failure;
+      if (this.#job.isolate === 'batch') return failure;
       if (call.length === 1) {
-        await this.#giveUp(run, call, keeper, failure);
+        await this.#giveUp(call, failure);
         continue;
       }
-      const alone = call.filter(({ group }) => !run.found.has(group)).map((one) => [one]);
-      const lost = await this.#invokeEach(run, alone, keeper, failure);
+      const alone = call.filter(({ group }) => !this.#found.has(group)).map((claim) => [claim]);
+      const lost = await this.#invokeEach(alone, signal, failure);
       if (lost !== null) return lost;
     }
     return null;
   }
 
-  /** Runs the handler and completes what is done. Returns what it threw, unless all is done. */
-  async #invoke<M, R>(
-    { job, found }: Run<M, R>,
-    held: readonly Held<M>[],
-    keeper: LeaseKeeper,
-  ): Promise<Failure | null> {
-    const { namespace, keepResult } = this.#settings;
-    const progress = new LeaseProgress(held, this.#marks, keeper, keepResult);
-    let results: readonly R[];
-    let kept: readonly (string | null)[];
+  /** Runs the handler and completes what is done. Resolves with what it threw, unless all is done. */
+  async #invoke(claims: readonly Claim[], signal: AbortSignal): Promise<Failure | null> {
+    const { calls, settings } = this.#parts;
+    const marks = this.#job.isBatch ? new LeaseMarks(this.#parts, claims) : null;
+    const fences = claims.map(({ fence }) => fence);
+    const attempts = claims.map(({ lease }) => lease.attempt);
+    const groups = claims.map(({ group }) => group);
+    let results: readonly unknown[] = [];
+    let failure: Failure | null = null;
     try {
-      results = await callHandler(
-        job,
-        held.map(({ group }) => group),
-        {
-          fences: held.map(({ lease }) => lease.fence),
-          attempts: held.map(({ lease }) => lease.attempt),
-          signal: keeper.signal,
-          markDone: progress.markDone,
-        },
-        null,
-        this.#settings,
-      );
-      kept = results.map((result) => (keepResult ? encodeResult(result) : null));
+      const context = marks ? { fences, attempts, signal, markDone: marks.markDone } : { fences, attempts, signal };
+      const returned = await callHandler(this.#job, groups, context, null, settings);
+      for (const [index, kept] of (settings.keepResult ? returned.map(encodeResult) : []).entries())
+        if (!marks?.results.has(claims[index]!)) claims[index]!.result = kept;
+      results = returned;
     } catch (cause) {
-      await progress.end();
-      const marked = held.filter(({ group }) => progress.marked.has(group));
-      if (cause instanceof ResultError && !progress.threw(cause)) {
-        // The handler did its work, outside of any transaction: its keys are done, or the next delivery would do it again.
-        await this.#complete(held, keeper, progress, [], [], found);
-        for (const { group } of held) {
-          if (found.get(group)?.outcome.status === 'processed') found.set(group, failed(group, 'handler', cause));
-        }
-        return null;
-      }
-      if (marked.length > 0) await this.#complete(marked, keeper, progress, [], [], found);
-      else if (held.length > 1) this.#reportRepeats(held, cause);
-      if (marked.length < held.length) return { reason: 'handler', cause };
-      const what = `${namespace}: the handler threw after it had marked all its messages as done, so they count as processed`;
-      warn(this.#settings, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonOf(cause)}`, {
-        ...held[0]?.group.source,
-        err: cause,
-      });
-      return null;
+      failure = { reason: 'handler', cause };
     }
-    await this.#complete(held, keeper, progress, results, kept, found);
-    return null;
-  }
-
-  async #complete<M, R>(
-    held: readonly Held<M>[],
-    keeper: LeaseKeeper,
-    progress: LeaseProgress<M>,
-    results: readonly R[],
-    kept: readonly (string | null)[],
-    found: Found<M, R>,
-  ): Promise<void> {
-    const { marked } = progress;
-    await progress.end();
-    const done = held.map((one, index) => {
-      const mark = marked.get(one.group);
-      return handled(one, mark === undefined ? (kept[index] ?? null) : mark.kept);
-    });
-    const unsent = marked.size === 0 ? done : done.filter(({ group }) => marked.get(group)?.refusal === undefined);
-    keeper.handled(unsent);
-    let taken: ReadonlyMap<KeyGroup<M>, LeaseLostError> = new Map();
+    if (marks !== null) await marks.end();
+    // The handler did its work, outside of any transaction: its keys are done, or the next delivery would do it again.
+    const unusable = failure?.cause instanceof ResultError && !marks?.errors.has(failure.cause) ? failure : null;
+    const done = failure === unusable ? claims : claims.filter((claim) => marks?.results.has(claim));
+    const unsent = done.filter(({ refusal }) => refusal === undefined);
+    let storeError: unknown;
     try {
-      if (unsent.length > 0) taken = await this.#marks.mark(unsent);
+      if (unsent.length > 0) await calls.complete(unsent);
     } catch (error) {
-      for (const { group } of unsent) found.set(group, failed(group, 'store', error));
+      storeError = error;
     }
-    for (const [index, { group, lease, result: text }] of done.entries()) {
-      if (found.has(group)) continue;
-      const mark = marked.get(group);
-      const error = mark?.refusal ?? taken.get(group);
-      if (error !== undefined) {
-        found.set(group, failed(group, 'lease-lost', error));
-        continue;
-      }
-      const { businessKey: key, source, fingerprint, note } = group;
-      const result = (mark?.result === undefined ? results[index] : mark.result) as R;
-      const outcome: Outcome<R> = { status: 'processed', key, result, attempt: lease.attempt };
-      found.set(group, {
-        outcome,
-        record: { processedAtMs: lease.claimedAtMs, source, fingerprint, note, result: text },
-      });
+    done.forEach((claim, index) => {
+      const { group, refusal } = claim;
+      const marked = marks?.results.get(claim);
+      if (refusal === undefined) this.#found.set(group, failed(group, 'store', storeError));
+      else if (refusal !== null) this.#found.set(group, failed(group, 'lease-lost', refusal));
+      else if (unusable !== null) this.#found.set(group, failed(group, 'handler', unusable.cause));
+      else this.#found.set(group, processed(claim, marked === undefined ? results[index] : marked));
+    });
+    if (failure === null || unusable !== null) return null;
+    this.#reportThrown(claims, done.length, failure.cause);
+    return done.length < claims.length ? failure : null;
+  }
+
+  /** Fails and releases the claims that have no outcome yet. */
+  #giveUp(claims: readonly Claim[], { reason, cause }: Failure): Promise<void> {
+    const open = claims.filter(({ group }) => !this.#found.has(group));
+    for (const { group } of open) this.#found.set(group, failed(group, reason, cause));
+    return this.#parts.calls.release(open);
+  }
+
+  #reportThrown(claims: readonly Claim[], markedCount: number, error: unknown): void {
+    const { settings } = this.#parts;
+    const { namespace, hooks } = settings;
+    const details = { ...claims[0]!.group.source, err: error };
+    if (markedCount === claims.length) {
+      const what = `${namespace}: the handler threw after it had marked all its messages as done, so they count as processed`;
+      warn(settings, 'SENDONCE_FAILED_AFTER_DONE', `${what}: ${reasonOf(error)}`, details);
     }
-  }
-
-  /** Fails and releases those of `held` that have no outcome yet. */
-  async #giveUp<M, R>(
-    { found }: Run<M, R>,
-    held: readonly Held<M>[],
-    keeper: LeaseKeeper,
-    { reason, cause }: Failure,
-  ): Promise<void> {
-    const open = held.filter(({ group }) => !found.has(group));
-    for (const { group } of open) found.set(group, failed(group, reason, cause));
-    keeper.handled(open.map(({ group }) => group));
-    await this.#release(open);
-  }
-
-  /**
-   * If the release fails, the leases simply expire. The caller must see the handler's error, not
-   * this one.
-   */
-  async #release<M>(held: readonly Held<M>[]): Promise<void> {
-    await this.#calls.release(held.map(leaseOf)).catch(() => undefined);
-  }
-
-  #reportRepeats<M>(held: readonly Held<M>[], error: unknown): void {
-    const { namespace, hooks } = this.#settings;
-    callHook(hooks, hooks.onBatchRepeated, () => ({
-      namespace,
-      keys: held.map(({ group }) => group.businessKey),
-      error,
-    }));
-    if (this.#hasWarnedOfRepeats) return;
-    this.#hasWarnedOfRepeats = true;
+    if (markedCount > 0 || claims.length === 1) return;
+    callHook(hooks, hooks.onBatchRepeated, () => ({ namespace, keys: businessKeysOf(claims), error }));
+    if (warnedOfRepeats.has(settings)) return;
+    warnedOfRepeats.add(settings);
     warn(
-      this.#settings,
+      settings,
       'SENDONCE_BATCH_REPEATED',
-      `${namespace}: the handler of ${held.length} messages threw and had marked none as done. They are tried again one at a time, so effects that it had finished happen a second time. Call context.markDone(message) after each effect`,
-      { ...held[0]!.group.source, err: error },
+      `${namespace}: the handler of ${claims.length} messages threw and had marked none as done. They are tried again one at a time, so effects that it had finished happen a second time. Call context.markDone(message) after each effect`,
+      details,
     );
-  }
-
-  #reportTakeovers<M>(held: readonly Held<M>[]): void {
-    const { namespace, hooks } = this.#settings;
-    for (const { group, lease } of held) {
-      if (!lease.takeover) continue;
-      const { fence, attempt } = lease;
-      callHook(hooks, hooks.onLeaseTakeover, () => ({ namespace, key: group.businessKey, fence, attempt }));
-    }
   }
 }
 
-function leaseOf<M>({ group, lease }: Held<M>): KeptLease {
-  return { key: group.key, businessKey: group.businessKey, fence: lease.fence, handle: lease.handle };
+function processed({ group, lease, result: kept }: Claim, result: unknown): GroupOutcome<unknown> {
+  const { businessKey: key, source, fingerprint, note } = group;
+  return {
+    outcome: { status: 'processed', key, result, attempt: lease.attempt },
+    record: { processedAtMs: lease.claimedAtMs, source, fingerprint, note, result: kept },
+  };
 }

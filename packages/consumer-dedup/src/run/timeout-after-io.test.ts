@@ -1,8 +1,8 @@
 import { once } from 'node:events';
 import { type AddressInfo, connect, createServer } from 'node:net';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import type { LeaseCalls } from './lease-calls.ts';
-import { LeaseKeeper } from './lease-keeper.ts';
+import type { Claim } from './lease-calls.ts';
+import { LeaseKeeper, type LeaseParts } from './lease-keeper.ts';
 import { withTimeout } from './timeout.ts';
 
 /** Resolves in the very turn in which an answer has come to lie in the socket, with what resolves when it is read. */
@@ -45,15 +45,15 @@ test('D4: nor is a lease lost whose renewal was acknowledged', async () => {
     else {
       const { read } = await answerInSocket();
       blockEventLoop(leaseMs / 3);
-      // Past the end of the lease as it was claimed, and not of the one that the answer tells of.
+      // Past the end of the lease as it was claimed, and not of the one that the response reports.
       vi.advanceTimersByTime(75);
       await read;
     }
     return [true];
   };
-  const lease = { key: Buffer.from('a'), businessKey: Buffer.from('a'), fence: 1 };
-  const calls = { renew } as unknown as LeaseCalls;
-  const keeper = new LeaseKeeper(calls, [lease], leaseMs, performance.now(), () => ended.resolve('lost'));
+  const claim = { key: Buffer.from('a'), fence: 1, group: {} } as Claim;
+  const settings = { leaseMs, hooks: { onLeaseLost: () => ended.resolve('lost') } };
+  const keeper = new LeaseKeeper({ calls: { renew }, settings } as unknown as LeaseParts, [claim], performance.now());
   vi.advanceTimersByTime(30);
   expect(await ended.promise).toBe('renewed again');
   keeper.stop();
