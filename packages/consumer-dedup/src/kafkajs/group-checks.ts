@@ -2,7 +2,7 @@ import type { GroupWatch } from '../groups/group-watch.ts';
 import { fail } from '../model/option-values.ts';
 
 const checkEveryMs = 5_000;
-/** KafkaJS does not tell a handler that its consumer has stopped, so checks end this many after the last message. */
+/** KafkaJS does not notify a handler that its consumer has stopped, so checks end this many after the last message. */
 const checksAfterMessage = 12;
 const checksPerWarning = 12;
 

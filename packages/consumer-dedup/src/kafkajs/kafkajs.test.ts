@@ -28,17 +28,17 @@ function messagePayload(message: KafkaMessage): EachMessagePayload {
   return { topic: 'payments', partition: 3, message, heartbeat: async () => {}, pause: () => () => {} };
 }
 
-/** kafkajs's payload of a batch, with what it is told. */
+/** kafkajs's payload of a batch, with the calls that it gets. */
 function batchPayload(messages: KafkaMessage[]) {
-  const told: string[] = [];
+  const calls: string[] = [];
   const payload = {
     batch: { topic: 'payments', partition: 3, messages },
-    resolveOffset: (offset: string) => told.push(offset),
+    resolveOffset: (offset: string) => calls.push(offset),
     heartbeat: async () => {
-      told.push('heartbeat');
+      calls.push('heartbeat');
     },
   } as unknown as EachBatchPayload;
-  return { payload, told };
+  return { payload, calls };
 }
 
 /** A deduplicator in memory, with what it says. */
@@ -129,29 +129,29 @@ describe('D2: another payload under the key of a payment that was processed', ()
 
   it('is passed when the caller has decided so', async () => {
     const { dedup, blocked } = deduplicator();
-    const parked: string[] = [];
+    const deadLettered: string[] = [];
     const eachMessage = dedup.eachMessage(() => undefined, {
       onUncommittable: ({ status }, message: KafkaMessage) => {
-        parked.push(`${status} ${message.value}`);
+        deadLettered.push(`${status} ${message.value}`);
         return 'commit';
       },
     });
     await eachMessage(messagePayload(kafkaMessage(5, 'order-1', 'one')));
     await eachMessage(messagePayload(kafkaMessage(6, 'order-1', 'another')));
-    expect(parked).toEqual(['conflict another']);
+    expect(deadLettered).toEqual(['conflict another']);
     expect(blocked).toEqual([]);
   });
 
   it('stops a batch before it, and no offset after it is resolved', async () => {
     const { dedup } = deduplicator();
     const eachBatch = dedup.eachBatch(() => undefined);
-    const { payload, told } = batchPayload([
+    const { payload, calls } = batchPayload([
       kafkaMessage(1, 'a', 'one'),
       kafkaMessage(2, 'a', 'another'),
       kafkaMessage(3, 'b'),
     ]);
     await expect(eachBatch(payload)).rejects.toThrow(/offset 2/);
-    expect(told).toEqual(['1']);
+    expect(calls).toEqual(['1']);
   });
 });
 
@@ -198,7 +198,7 @@ it('a blocked partition is logged with the code of its cause, and a consumer tha
 
 it('distinguishes a poison message from a transient failure', async () => {
   const { dedup } = deduplicator();
-  const parked: string[] = [];
+  const deadLettered: string[] = [];
   const eachMessage = dedup.eachMessage(
     ({ value }: KafkaMessage) => {
       if (String(value) === 'broken') throw new Error('database away');
@@ -206,7 +206,7 @@ it('distinguishes a poison message from a transient failure', async () => {
     {
       onUncommittable(outcome, { value }) {
         if (!isUnprocessable(outcome)) return 'throw';
-        parked.push(String(value));
+        deadLettered.push(String(value));
         return 'commit';
       },
     },
@@ -215,7 +215,7 @@ it('distinguishes a poison message from a transient failure', async () => {
   await eachMessage(messagePayload(kafkaMessage(6, 'a', 'conflict')));
   await eachMessage(messagePayload(kafkaMessage(7, null, 'no key')));
   await expect(eachMessage(messagePayload(kafkaMessage(8, 'b', 'broken')))).rejects.toThrow('database away');
-  expect(parked).toEqual(['conflict', 'no key']);
+  expect(deadLettered).toEqual(['conflict', 'no key']);
 });
 
 it('a blocked partition backs off exponentially, up to a minute, until its message succeeds', async () => {
@@ -268,10 +268,10 @@ describe('eachBatch', () => {
     const eachBatch = dedup.eachBatch((fresh: readonly KafkaMessage[]) => void parts.push(fresh.length), {
       maxMessages: 2,
     });
-    const { payload, told } = batchPayload([1, 2, 3].map((offset) => kafkaMessage(offset, `k${offset}`)));
+    const { payload, calls } = batchPayload([1, 2, 3].map((offset) => kafkaMessage(offset, `k${offset}`)));
     await eachBatch(payload);
     expect(parts).toEqual([2, 1]);
-    expect(told).toEqual(['1', '2', 'heartbeat', '3', 'heartbeat']);
+    expect(calls).toEqual(['1', '2', 'heartbeat', '3', 'heartbeat']);
   });
 
   it('D2: stops before the first message that may not be committed', async () => {
@@ -282,9 +282,9 @@ describe('eachBatch', () => {
       },
       { isolate: 'message' },
     );
-    const { payload, told } = batchPayload([1, 2, 3].map((offset) => kafkaMessage(offset, `k${offset}`)));
+    const { payload, calls } = batchPayload([1, 2, 3].map((offset) => kafkaMessage(offset, `k${offset}`)));
     await expect(eachBatch(payload)).rejects.toThrow('poison');
-    expect(told).toEqual(['1']);
+    expect(calls).toEqual(['1']);
   });
 
   it('D2: makes a kafkajs consumer redeliver a batch from the failed message, and then continue', async () => {
@@ -342,12 +342,12 @@ describe('a handler that changes its messages', () => {
     if (adapter === 'eachMessage') {
       for (const message of messages) await dedup.eachMessage(change, { onUncommittable })(messagePayload(message));
     } else {
-      const { payload, told } = batchPayload(messages);
+      const { payload, calls } = batchPayload(messages);
       await dedup.eachBatch<KafkaMessage, void>((fresh) => fresh.forEach(change), {
         isolate: 'message',
         onUncommittable,
       })(payload);
-      expect(told).toEqual(['0', '1', '2', 'heartbeat']);
+      expect(calls).toEqual(['0', '1', '2', 'heartbeat']);
     }
     expect(refused).toEqual([originals()[1]]);
     // kafkajs reads the offsets again when the adapter has returned.

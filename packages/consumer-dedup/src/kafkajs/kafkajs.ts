@@ -6,9 +6,8 @@ import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { snapshotOf } from '../model/message-snapshot.ts';
 import { choice, wholeNumber } from '../model/option-values.ts';
 import { isCommittable, type Outcome, type Uncommittable } from '../model/outcome.ts';
-import { type Block, BlockedPartitions } from './blocked-partitions.ts';
 import { type GroupChecker, GroupChecks } from './group-checks.ts';
-import { StoredOffsets } from './stored-offsets.ts';
+import { nameOf, StoredOffsets } from './stored-offsets.ts';
 
 /** The part of kafkajs's `EachMessagePayload` that is used. */
 export interface EachMessagePayload<M> extends TopicPartition {
@@ -74,19 +73,22 @@ export interface EachBatchOptions<M> extends EachMessageOptions<M> {
 }
 
 const defaultMaxMessages = 500;
+/** Short, since most failures are brief database outages. */
+const firstPauseMs = 1_000;
+/** Short enough to resume soon after the cause is fixed. */
+const longestPauseMs = 60_000;
 
-/** Called for each message that blocks its partition, before the error reaches KafkaJS. */
-export type OnBlocked = (
-  blocked: Block & {
+export interface AdapterReports extends GroupChecker {
+  /** Called for each message that blocks its partition, before the error reaches KafkaJS. */
+  onBlocked(blocked: {
     readonly at: TopicPartition;
     readonly message: ConsumedMessage;
     readonly outcome: Uncommittable;
     readonly error: unknown;
-  },
-) => void;
-
-export interface AdapterReports extends GroupChecker {
-  readonly onBlocked: OnBlocked;
+    /** The number of failed deliveries of this message so far. */
+    readonly deliveries: number;
+    readonly retryInMs: number;
+  }): void;
 }
 
 export function createEachMessage<M extends ConsumedMessage>(
@@ -95,18 +97,11 @@ export function createEachMessage<M extends ConsumedMessage>(
   options: EachMessageOptions<M> = {},
 ): EachMessage<M> {
   checkOptions(options, ['onUncommittable', 'seek', 'groupId']);
-  const gate = new CommitGate(reports.onBlocked, options);
+  const adapter = new Adapter(async ([message], at) => [await process(message!, at)], reports, options);
   const groups = new GroupChecks(reports, options.groupId);
   return async function (this: unknown, payload) {
-    const { topic, topicId, partition, message } = payload;
-    groups.received(this, topic);
-    const at = { topic, topicId, partition };
-    const expectedOffset = gate.stored.expectedBefore(message, at);
-    const restore = snapshotOf(message);
-    const outcome = await withHeartbeats(payload, () => process(message, { ...at, expectedOffset }));
-    restore();
-    gate.stored.record([message], [outcome], at);
-    await gate.settle(outcome, message, at, payload);
+    groups.received(this, payload.topic);
+    await adapter.handle([payload.message], payload, payload);
   };
 }
 
@@ -117,32 +112,20 @@ export function createEachMessage<M extends ConsumedMessage>(
 export function createEachBatch<M extends ConsumedMessage>(
   processBatch: (messages: readonly M[], batch: { isolate: Isolation; at: TopicPartition }) => Promise<Outcome[]>,
   reports: AdapterReports,
-  given: EachBatchOptions<M> = {},
+  options: EachBatchOptions<M> = {},
 ): EachBatch<M> {
-  checkOptions(given, ['onUncommittable', 'seek', 'groupId', 'isolate', 'maxMessages']);
-  const { isolate: wanted, maxMessages: most, ...options } = given;
-  const isolate = choice('isolate', wanted, ['batch', 'message']);
-  const maxMessages = wholeNumber('maxMessages', most, defaultMaxMessages, 1, maxBatchMessages);
-  const gate = new CommitGate(reports.onBlocked, options);
+  checkOptions(options, ['onUncommittable', 'seek', 'groupId', 'isolate', 'maxMessages']);
+  const isolate = choice('isolate', options.isolate, ['batch', 'message']);
+  const maxMessages = wholeNumber('maxMessages', options.maxMessages, defaultMaxMessages, 1, maxBatchMessages);
+  const adapter = new Adapter((messages, at) => processBatch(messages, { isolate, at }), reports, { ...options });
   const groups = new GroupChecks(reports, options.groupId);
   return async function (this: unknown, payload) {
-    const { topic, topicId, partition, messages } = payload.batch;
-    groups.received(this, topic);
-    const at = { topic, topicId, partition };
+    const { batch } = payload;
+    const { messages } = batch;
+    groups.received(this, batch.topic);
     for (let from = 0; from < messages.length; from += maxMessages) {
       const part = messages.slice(from, from + maxMessages);
-      const expectedOffset = gate.stored.expectedBefore(part[0]!, at);
-      const restores = part.map(snapshotOf);
-      const outcomes = await withHeartbeats(payload, () =>
-        processBatch(part, { isolate, at: { ...at, expectedOffset } }),
-      );
-      for (const restore of restores) restore();
-      gate.stored.record(part, outcomes, at);
-      for (const [index, outcome] of outcomes.entries()) {
-        const message = part[index]!;
-        await gate.settle(outcome, message, at, payload);
-        payload.resolveOffset(String(message.offset));
-      }
+      await adapter.handle(part, batch, payload, ({ offset }) => payload.resolveOffset(String(offset)));
       await payload.heartbeat();
     }
   };
@@ -160,10 +143,7 @@ const maxProcessingMs = 300_000;
  * Sends heartbeats during `work`. KafkaJS sends them only between messages, so a slow handler, or a
  * wait for another consumer's claim, would cost the consumer its partitions.
  */
-async function withHeartbeats<T>(
-  payload: Pick<EachMessagePayload<unknown>, 'heartbeat'>,
-  work: () => Promise<T>,
-): Promise<T> {
+async function withHeartbeats<T>(payload: Controls, work: () => Promise<T>): Promise<T> {
   const untilMs = performance.now() + maxProcessingMs;
   const timer = setInterval(() => {
     if (performance.now() > untilMs) clearInterval(timer);
@@ -187,41 +167,61 @@ async function quietly(call: () => unknown): Promise<void> {
   }
 }
 
-/** Lets a message be committed, or blocks its partition without affecting the others. */
-class CommitGate<M extends ConsumedMessage> {
-  readonly stored = new StoredOffsets();
-  readonly #blocked = new BlockedPartitions();
-  readonly #onBlocked: OnBlocked;
+type Controls = Pick<EachMessagePayload<unknown>, 'heartbeat' | 'pause'>;
+type Process<M> = (messages: readonly M[], at: TopicPartition) => Promise<Outcome[]>;
+
+/** Processes messages, and lets each be committed or blocks its partition without affecting the others. */
+class Adapter<M extends ConsumedMessage> {
+  readonly #stored = new StoredOffsets();
+  /** The message that blocks each partition. */
+  readonly #blocks = new Map<string, { readonly offset: string; readonly deliveries: number }>();
+  readonly #process: Process<M>;
+  readonly #reports: AdapterReports;
   readonly #options: EachMessageOptions<M>;
 
-  constructor(onBlocked: OnBlocked, options: EachMessageOptions<M>) {
+  constructor(process: Process<M>, reports: AdapterReports, options: EachMessageOptions<M>) {
     if (options.seek !== undefined && typeof options.seek !== 'function') {
       throw new DedupConfigError('seek: must be a function: (position) => consumer.seek(position)', ['seek']);
     }
-    this.#onBlocked = onBlocked;
+    this.#process = process;
+    this.#reports = reports;
     this.#options = options;
   }
 
-  /** Rejects with {@link PartitionBlockedError} for a message that must be delivered again. */
-  async settle(
-    outcome: Outcome,
-    message: M,
-    at: TopicPartition,
-    partition: Pick<EachMessagePayload<M>, 'pause'>,
+  /** Rejects with {@link PartitionBlockedError} at the first message that must be delivered again. */
+  async handle(
+    messages: readonly M[],
+    { topic, topicId, partition }: TopicPartition,
+    controls: Controls,
+    onCommittable?: (message: M) => void,
   ): Promise<void> {
-    const error = isCommittable(outcome) ? null : await this.#blockingCause(outcome, message, at);
-    if (error === null) {
-      this.#blocked.passed(at);
-      return;
+    const at = { topic, topicId, partition };
+    const expectedOffset = this.#stored.expectedBefore(messages[0]!, at);
+    const restores = messages.map(snapshotOf);
+    const outcomes = await withHeartbeats(controls, () => this.#process(messages, { ...at, expectedOffset }));
+    for (const restore of restores) restore();
+    this.#stored.record(messages, outcomes, at);
+    for (const [index, outcome] of outcomes.entries()) {
+      if (!isCommittable(outcome)) await this.#skipOrBlock(outcome, messages[index]!, at, controls);
+      if (this.#blocks.size > 0) this.#blocks.delete(nameOf(at));
+      onCommittable?.(messages[index]!);
     }
+  }
+
+  async #skipOrBlock(outcome: Uncommittable, message: M, at: TopicPartition, controls: Controls): Promise<void> {
+    const error = await this.#blockingCause(outcome, message, at);
+    if (error === null) return;
     const offset = String(message.offset);
-    const block = this.#blocked.block(at, offset);
+    const before = this.#blocks.get(nameOf(at));
+    const deliveries = before?.offset === offset ? before.deliveries + 1 : 1;
+    this.#blocks.set(nameOf(at), { offset, deliveries });
+    const retryInMs = Math.min(firstPauseMs * 2 ** (deliveries - 1), longestPauseMs);
     // An error makes KafkaJS refetch all partitions. Without the pause, this one would interrupt
     // the others again at once.
-    const resume = partition.pause?.();
+    const resume = controls.pause?.();
     // Resuming throws if the consumer has stopped meanwhile.
-    if (resume !== undefined) setTimeout(() => void quietly(resume), block.retryInMs).unref();
-    this.#onBlocked({ ...block, at, message, outcome: outcome as Uncommittable, error: error.cause });
+    if (resume !== undefined) setTimeout(() => void quietly(resume), retryInMs).unref();
+    this.#reports.onBlocked({ at, message, outcome, error: error.cause, deliveries, retryInMs });
     throw new PartitionBlockedError(
       `${at.topic}-${at.partition} is blocked at offset ${offset}: ${reasonOf(error.cause)}`,
       error,
@@ -233,8 +233,8 @@ class CommitGate<M extends ConsumedMessage> {
     const restore = snapshotOf(message);
     try {
       if (outcome.error instanceof StoreBehindError) return { cause: await this.#rewind(outcome.error, message, at) };
-      const verdict = await this.#options.onUncommittable?.(outcome, message, at);
-      return verdict === 'commit' ? null : { cause: outcome.error };
+      const action = await this.#options.onUncommittable?.(outcome, message, at);
+      return action === 'commit' ? null : { cause: outcome.error };
     } catch (cause) {
       // For example, the write to the dead-letter topic failed.
       return { cause };
@@ -244,10 +244,10 @@ class CommitGate<M extends ConsumedMessage> {
   }
 
   async #rewind(error: StoreBehindError, message: M, at: TopicPartition): Promise<StoreBehindError> {
-    const offset = String(this.stored.gapBefore(message, error));
+    const offset = String(this.#stored.gapBefore(message, error));
     if (this.#options.seek === undefined) return error;
     await this.#options.seek({ topic: at.topic, partition: at.partition, offset });
-    this.stored.forget(at);
+    this.#stored.forget(at);
     return error;
   }
 }

@@ -1,7 +1,6 @@
 import type { StoreBehindError } from '../model/errors.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { isCommittable, type Outcome } from '../model/outcome.ts';
-import { nameOf } from './blocked-partitions.ts';
 
 interface Progress {
   /** The first offset whose transaction this adapter saw commit. */
@@ -43,6 +42,10 @@ export class StoredOffsets {
   forget(at: TopicPartition): void {
     this.#partitions.delete(nameOf(at));
   }
+}
+
+export function nameOf({ topic, partition }: TopicPartition): string {
+  return `${partition} ${topic}`;
 }
 
 function offsetOf({ offset }: ConsumedMessage): bigint | null {

@@ -40,7 +40,7 @@ describe('the memory store', () => {
     await store.claim('n', [claim('a'), claim('b')], times);
     await expect(store.claim('n', [claim('c')], times)).rejects.toThrow(/maxKeys/);
     nowMs = 1000;
-    const [answer] = await store.claim('n', [claim('c')], times);
-    expect(answer?.state).toBe('leased');
+    const [response] = await store.claim('n', [claim('c')], times);
+    expect(response?.state).toBe('leased');
   });
 });

@@ -1,5 +1,4 @@
 import { DedupError } from '../model/errors.ts';
-import type { MessageSource } from '../model/message.ts';
 import { wholeNumber } from '../model/option-values.ts';
 import type {
   ClaimRequest,
@@ -86,7 +85,7 @@ class MemoryStore implements LeaseStore {
       }
       const fence = ++this.#lastFence;
       const attempt = (current?.attempt ?? 0) + 1;
-      const record = { processedAtMs: nowMs, source: copyOf(source), fingerprint, note, result: null };
+      const record = { processedAtMs: nowMs, source: { ...source }, fingerprint, note, result: null };
       this.#keys.delete(name);
       this.#keys.set(name, {
         fence,
@@ -148,9 +147,9 @@ class MemoryStore implements LeaseStore {
 
   /** Claims and completions move a key to the end of the map, so that the oldest come first. */
   #forgetExpired(nowMs: number, most: number): void {
-    let looked = 0;
+    let checked = 0;
     for (const [name, { expiresAtMs }] of this.#keys) {
-      if (looked++ >= most) return;
+      if (checked++ >= most) return;
       if (expiresAtMs <= nowMs) this.#keys.delete(name);
     }
   }
@@ -159,8 +158,4 @@ class MemoryStore implements LeaseStore {
 /** A namespace has no NUL, so no two pairs share a name. */
 function nameOf(namespace: string, key: Buffer): string {
   return `${namespace}\0${key.toString('latin1')}`;
-}
-
-function copyOf({ topic, partition, offset }: MessageSource): MessageSource {
-  return { topic, partition, offset };
 }

@@ -149,7 +149,7 @@ class RedisStore extends AliasedLeases<ClaimRequest> implements LeaseStore {
   }
 }
 
-/** Applications with different prefixes shared these names, so only the payload tells whose record it is. */
+/** Applications with different prefixes shared these names, so only the payload shows whose record it is. */
 function unprefixedAlias({ key, fingerprint }: ClaimRequest, isWritten: boolean): Alias {
   return { key, isWritten, matches: (record) => !fingerprintsDiffer(record.fingerprint, fingerprint) };
 }

@@ -110,7 +110,7 @@ local lease = lease_of(KEYS[1], ARGV[1])
 if lease and lease.ends_ms <= now_ms then return false end
 return change(lease, HELD, DONE)
 `),
-  /** The lease stays, so that the next claim's fence and attempt go on from it. */
+  /** The lease stays, so that the next claim's fence and attempt continue from it. */
   release: sharedScript('return change(lease_of(KEYS[1], ARGV[1]), HELD, FREE)'),
   /**
    * KEYS: also all keys of the lease. ARGV: the fence, lease ms, how long the keys are kept from

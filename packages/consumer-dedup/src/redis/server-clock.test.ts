@@ -9,7 +9,7 @@ describe('D4: how late it can be by Redis’s clock', () => {
   it('is unbounded before the first response, and then follows the server, whatever the latency', () => {
     const clock = new ServerClock();
     expect(clock.latestMs(0)).toBe(Number.MAX_SAFE_INTEGER);
-    // Asked at 100, read at 400; asked at 500, read at 510.
+    // Sent at 100, read at 400; sent at 500, read at 510.
     clock.observe(aheadMs + 400, 100, windowMs);
     clock.observe(aheadMs + 510, 500, windowMs);
     expect(clock.latestMs(600)).toBe(aheadMs + 610);
@@ -17,14 +17,14 @@ describe('D4: how late it can be by Redis’s clock', () => {
 
   it('does not leap ahead with it, but follows when it stays there, and goes back at once', () => {
     const clock = new ServerClock();
-    const hear = (nowMs: number, leapMs: number) => clock.observe(aheadMs + nowMs + leapMs, nowMs, windowMs);
-    hear(0, 0);
-    hear(900, 3_600_000);
-    hear(1_800, 3_600_000);
+    const observe = (nowMs: number, leapMs: number) => clock.observe(aheadMs + nowMs + leapMs, nowMs, windowMs);
+    observe(0, 0);
+    observe(900, 3_600_000);
+    observe(1_800, 3_600_000);
     expect(clock.latestMs(1_900)).toBe(aheadMs + 1_900);
-    hear(2_900, 3_600_000);
+    observe(2_900, 3_600_000);
     expect(clock.latestMs(3_000)).toBe(aheadMs + 3_603_000);
-    hear(3_100, 0);
+    observe(3_100, 0);
     expect(clock.latestMs(3_200)).toBe(aheadMs + 3_200);
   });
 });

@@ -123,14 +123,16 @@ export class LeaseCalls {
   #call<T>(operation: StoreOperation, keys: number, request: () => Promise<T>): Promise<T> {
     const { name } = this.#store;
     const what = `${operation} on the ${name} store`;
-    return observed(this.#settings, name, operation, keys, async () => {
+    const send = async (): Promise<T> => {
       try {
         return await withTimeout(request(), this.#settings.storeTimeoutMs, what);
       } catch (cause) {
         if (cause instanceof DedupError) throw cause;
         throw new StoreUnavailableError(`${what} failed; do not commit the offset`, { cause });
       }
-    });
+    };
+    const isObserved = this.#settings.hooks.onStoreOperation !== undefined;
+    return isObserved ? observed(this.#settings, name, operation, keys, send) : send();
   }
 }
 

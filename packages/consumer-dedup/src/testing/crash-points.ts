@@ -115,8 +115,7 @@ export async function runUntilCrash({
   effect,
   atPoint,
 }: CrashRun): Promise<void> {
-  const stops = new Map<CrashPoint['id'], () => Promise<void>>([[point, atPoint]]);
-  const at = async (id: CrashPoint['id']): Promise<void> => stops.get(id)?.();
+  const at = async (id: CrashPoint['id']): Promise<void> => (id === point ? atPoint() : undefined);
   const dedup = createDeduplicator({ store: watchedStore(store, at), namespace, leaseMs: crashLeaseMs[store.kind] });
   await processAll(dedup, messages, async (applyEach) => {
     await at('during-handler');
@@ -197,7 +196,7 @@ function watchedTransactions(store: TransactionStore<unknown>, at: Watch): Trans
 
 async function watchedClaim<T>(at: Watch, claim: () => Promise<T>): Promise<T> {
   await at('before-claim');
-  const answer = await claim();
+  const response = await claim();
   await at('after-claim');
-  return answer;
+  return response;
 }

@@ -1,20 +1,18 @@
 import { createDeduplicator } from '../deduplicator.ts';
 import type { GroupWatch } from '../groups/group-watch.ts';
-import type { ConformanceCase } from './environment.ts';
 import { expectEqual } from './expect.ts';
+import type { Case } from './fixture.ts';
 import { uniqueName } from './messages.ts';
 
 /** Cases about consumer groups in separate processes. A store without `announce` passes them. */
-export const groupCases: readonly ConformanceCase[] = [
+export const groupCases: readonly Case[] = [
   {
-    name: 'groups that read a topic with one namespace learn of each other for as long as both run, and a successor is not reported',
+    name: 'groups that read a topic with one namespace detect each other for as long as both run, and a successor is not reported',
     rule: 'D1',
-    applies: () => true,
-    async run(environment) {
+    async run({ environment, name }) {
       if (environment.store().announce === undefined) return;
-      const shop = uniqueName('shop');
       const watches: GroupWatch[] = [];
-      const start = (groupId: string, topic: string, namespace = shop) => {
+      const start = (groupId: string, topic: string, namespace = name) => {
         const watch = createDeduplicator({ store: environment.store(), namespace }).watchGroup!(groupId, [topic])!;
         watches.push(watch);
         return async () => (await watch.check([topic]))?.message.match(/groups (.*) both/)?.[1] ?? null;

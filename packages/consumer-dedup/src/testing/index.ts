@@ -4,6 +4,7 @@
  */
 import { batchCases } from './batch-cases.ts';
 import type { ConformanceCase } from './environment.ts';
+import { casesOf } from './fixture.ts';
 import { groupCases } from './group-cases.ts';
 import { leaseCases } from './lease-cases.ts';
 import { noteCases } from './note-cases.ts';
@@ -13,12 +14,10 @@ import { transactionCases } from './transaction-cases.ts';
 export type { AnyContext, ConformanceCase, ConformanceEnvironment, StoreTraits } from './environment.ts';
 
 export const conformanceCases: readonly ConformanceCase[] = [
-  ...singleCases,
-  ...batchCases,
-  ...leaseCases,
-  ...transactionCases,
-  ...noteCases,
-  ...groupCases,
+  ...casesOf([...singleCases, ...batchCases]),
+  ...casesOf(leaseCases, 'lease'),
+  ...casesOf(transactionCases, 'transaction'),
+  ...casesOf([...noteCases, ...groupCases]),
 ];
 
 export {

@@ -1,14 +1,12 @@
+import { setTimeout as sleep } from 'node:timers/promises';
 import type { ClaimRequest, Lease, LeaseStore } from '../model/store.ts';
-import type { ConformanceCase, ConformanceEnvironment, StoreTraits } from './environment.ts';
+import type { ConformanceEnvironment } from './environment.ts';
 import { expectEqual, expectStatus, expectStatuses, expectTrue } from './expect.ts';
-import { latch } from './latch.ts';
-import { messageOf, uniqueName } from './messages.ts';
-import { consumer } from './single-cases.ts';
+import { type Case, hold } from './fixture.ts';
+import { messageOf } from './messages.ts';
 
-const onLeases = ({ kind }: StoreTraits): boolean => kind === 'lease';
 const testLeaseMs = 150;
 const times = { leaseMs: testLeaseMs, retentionMs: 60_000 };
-const sleep = (ms: number): Promise<void> => new Promise((resolve) => setTimeout(resolve, ms));
 
 function leaseStore(environment: ConformanceEnvironment): LeaseStore {
   const store = environment.store();
@@ -30,53 +28,51 @@ interface NewLease extends Lease {
 }
 
 /** Claims keys that nobody has had yet, in one call. */
-async function claimNew(
+async function claimNew<const Keys extends readonly string[]>(
   store: LeaseStore,
   namespace: string,
-  keys: readonly string[],
+  keys: Keys,
   leaseMs = testLeaseMs,
-): Promise<NewLease[]> {
-  const answers = await store.claim(namespace, keys.map(request), { ...times, leaseMs });
-  return answers.map((answer, place) => {
-    if (answer.state !== 'leased') throw new Error('a new key must get its lease');
-    const { fence, handle, attempt } = answer;
-    return { key: Buffer.from(keys[place]!), fence, handle, attempt };
-  });
+): Promise<{ [Index in keyof Keys]: NewLease }> {
+  const responses = await store.claim(namespace, keys.map(request), { ...times, leaseMs });
+  return responses.map((response, index) => {
+    if (response.state !== 'leased') throw new Error('a new key must get its lease');
+    const { fence, handle, attempt } = response;
+    return { key: Buffer.from(keys[index]!), fence, handle, attempt };
+  }) as { [Index in keyof Keys]: NewLease };
 }
 
 /** Claims until the key's holder has lost it, and holds it for longer than any case takes. */
 async function takeOver(store: LeaseStore, namespace: string, key: string): Promise<number> {
   for (;;) {
-    const [answer] = await store.claim(namespace, [request(key)], { ...times, leaseMs: 60_000 });
-    if (answer?.state === 'leased') {
-      expectEqual(answer.takeover, true);
-      return answer.fence;
+    const [response] = await store.claim(namespace, [request(key)], { ...times, leaseMs: 60_000 });
+    if (response?.state === 'leased') {
+      expectEqual(response.takeover, true);
+      return response.fence;
     }
-    expectEqual(answer?.state, 'held');
+    expectEqual(response?.state, 'held');
     await sleep(10);
   }
 }
 
 /** Cases about stores with leases (rule D4). */
-export const leaseCases: readonly ConformanceCase[] = [
+export const leaseCases: readonly Case[] = [
   {
     name: 'a claim is held for its lease, not for its retention, and the fence grows with every claim',
     rule: 'D4, R1, R4',
-    applies: onLeases,
-    async run(environment) {
+    async run({ environment, name }) {
       const store = leaseStore(environment);
-      const namespace = uniqueName('lease');
       const startMs = performance.now();
-      const [first] = (await claimNew(store, namespace, ['k'])) as [NewLease];
+      const [first] = await claimNew(store, name, ['k']);
       expectEqual(first.attempt, 1);
-      const [second] = await store.claim(namespace, [request('k')], times);
+      const [second] = await store.claim(name, [request('k')], times);
       if (second?.state !== 'held') throw new Error('a claim under a lease must be refused');
       expectTrue(second.remainingMs <= testLeaseMs, `${second.remainingMs} ms remain`);
-      const fence = await takeOver(store, namespace, 'k');
+      const fence = await takeOver(store, name, 'k');
       expectTrue(performance.now() - startMs >= testLeaseMs, 'taken over before the lease had ended');
       expectTrue(fence > first.fence, `fence ${fence} after ${first.fence}`);
-      await store.release(namespace, [{ key: Buffer.from('k'), fence }]);
-      const [third] = await store.claim(namespace, [request('k')], times);
+      await store.release(name, [{ key: Buffer.from('k'), fence }]);
+      const [third] = await store.claim(name, [request('k')], times);
       if (third?.state !== 'leased') throw new Error('a released key must be claimable');
       expectTrue(third.fence > fence, `fence ${third.fence} after ${fence}`);
       expectEqual(third.attempt, 3);
@@ -84,105 +80,85 @@ export const leaseCases: readonly ConformanceCase[] = [
     },
   },
   {
-    name: 'what lost its lease can neither complete, nor renew, nor release its successor’s claim',
+    name: 'a holder that lost its lease can neither complete, nor renew, nor release its successor’s claim',
     rule: 'D4, R2, R3',
-    applies: onLeases,
-    async run(environment) {
+    async run({ environment, name }) {
       const store = leaseStore(environment);
-      const namespace = uniqueName('fenced');
-      const [late] = (await claimNew(store, namespace, ['k'])) as [NewLease];
-      const fence = await takeOver(store, namespace, 'k');
-      expectEqual(await store.renew(namespace, [late], testLeaseMs), [false]);
-      expectEqual(await store.release(namespace, [late]), [false]);
-      expectEqual(await store.complete(namespace, [{ ...late, result: null }], 60_000), [false]);
+      const [late] = await claimNew(store, name, ['k']);
+      const fence = await takeOver(store, name, 'k');
+      expectEqual(await store.renew(name, [late], testLeaseMs), [false]);
+      expectEqual(await store.release(name, [late]), [false]);
+      expectEqual(await store.complete(name, [{ ...late, result: null }], 60_000), [false]);
       const successor = { key: Buffer.from('k'), fence };
-      expectEqual(await store.complete(namespace, [{ ...successor, result: '1' }], 60_000), [true]);
-      expectEqual(await store.complete(namespace, [{ ...successor, result: '1' }], 60_000), [true]);
-      expectEqual(await store.release(namespace, [successor]), [false]);
-      const [answer] = await store.claim(namespace, [request('k')], times);
-      expectEqual(answer?.state, 'done');
+      expectEqual(await store.complete(name, [{ ...successor, result: '1' }], 60_000), [true]);
+      expectEqual(await store.complete(name, [{ ...successor, result: '1' }], 60_000), [true]);
+      expectEqual(await store.release(name, [successor]), [false]);
+      const [response] = await store.claim(name, [request('k')], times);
+      expectEqual(response?.state, 'done');
     },
   },
   {
     name: 'an expired lease that was not taken over can still be completed',
     rule: 'D4',
-    applies: onLeases,
-    async run(environment) {
+    async run({ environment, name }) {
       const store = leaseStore(environment);
-      const namespace = uniqueName('late');
-      const [lease] = (await claimNew(store, namespace, ['k'], 1)) as [NewLease];
+      const [lease] = await claimNew(store, name, ['k'], 1);
       await sleep(5);
-      expectEqual(await store.complete(namespace, [{ ...lease, result: null }], 60_000), [true]);
-      const [answer] = await store.claim(namespace, [request('k')], times);
-      expectEqual(answer?.state, 'done');
+      expectEqual(await store.complete(name, [{ ...lease, result: null }], 60_000), [true]);
+      const [response] = await store.claim(name, [request('k')], times);
+      expectEqual(response?.state, 'done');
     },
   },
   {
-    name: 'keys that were claimed in one call each have a fate of their own',
+    name: 'keys that were claimed in one call each have their own state',
     rule: 'D4, D7, R3',
-    applies: onLeases,
-    async run(environment) {
+    async run({ environment, name }) {
       const store = leaseStore(environment);
-      const namespace = uniqueName('together');
-      const [a, b, c, d] = (await claimNew(store, namespace, ['a', 'b', 'c', 'd'], 60_000)) as [
-        NewLease,
-        NewLease,
-        NewLease,
-        NewLease,
-      ];
-      expectEqual(await store.complete(namespace, [{ ...c, result: null }], 60_000), [true]);
-      expectEqual(await store.complete(namespace, [{ ...a, result: '"kept"' }], 60_000), [true]);
-      expectEqual(await store.release(namespace, [b]), [true]);
-      const seen = await store.claim(namespace, ['d', 'c', 'b', 'a'].map(request), times);
+      const [a, b, c, d] = await claimNew(store, name, ['a', 'b', 'c', 'd'], 60_000);
+      expectEqual(await store.complete(name, [{ ...c, result: null }], 60_000), [true]);
+      expectEqual(await store.complete(name, [{ ...a, result: '"kept"' }], 60_000), [true]);
+      expectEqual(await store.release(name, [b]), [true]);
+      const seen = await store.claim(name, ['d', 'c', 'b', 'a'].map(request), times);
       expectEqual(
         seen.map(({ state }) => state),
         ['held', 'done', 'leased', 'done'],
       );
       expectEqual(
-        seen.map((answer) => (answer.state === 'done' ? answer.record.result : undefined)),
+        seen.map((response) => (response.state === 'done' ? response.record.result : undefined)),
         [undefined, null, undefined, '"kept"'],
       );
-      expectEqual(await store.renew(namespace, [d], 1), [true]);
-      const fence = await takeOver(store, namespace, 'd');
+      expectEqual(await store.renew(name, [d], 1), [true]);
+      const fence = await takeOver(store, name, 'd');
       expectTrue(fence > d.fence, `fence ${fence} after ${d.fence}`);
       const late = [a, b, c, d].map((lease) => ({ ...lease, result: null }));
-      expectEqual(await store.renew(namespace, [d], testLeaseMs), [false]);
-      expectEqual(await store.complete(namespace, late, 60_000), [true, false, true, false]);
-      expectEqual(await store.release(namespace, late), [false, false, false, false]);
+      expectEqual(await store.renew(name, [d], testLeaseMs), [false]);
+      expectEqual(await store.complete(name, late, 60_000), [true, false, true, false]);
+      expectEqual(await store.release(name, late), [false, false, false, false]);
     },
   },
   {
     name: 'a handler that runs longer than its lease keeps it',
     rule: 'D4, R2',
-    applies: onLeases,
-    async run(environment) {
-      const name = uniqueName('renewed');
-      const inHandler = latch();
+    async run({ consumer, effect, expectEffects }) {
       // Long enough for a renewal to be in time on a machine that stands still for a moment.
       const leaseMs = 8 * testLeaseMs;
-      const slow = consumer(environment, name, { leaseMs }).process(messageOf('k'), async (_, context) => {
-        inHandler.open();
+      const finishSlow = await hold(consumer({ leaseMs }), 'k', async (_, context) => {
         await sleep(1.5 * leaseMs);
-        await environment.effect(context, name);
+        await effect(_, context);
       });
-      await inHandler.opened;
-      const second = consumer(environment, name).process(messageOf('k'), (_, context) =>
-        environment.effect(context, name),
-      );
-      expectStatus(await slow, 'processed');
+      const second = consumer().process(messageOf('k'), effect);
+      expectStatus(await finishSlow(), 'processed');
       expectStatus(await second, 'duplicate');
-      expectEqual(await environment.effects(name), 1);
+      await expectEffects(1);
     },
   },
   {
     name: 'a takeover aborts the handler’s signal, and its message fails as lease-lost',
     rule: 'D4',
-    applies: onLeases,
-    async run(environment) {
-      const name = uniqueName('lost');
+    async run({ environment, name, consumer }) {
       const store = leaseStore(environment);
       const events: string[] = [];
-      const dedup = consumer(environment, name, {
+      const dedup = consumer({
         leaseMs: testLeaseMs,
         hooks: { onLeaseLost: ({ keys }) => events.push(`lost ${keys}`) },
       });
@@ -200,12 +176,10 @@ export const leaseCases: readonly ConformanceCase[] = [
   {
     name: "with isolate: 'message' the messages that are yet to be tried keep their leases when others are done or failed",
     rule: 'D4, R2',
-    applies: onLeases,
-    async run(environment) {
-      const name = uniqueName('tried-alone');
+    async run({ consumer }) {
       const lost: string[] = [];
       let onRenewed = (): void => {};
-      const dedup = consumer(environment, name, {
+      const dedup = consumer({
         leaseMs: 8 * testLeaseMs,
         hooks: {
           onLeaseLost: ({ keys }) => lost.push(`lost ${keys}`),
@@ -237,11 +211,9 @@ export const leaseCases: readonly ConformanceCase[] = [
   {
     name: "with isolate: 'message' nothing more is tried once a lease was lost, and what was not tried is claimable",
     rule: 'D4, D7',
-    applies: onLeases,
-    async run(environment) {
-      const name = uniqueName('lost-alone');
+    async run({ environment, name, consumer }) {
       const store = leaseStore(environment);
-      const dedup = consumer(environment, name, { leaseMs: testLeaseMs });
+      const dedup = consumer({ leaseMs: testLeaseMs });
       const tried: number[] = [];
       const outcomes = await dedup.processBatch(
         ['a', 'b', 'c'].map((key) => messageOf(key)),
@@ -262,8 +234,8 @@ export const leaseCases: readonly ConformanceCase[] = [
       expectEqual(tried, [3, 1]);
       expectStatuses(outcomes.slice(1), ['failed', 'failed']);
       for (const outcome of outcomes.slice(1)) expectEqual(expectStatus(outcome, 'failed').reason, 'lease-lost');
-      const [answer] = await store.claim(name, [request('c')], times);
-      expectEqual(answer?.state, 'leased');
+      const [response] = await store.claim(name, [request('c')], times);
+      expectEqual(response?.state, 'leased');
     },
   },
 ];

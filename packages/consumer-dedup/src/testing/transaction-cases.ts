@@ -1,20 +1,15 @@
 import { StoreBehindError } from '../model/errors.ts';
-import type { ConformanceCase, StoreTraits } from './environment.ts';
 import { expectEqual, expectStatuses } from './expect.ts';
-import { messageOf, uniqueName } from './messages.ts';
-import { consumer } from './single-cases.ts';
-
-const onTransactions = ({ kind }: StoreTraits): boolean => kind === 'transaction';
+import type { Case } from './fixture.ts';
+import { messageOf } from './messages.ts';
 
 /** Cases about stores where claim and effect commit together (rule D3). */
-export const transactionCases: readonly ConformanceCase[] = [
+export const transactionCases: readonly Case[] = [
   {
     name: 'offsets are stored with the effects, up to the first message that may not be committed, and repeats don’t move them back',
     rule: 'D3',
-    applies: onTransactions,
-    async run(environment) {
-      const name = uniqueName('offsets');
-      const dedup = consumer(environment, name, { commitOffsets: true });
+    async run({ consumer }) {
+      const dedup = consumer({ commitOffsets: true });
       expectEqual(await dedup.offsets(['payments']), []);
       const messages = ['a', 'b', 'poison', 'c'].map((key, index) => messageOf(key, { offset: BigInt(index + 5) }));
       const outcomes = await dedup.processBatch(
@@ -37,9 +32,8 @@ export const transactionCases: readonly ConformanceCase[] = [
   {
     name: 'offsets belong to one topic, not to a later one of the same name',
     rule: 'D2, D3',
-    applies: onTransactions,
-    async run(environment) {
-      const dedup = consumer(environment, uniqueName('made-again'), { commitOffsets: true });
+    async run({ consumer }) {
+      const dedup = consumer({ commitOffsets: true });
       const next = async (topicId?: string) => {
         const offsets = await dedup.offsets([topicId === undefined ? 'payments' : { topic: 'payments', topicId }]);
         return offsets.map(({ nextOffset }) => nextOffset);
@@ -53,9 +47,9 @@ export const transactionCases: readonly ConformanceCase[] = [
       // Nobody knows the ids, as with kafkajs: the first new message that lies before the stored offset shows it.
       await process(999n);
       expectEqual(await next(), [1_000n]);
-      await dedup.process(messageOf('made again', { offset: 0n }), () => undefined);
+      await dedup.process(messageOf('recreated', { offset: 0n }), () => undefined);
       expectEqual(await next(), [1n]);
-      // The first one that tells its topic's id goes on from there.
+      // The first one that has its topic's ID continues from there.
       await process(1n, 'second');
       expectEqual([await next(), await next('second'), await next('third')], [[2n], [2n], []]);
       await process(7n, 'third');
@@ -67,9 +61,8 @@ export const transactionCases: readonly ConformanceCase[] = [
   {
     name: 'an offset names the reader that moved it last',
     rule: 'D3',
-    applies: onTransactions,
-    async run(environment) {
-      const dedup = consumer(environment, uniqueName('readers'), { commitOffsets: true });
+    async run({ consumer }) {
+      const dedup = consumer({ commitOffsets: true });
       const readersAfter = async (offset: bigint, reader?: string) => {
         const at = { topic: 'payments', partition: 0, reader };
         await dedup.process(messageOf(`key-${offset}`, { offset }), () => undefined, at);
@@ -84,16 +77,15 @@ export const transactionCases: readonly ConformanceCase[] = [
   {
     name: 'nothing commits while the stored offset is below the expected one, missing, or of another topic id',
     rule: 'D3',
-    applies: onTransactions,
-    async run(environment) {
-      const name = uniqueName('behind');
-      const dedup = consumer(environment, name, { commitOffsets: true });
+    async run({ consumer, effect, expectEffects }) {
+      const dedup = consumer({ commitOffsets: true });
       const process = async (offset: bigint, expectedOffset?: bigint, topicId = 'first') => {
-        const outcome = await dedup.process(
-          messageOf(`key-${offset}`, { offset }),
-          (_, context) => environment.effect(context, name),
-          { topic: 'payments', partition: 0, topicId, expectedOffset },
-        );
+        const outcome = await dedup.process(messageOf(`key-${offset}`, { offset }), effect, {
+          topic: 'payments',
+          partition: 0,
+          topicId,
+          expectedOffset,
+        });
         return outcome.status === 'failed' && outcome.error instanceof StoreBehindError
           ? outcome.error.stored
           : outcome.status;
@@ -102,7 +94,7 @@ export const transactionCases: readonly ConformanceCase[] = [
       expectEqual(await process(4n), 'processed');
       expectEqual(await process(9n, 9n), 5n);
       expectEqual(await process(9n, 5n, 'second'), null);
-      expectEqual(await environment.effects(name), 1);
+      await expectEffects(1);
       // What is being read again is no gap, and neither are offsets without a message.
       expectEqual(await process(5n, 9n), 'processed');
       expectEqual(await process(9n, 6n), 'processed');
@@ -113,9 +105,8 @@ export const transactionCases: readonly ConformanceCase[] = [
   {
     name: 'a batch that rolled back stores no offset',
     rule: 'D3',
-    applies: onTransactions,
-    async run(environment) {
-      const dedup = consumer(environment, uniqueName('no-offset'), { commitOffsets: true });
+    async run({ consumer }) {
+      const dedup = consumer({ commitOffsets: true });
       await dedup.processBatch([messageOf('a', { offset: 5n })], () => {
         throw new Error('no');
       });

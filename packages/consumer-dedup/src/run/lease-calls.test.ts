@@ -22,7 +22,7 @@ function forgetful() {
   let lives = 1;
   const forget = async (): Promise<void> => {
     current = memoryStore();
-    // Redis's fences go on growing by its clock, also when it has lost everything.
+    // Redis's fences keep growing by its clock, also when it has lost everything.
     const source = { topic: null, partition: null, offset: null };
     const others = Array.from({ length: 10 * lives++ }, (_, index) => ({
       key: Buffer.from(`other-${index}`),
