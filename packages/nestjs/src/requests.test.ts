@@ -239,6 +239,11 @@ describe('requests', () => {
     ]);
   });
 
+  test('refuses messagesPerTransaction, whose commits it would not see', async () => {
+    const options = () => ({ dedup: dedupWith(), messagesPerTransaction: 2 });
+    await expect(start(() => 3, options)).rejects.toThrow('cannot share a transaction');
+  });
+
   test('an event handler does not reply', async () => {
     const { app, cluster, request, consumed } = await start(() => 3, undefined, [onEvent('sum')]);
     await request();

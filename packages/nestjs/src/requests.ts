@@ -8,6 +8,7 @@ import {
   type TransactionRunner,
   UnprocessableError,
 } from '@sendonce/consumer';
+import { ConfigError } from '@sendonce/producer-core';
 import type { AnyConsumerOptions } from './options.ts';
 import { type Ending, internalError, type Replies, type ReplyAddress, type Response } from './replies.ts';
 import type { HandlerRun, ValueListener } from './run-handlers.ts';
@@ -47,6 +48,12 @@ export class Requests {
   /** The consumer's options, changed to reply once an outcome is known. */
   adapt(options: AnyConsumerOptions): AnyConsumerOptions {
     const { dedup, transactions, onFailure = retryForever } = options;
+    if (((options as { readonly messagesPerTransaction?: number }).messagesPerTransaction ?? 1) > 1) {
+      throw new ConfigError(
+        '@MessagePattern handlers cannot share a transaction. Remove messagesPerTransaction, or give them a strategy of their own.',
+        ['messagesPerTransaction'],
+      );
+    }
     this.#options = options;
     return {
       ...options,
