@@ -20,7 +20,7 @@ process.env.NODE_COMPILE_CACHE = join(repositoryRoot, 'node_modules/.cache/compi
 const args = process.argv.slice(2);
 const project = /--project[= ](\S+)/.exec(args.join(' '))?.[1];
 const missing = project === 'unit' ? [] : setUpMachine(project === 'long');
-// While the unit tests run, so that no test's time limit holds a download.
+// Downloads start at once, so that little of them counts against a test's time limit.
 const fetching =
   args.length === 0
     ? spawn(process.execPath, [join(repositoryRoot, 'tests/services/src/fetch-all.ts')], { stdio: 'ignore' })
@@ -30,7 +30,9 @@ const { status } = spawnSync(
   [
     join(repositoryRoot, 'node_modules/vitest/vitest.mjs'),
     'run',
-    '--reporter=default',
+    // Long tests report each file as it ends; the others only failures and progress.
+    project === 'long' ? '--reporter=default' : '--reporter=minimal',
+    '--silent=passed-only',
     ...countInto(countsFile),
     ...(project === undefined ? ['--project=!long'] : []),
     ...args,

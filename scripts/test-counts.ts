@@ -8,6 +8,8 @@ export interface TestCounts {
   readonly skipped: number;
 }
 
+const modulesPerProgressLine = 25;
+
 /** Arguments that make vitest leave its counts in a file. */
 export function countInto(file: string): string[] {
   return [`--reporter=${import.meta.filename}`, `--outputFile.counts=${file}`];
@@ -19,9 +21,20 @@ export function countInto(file: string): string[] {
  */
 export default class CountingReporter implements Reporter {
   #file = '';
+  #modules = 0;
+  #endedModules = 0;
 
   onInit({ config }: Vitest): void {
     this.#file = (config.outputFile as Readonly<Record<string, string>>).counts!;
+  }
+
+  onTestRunStart(specifications: readonly unknown[]): void {
+    this.#modules = specifications.length;
+  }
+
+  onTestModuleEnd(): void {
+    if (++this.#endedModules % modulesPerProgressLine !== 0) return;
+    console.log(`${this.#endedModules} of ${this.#modules} files after ${Math.round(process.uptime())} s`);
   }
 
   onTestRunEnd(modules: readonly TestModule[]): void {
@@ -30,8 +43,7 @@ export default class CountingReporter implements Reporter {
       const failedBefore = counts.failed;
       for (const test of module.children.allTests()) {
         counts[outcomeOf(test)] += 1;
-        if (test.diagnostic()?.flaky)
-          console.log(`Passed only when it was run again, which is a fault to find: ${test.fullName}`);
+        if (test.diagnostic()?.flaky) console.log(`Flaky, passed only on retry: ${test.fullName}`);
       }
       if (module.state() === 'failed' && counts.failed === failedBefore) counts.failed += 1;
     }
