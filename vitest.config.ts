@@ -15,13 +15,21 @@ const serviceTimeouts = { testTimeout: 120_000, hookTimeout: 180_000 };
  */
 const serviceRetry = process.env.CI === undefined ? 0 : 1;
 
-/** Within its project, a file whose path contains one of these starts first, so that no run ends with one slow file on its own. */
-const slowest = ['simulation/', 'conformance', 'three-brokers', 'crash-matrix', 'docs/', 'payments-demo/'];
+/**
+ * The order in which a project's files start, by parts of their paths; '' stands for all others. The slowest start first, and long tests that
+ * wait run beside ones that compute. Simulations that use every core come last, so that no run ends with idle cores.
+ */
+const startOrder = [
+  ...['rehearsal', 'chaos/test/producing', 'consuming/seeds.long', 'chaos/test/', 'soak.long', 'path.long'],
+  ...['simulation.test', 'path.test', 'conformance', 'three-brokers', 'crash-matrix', 'docs/', 'payments-demo/'],
+  '',
+  ...['src/seeds.long', 'broken-'],
+];
 
 class SlowestFirst extends BaseSequencer {
   override async sort(files: TestSpecification[]): Promise<TestSpecification[]> {
     const rank = ({ moduleId }: TestSpecification): number =>
-      [...slowest, ''].findIndex((part) => moduleId.includes(part));
+      startOrder.indexOf(startOrder.find((part) => part !== '' && moduleId.includes(part)) ?? '');
     const projects = Map.groupBy(await super.sort(files), ({ project }) => project);
     return [...projects.values()].flatMap((own) => own.toSorted((a, b) => rank(a) - rank(b)));
   }
@@ -31,13 +39,17 @@ export default defineConfig({
   resolve: { conditions },
   ssr: { resolve: { conditions } },
   test: {
-    // kafkajs causes that warning.
-    execArgv: ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning'],
+    // kafkajs causes the first warning, and tests provoke the second. They still reach listeners.
+    execArgv: [
+      '--conditions=@sendonce/source',
+      '--disable-warning=TimeoutNegativeWarning',
+      '--disable-warning=SendonceWarning',
+    ],
     pool: 'forks',
     // The projects share one queue. Tests with services wait about as long as they compute, so two more workers than cores keep the cores busy.
     maxWorkers: availableParallelism() + 2,
     fsModuleCache: true,
-    setupFiles: ['tests/setup/each-file.ts'],
+    setupFiles: ['tests/setup/libraries.ts'],
     sequence: { sequencer: SlowestFirst },
     // `npm test -- --project unit --coverage` writes coverage/index.html.
     coverage: {
@@ -56,9 +68,10 @@ export default defineConfig({
             '{packages,apps,tests}/*/{src,examples}/**/*.test.ts',
             '{scripts,bench,tests/{chaos,fuzz}}/**/*.test.ts',
           ],
-          exclude: ['**/node_modules/**', '{bench,tests/chaos}/test/**', docsWithServices, long],
-          // A process per file would cost more than most files' tests. The setup file resets the modules instead.
+          exclude: ['**/node_modules/**', '{bench,tests/*}/test/**', docsWithServices, long],
+          // A process per file would cost more than most files' tests.
           isolate: false,
+          setupFiles: ['tests/setup/shared-worker.ts'],
           testTimeout: 90_000,
           hookTimeout: 90_000,
         },
@@ -80,7 +93,7 @@ export default defineConfig({
           include: [long],
           exclude: ['**/node_modules/**'],
           ...serviceTimeouts,
-          maxWorkers: 2,
+          maxWorkers: 3,
           maxConcurrency: availableParallelism(),
           sequence: { groupOrder: 1 },
         },

@@ -38,8 +38,8 @@ afterAll(async () => {
 
 const extracted = extractExamples('docs-services');
 const runnable = extracted.filter(({ example }) => example.runs === 'with services');
-// kafkajs, which the hidden code uses, causes that warning.
-const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning'];
+// kafkajs, which the hidden code uses, causes that warning. Optimizing PGlite's WebAssembly would take seconds.
+const flags = ['--conditions=@sendonce/source', '--disable-warning=TimeoutNegativeWarning', '--liftoff-only'];
 
 function run(file: string, env: Record<string, string>, cwd = repositoryRoot) {
   const inherited = Object.entries(process.env).filter(([name]) => !/^(KAFKA_|PG|DATABASE_URL)/.test(name));

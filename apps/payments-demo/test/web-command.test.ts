@@ -11,7 +11,8 @@ import { order, post } from '../src/system/memory-system.testkit.ts';
 function start(script: string, environment: Readonly<Record<string, string>>) {
   const child: ChildProcess = spawn(
     process.execPath,
-    ['--conditions=@sendonce/source', join(import.meta.dirname, '../src', script)],
+    // Optimizing PGlite's WebAssembly would take seconds.
+    ['--conditions=@sendonce/source', '--liftoff-only', join(import.meta.dirname, '../src', script)],
     { stdio: ['ignore', 'pipe', 'pipe'], env: { ...process.env, ...environment } },
   );
   return child as ChildProcess & { stdout: NodeJS.ReadableStream; stderr: NodeJS.ReadableStream };

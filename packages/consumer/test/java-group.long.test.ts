@@ -1,10 +1,9 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { join } from 'node:path';
 import { createInterface } from 'node:readline';
 import { createConsumer } from '@sendonce/consumer';
 import { createProducer } from '@sendonce/producer-core';
-import { kafkaJars } from '@sendonce/test-services';
+import { kafkaToolArgs } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, test, vi } from 'vitest';
@@ -26,7 +25,7 @@ test('H5: a group of Java’s client is taken over with its offsets, while both 
   const areHandled = (value: string) =>
     vi.waitFor(() => expect(whoGot(value)).toHaveLength(partitions.length), patience);
 
-  const tool = ['-cp', join(await kafkaJars('4.1.1'), '*'), 'org.apache.kafka.tools.consumer.ConsoleConsumer'];
+  const tool = [...(await kafkaToolArgs()), 'org.apache.kafka.tools.consumer.ConsoleConsumer'];
   const group = ['--topic', topic, '--group', 'ledger', '--from-beginning'];
   const hasty = ['--consumer-property', 'heartbeat.interval.ms=100'];
   const java = spawn('java', [...tool, '--bootstrap-server', address.brokers.join(','), ...group, ...hasty]);

@@ -1,16 +1,15 @@
 import { spawn } from 'node:child_process';
-import { join } from 'node:path';
-import { kafkaJars } from '@sendonce/test-services';
+import { kafkaToolArgs } from '@sendonce/test-services';
 import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../src/index.ts';
 
 it("Java's console tools and the performance tool for consumers work as with Kafka, and store once when a reply is lost", async () => {
   const cluster = createMemoryCluster({ brokers: 3, topics: { payments: { partitions: 3 } } });
   await using address = await cluster.listen();
-  const jars = join(await kafkaJars('4.1.1'), '*');
+  const toolArgs = await kafkaToolArgs();
   const run = (tool: string, args: readonly string[], input = '') =>
     new Promise<string>((resolve) => {
-      const tools = ['-cp', jars, `org.apache.kafka.tools.${tool}`, '--bootstrap-server', address.brokers.join(',')];
+      const tools = [...toolArgs, `org.apache.kafka.tools.${tool}`, '--bootstrap-server', address.brokers.join(',')];
       const child = spawn('java', [...tools, '--topic', 'payments', ...args], { timeout: 100_000 });
       let output = '';
       child.stdout.on('data', (chunk: Buffer) => {

@@ -1,18 +1,17 @@
 import { execFile } from 'node:child_process';
-import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { createProducer } from '@sendonce/producer-core';
-import { kafkaJars } from '@sendonce/test-services';
+import { kafkaToolArgs } from '@sendonce/test-services';
 import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../src/index.ts';
 
 it("Kafka's own tool for groups shows how far one is, and sets it back", async () => {
   const cluster = createMemoryCluster({ brokers: 3, topics: { payments: {} } });
   await using address = await cluster.listen();
-  const jars = join(await kafkaJars('4.1.1'), '*');
+  const toolArgs = await kafkaToolArgs();
   const tool = async (...args: string[]): Promise<string> => {
     const main = 'org.apache.kafka.tools.consumer.group.ConsumerGroupCommand';
-    const all = ['-cp', jars, main, '--bootstrap-server', address.brokers.join(','), '--group', 'ledger', ...args];
+    const all = [...toolArgs, main, '--bootstrap-server', address.brokers.join(','), '--group', 'ledger', ...args];
     return (await promisify(execFile)('java', all, { timeout: 100_000 })).stdout;
   };
   await using producer = await createProducer({ transport: cluster.transport() });

@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process';
-import { join } from 'node:path';
-import { kafkaJars } from '@sendonce/test-services';
+import { kafkaToolArgs } from '@sendonce/test-services';
 import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../src/index.ts';
 
@@ -17,10 +16,10 @@ it.each([1, 2] as const)(
     });
     await using address = await cluster.listen();
     const brokers = address.brokers.join(',');
-    const jars = join(await kafkaJars('4.1.1'), '*');
+    const toolArgs = await kafkaToolArgs();
     const run = (tool: string, args: string) =>
       new Promise<string>((resolve) => {
-        const child = spawn('java', ['-cp', jars, `org.apache.kafka.tools.${tool}`, ...args.split(' ')], {
+        const child = spawn('java', [...toolArgs, `org.apache.kafka.tools.${tool}`, ...args.split(' ')], {
           timeout: 100_000,
         });
         let output = '';

@@ -1,9 +1,8 @@
 import { spawn } from 'node:child_process';
 import { once } from 'node:events';
-import { join } from 'node:path';
 import { consumerGroupDescribe, findCoordinator } from '@sendonce/kafka-protocol';
 import { createProducer } from '@sendonce/producer-core';
-import { kafkaJars } from '@sendonce/test-services';
+import { kafkaToolArgs } from '@sendonce/test-services';
 import { Kafka, logLevel } from 'kafkajs';
 import { expect, it, vi } from 'vitest';
 import { createMemoryCluster } from '../src/index.ts';
@@ -35,8 +34,8 @@ it("kafkajs, Java's consumer with the new protocol, and one in this process shar
   await kafkajs.subscribe({ topic: 'payments', fromBeginning: true });
   await kafkajs.run({ eachMessage: async ({ message }) => void seen.push(`kafkajs ${message.value}`) });
 
-  const jars = join(await kafkaJars('4.1.1'), '*');
-  const tool = ['-cp', jars, 'org.apache.kafka.tools.consumer.ConsoleConsumer'];
+  const toolArgs = await kafkaToolArgs();
+  const tool = [...toolArgs, 'org.apache.kafka.tools.consumer.ConsoleConsumer'];
   const group = [
     '--topic',
     'payments',

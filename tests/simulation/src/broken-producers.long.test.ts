@@ -14,7 +14,7 @@ describe('the checker can fail: it notices when', () => {
       const properties = failed[0]!.violations.map(({ property }) => property);
       console.log(`"${broken.name}" is caught by seed ${failed[0]!.seed}: ${[...new Set(properties)].join('; ')}`);
     },
-    300_000,
+    900_000,
   );
 
   test('at least ten ways to break it are tried', () => {
@@ -34,7 +34,7 @@ describe('the simulation on the wire notices too when', () => {
       const { seeds, failed } = await runBroken(broken, { count: broken.seedsMax, mode: 'wire' });
       expect(failed.length, `${seeds} seeds ran, and none failed`).toBe(1);
     },
-    300_000,
+    900_000,
   );
 });
 
@@ -45,4 +45,4 @@ test('the producer as it is passes where the broken ones were caught', async () 
     const { failed } = await simulate({ ...broken, patches: [] }, 8);
     expect(failed).toEqual([]);
   }
-}, 300_000);
+}, 900_000);

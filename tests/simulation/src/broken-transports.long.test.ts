@@ -10,7 +10,7 @@ test.concurrent.each(brokenTransports)(
     const properties = failed[0]!.violations.map(({ property }) => property);
     console.log(`"${broken.name}" is caught by seed ${failed[0]!.seed}: ${[...new Set(properties)].join('; ')}`);
   },
-  300_000,
+  900_000,
 );
 
 test('at least five ways to break a transport are tried', () => {

@@ -20,7 +20,7 @@ test.each(kinds)(
     expect(gapsIn(coverage, mode)).toEqual([]);
     await expectNoFailure(mode, freshFrom, seeds, runRangeInThreads);
   },
-  600_000,
+  1_200_000,
 );
 
 test('with telemetry on every promise holds too, and every span that starts ends', async () => {
@@ -29,4 +29,4 @@ test('with telemetry on every promise holds too, and every span that starts ends
   await expectNoFailure('clean', 0, 300, withTelemetry);
   await expectNoFailure('unclean', 0, 60, withTelemetry);
   expect(spans.ended).toBeGreaterThan(10_000);
-}, 600_000);
+}, 1_200_000);

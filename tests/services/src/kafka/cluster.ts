@@ -4,6 +4,7 @@ import { mkdirSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { promisify } from 'node:util';
 import { type Guardian, startGuardian } from '../guardian.ts';
+import { quickJvmArgs } from '../jvm.ts';
 import { pickPorts } from '../ports.ts';
 import { servicesFolder } from '../repository.ts';
 import { BrokerProcess, type BrokerState } from './broker-process.ts';
@@ -69,15 +70,8 @@ export interface KafkaCluster extends AsyncDisposable {
   stop(): Promise<void>;
 }
 
-/** For JVMs that live for seconds: no optimizing compiler, no verification of Kafka's classes. */
-const quickStart = [
-  '-XX:+UseSerialGC',
-  '-XX:TieredStopAtLevel=1',
-  '-XX:+UnlockDiagnosticVMOptions',
-  '-XX:-BytecodeVerificationRemote',
-];
-const defaultJvmArgs = ['-Xms256m', '-Xmx512m', ...quickStart];
-const toolJvmArgs = ['-Xmx256m', ...quickStart];
+const defaultJvmArgs = ['-Xms256m', '-Xmx512m', ...quickJvmArgs];
+const toolJvmArgs = ['-Xmx256m', ...quickJvmArgs];
 const readyTimeoutMs = 90_000;
 const stopTimeoutMs = 20_000;
 const maxToolOutputBytes = 64 * 1024 * 1024;

@@ -1,5 +1,6 @@
 import { execFileSync } from 'node:child_process';
 import { join } from 'node:path';
+import { quickJvmArgs } from '../jvm.ts';
 import { dockerIsAvailable, findProgram, programs, providePrograms } from '../programs.ts';
 import { classArchive } from './class-archive.ts';
 import { type KafkaVersion, kafkaJars } from './jars.ts';
@@ -47,6 +48,13 @@ export async function kafkaPrograms(version: KafkaVersion, folder: string): Prom
   const archive = await classArchive(version, classPath);
   const local = localPrograms([...(archive?.jvmArgs ?? []), '-cp', classPath]);
   return { ...local, bootstrapCheckpoint: archive?.bootstrapCheckpoint };
+}
+
+/** Arguments of `java`, up to the main class, that start one of Kafka's tools with little CPU. */
+export async function kafkaToolArgs(): Promise<string[]> {
+  const classPath = join(await kafkaJars('4.1.1'), '*');
+  const archive = await classArchive('4.1.1', classPath);
+  return [...quickJvmArgs, ...(archive?.jvmArgs ?? []), '-cp', classPath];
 }
 
 function localPrograms(classPath: readonly string[]): KafkaPrograms {

@@ -3,6 +3,7 @@ import { newServiceFolder } from '../databases/account.ts';
 import { ServiceProcess } from '../databases/service-process.ts';
 import { fetchOnce, run } from '../downloads.ts';
 import { startGuardian } from '../guardian.ts';
+import { quickJvmArgs } from '../jvm.ts';
 import { pickPorts } from '../ports.ts';
 import { programs, providePrograms } from '../programs.ts';
 
@@ -76,7 +77,7 @@ export async function startZipkin({ port: wanted }: ZipkinOptions = {}): Promise
     // `--server.address` is not heeded: these three bind loopback alone.
     args: [
       '-Xmx256m',
-      '-XX:TieredStopAtLevel=1',
+      ...quickJvmArgs,
       '-jar',
       jar,
       `--armeria.ports[0].port=${port}`,

@@ -27,6 +27,6 @@ describe('H8: the simulation can fail: it notices when', () => {
       const properties = new Set(failed!.violations.map(({ property }) => property));
       console.log(`"${broken.name}" is caught by seed ${failed!.seed}: ${[...properties].join('; ')}`);
     },
-    300_000,
+    900_000,
   );
 });

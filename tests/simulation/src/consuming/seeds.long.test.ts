@@ -15,5 +15,5 @@ test.each([
     await expectNoFailure(mode, 0, seeds, isOnWire);
     await expectNoFailure(mode, freshFrom, seeds, isOnWire);
   },
-  600_000,
+  1_200_000,
 );

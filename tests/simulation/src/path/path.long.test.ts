@@ -11,7 +11,7 @@ test.each([
 ])(
   'each event has one effect along the whole path, on %s seeds',
   async (_, from) => void (await expectOneEffectEach(Array.from({ length: 20 }, (_, index) => from + index))),
-  600_000,
+  1_200_000,
 );
 
 test.each(brokenPaths)(
@@ -24,5 +24,5 @@ test.each(brokenPaths)(
     const [seed] = await once(worker, 'message');
     expect(quickSeeds).toContain(seed);
   },
-  300_000,
+  900_000,
 );

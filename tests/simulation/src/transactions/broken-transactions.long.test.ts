@@ -8,5 +8,5 @@ test.concurrent.each(brokenTransactions)(
     const { seeds, failed } = await runBroken(broken, { count: broken.seedsMax, mode: 'transactions' });
     expect(failed.length, `${seeds} seeds ran, and none failed`).toBe(1);
   },
-  300_000,
+  900_000,
 );

@@ -1,7 +1,7 @@
 import { describe, expect, test } from 'vitest';
-import { FuzzFailure, fuzz, fuzzOnce } from './fuzz-run.ts';
-import type { FuzzTarget } from './fuzz-target.ts';
-import { fuzzTargets } from './targets.ts';
+import { FuzzFailure, fuzz, fuzzOnce } from '../fuzz-run.ts';
+import type { FuzzTarget } from '../fuzz-target.ts';
+import { fuzzTargets } from '../targets.ts';
 
 const targets = await fuzzTargets();
 const seed = 20_261_202;

@@ -1,13 +1,5 @@
 import { vi } from 'vitest';
 
-// Unit test files share worker processes. Each starts with new instances of our modules, and without what earlier files registered.
-vi.resetModules();
-vi.useRealTimers();
-vi.unstubAllEnvs();
-for (const key of Object.getOwnPropertySymbols(globalThis)) {
-  if (/^(@sendonce|opentelemetry)/.test(Symbol.keyFor(key) ?? '')) Reflect.deleteProperty(globalThis, key);
-}
-
 // These are mocks so that only the files that use a library load it.
 
 // Property tests generate the same cases in every run; PROPERTY_SEED explores others.
