@@ -11,12 +11,7 @@ export interface PackageRule {
 const shared = ['@sendonce/kafka-protocol/common', '@sendonce/kafka-protocol/option-reader'];
 const foundation = ['@sendonce/kafka-protocol', '@sendonce/kafka-protocol/*'];
 
-const contract = [
-  ...foundation,
-  '@sendonce/producer-core/transport',
-  '@sendonce/producer-core/record-batch',
-  '@sendonce/producer-core/option-reader',
-];
+const producer = ['@sendonce/producer-core', '@sendonce/producer-core/transport'];
 
 const parts = ['kafka-protocol', 'producer-core', 'transport-kafka', 'consumer', 'consumer-dedup', 'outbox'].flatMap(
   (name) => [`@sendonce/${name}`, `@sendonce/${name}/*`],
@@ -34,13 +29,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   '@sendonce/transport-kafka': { imports: [...foundation, 'dot-properties'] },
   // The producer and the Kafka transport are for its program alone.
   '@sendonce/consumer': {
-    imports: [
-      ...contract,
-      '@sendonce/kafka-protocol',
-      '@sendonce/producer-core',
-      '@sendonce/transport-kafka',
-      '@sendonce/transport-kafka/settings',
-    ],
+    imports: [...foundation, ...producer, '@sendonce/transport-kafka', '@sendonce/transport-kafka/settings'],
   },
   '@sendonce/consumer-dedup': { imports: [...shared, 'ioredis', 'pg', '@electric-sql/pglite'] },
   '@sendonce/otel': {
@@ -55,8 +44,8 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
   // The sendonce packages are bundled into it, so the checksum is its own dependency.
   '@sendonce/kafkajs': {
     imports: [
-      ...contract,
-      '@sendonce/producer-core',
+      ...foundation,
+      ...producer,
       '@sendonce/transport-kafka',
       '@node-rs/crc32',
       'kafkajs-original',
@@ -77,7 +66,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
     ],
   },
 
-  '@sendonce/outbox': { imports: ['@sendonce/producer-core', ...contract] },
+  '@sendonce/outbox': { imports: [...foundation, ...producer] },
 
   '@sendonce/client': { imports: parts },
   '@sendonce/cli': {

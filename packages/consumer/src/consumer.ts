@@ -1,4 +1,4 @@
-import { outsideCallers, SendonceError } from '@sendonce/kafka-protocol/common';
+import { outsideCallers, SendonceError, within } from '@sendonce/kafka-protocol/common';
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect } from './connect.ts';
@@ -33,7 +33,6 @@ import { Subscription } from './subscription.ts';
 import { coalesced } from './time/coalesced.ts';
 import { Condition } from './time/condition.ts';
 import { inBackground } from './time/in-background.ts';
-import { within } from './time/within.ts';
 import { createWork } from './work/create-work.ts';
 
 export interface CloseOptions {

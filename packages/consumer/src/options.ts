@@ -1,4 +1,5 @@
 import { isRegExp } from 'node:util/types';
+import { type AnyLogger, ConfigError, type Runtime } from '@sendonce/kafka-protocol/common';
 import {
   arrayOf,
   callback,
@@ -22,9 +23,9 @@ import {
   wholeNumber,
   withDefault,
   withMethods,
-} from '@sendonce/producer-core/option-reader';
-import type { CompressionCodec } from '@sendonce/producer-core/record-batch';
-import { type AnyLogger, ConfigError, type ProtocolTransport, type Runtime } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { decodeFunction } from './decode/decode-function.ts';
 import { HookCaller } from './hooks/hook-caller.ts';
 import type { ConsumerHooks } from './hooks/hooks.ts';

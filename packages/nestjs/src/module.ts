@@ -1,7 +1,7 @@
 import { type DynamicModule, type FactoryProvider, Inject, Logger, type OnApplicationShutdown } from '@nestjs/common';
+import { callback, checkFields, duration, optional, withMethods } from '@sendonce/kafka-protocol/option-reader';
+import type { Transport } from '@sendonce/kafka-protocol/transport';
 import { createProducer, Producer, type ProducerOptions } from '@sendonce/producer-core';
-import { callback, checkFields, duration, optional, withMethods } from '@sendonce/producer-core/option-reader';
-import type { Transport } from '@sendonce/producer-core/transport';
 import type { SendonceClient } from './options.ts';
 
 /** The options of `createProducer`. The logger defaults to Nest's. */

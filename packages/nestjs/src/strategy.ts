@@ -20,8 +20,9 @@ import {
   originalPositionOf,
   UnprocessableError,
 } from '@sendonce/consumer';
-import { ConfigError, type Producer } from '@sendonce/producer-core';
-import { checkFields, optional, withDefault, withMethods } from '@sendonce/producer-core/option-reader';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { checkFields, optional, withDefault, withMethods } from '@sendonce/kafka-protocol/option-reader';
+import type { Producer } from '@sendonce/producer-core';
 import { type ParsedMessage, SendonceContext } from './context.ts';
 import { asKafkajsMessage, metadataOf } from './kafkajs-message.ts';
 import type {

@@ -1,5 +1,5 @@
+import { allEnded } from '@sendonce/kafka-protocol/common';
 import { ResultError } from '../model/errors.ts';
-import { allEnded } from './all-ended.ts';
 
 /**
  * One result for each of `fresh`, from what a batch handler returned. `given` is the handler's own copy of `fresh` as it left it: if it

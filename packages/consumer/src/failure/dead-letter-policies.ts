@@ -1,3 +1,4 @@
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import {
   duration,
   type FieldReaders,
@@ -6,8 +7,7 @@ import {
   text,
   wholeNumber,
   withMethods,
-} from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
 import type { FailurePolicy, RetryBackoff } from '../model/failure-policy.ts';
 import type { DeadLetterProducer } from '../model/moved-record.ts';
 import { type RetryTopic, retryTopics } from '../model/retry-topic.ts';

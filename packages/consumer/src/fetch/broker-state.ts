@@ -1,4 +1,4 @@
-import { AdaptiveTimeout } from '../time/adaptive-timeout.ts';
+import { AdaptiveTimeout } from '@sendonce/kafka-protocol/common';
 import type { Connections, PlannedFetch } from './fetch-plan.ts';
 import { FetchSession } from './fetch-session.ts';
 import { ResponseSize } from './response-size.ts';

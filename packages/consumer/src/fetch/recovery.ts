@@ -1,5 +1,5 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { SendonceError, within } from '@sendonce/kafka-protocol/common';
 import type { Leader } from '../cluster/cluster-view.ts';
 import { clusterSource, fetchSourceOf } from '../observe/error-sources.ts';
 import { confirmTopics } from '../partition/confirm-topics.ts';
@@ -9,7 +9,6 @@ import type { Parts } from '../partition/parts.ts';
 import { backoffMs } from '../time/backoff.ts';
 import { Condition } from '../time/condition.ts';
 import { inBackground } from '../time/in-background.ts';
-import { within } from '../time/within.ts';
 import type { EpochEnd } from './fetch-request.ts';
 
 type RecoveryParts = Parts & { readonly onRetry: () => void };

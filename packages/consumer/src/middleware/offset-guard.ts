@@ -1,4 +1,4 @@
-import type { Runtime } from '@sendonce/producer-core/transport';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
 import type { DedupOutcome, MessageDeduplicator } from '../model/deduplicator.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { fieldOf } from '../model/thrown.ts';

@@ -1,4 +1,6 @@
-import { forwarded, type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { forwarded } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { noteCommitFailure } from '../failure/unknown-commit.ts';
 import type { MovedRecord } from '../model/moved-record.ts';

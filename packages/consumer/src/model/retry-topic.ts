@@ -1,5 +1,5 @@
-import { arrayOf, checkFields, duration, type FieldReader, text } from '@sendonce/producer-core/option-reader';
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
+import { arrayOf, checkFields, duration, type FieldReader, text } from '@sendonce/kafka-protocol/option-reader';
 
 /** A retry topic: failed messages wait in it until their next attempt. */
 export interface RetryTopic {

@@ -1,4 +1,4 @@
-import { within } from '../time/within.ts';
+import { within } from '@sendonce/kafka-protocol/common';
 import type { Partition } from './partition.ts';
 import type { Parts } from './parts.ts';
 

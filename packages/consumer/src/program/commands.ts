@@ -1,5 +1,6 @@
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
-import { type ProtocolTransport, platformRuntime } from '@sendonce/producer-core/transport';
 import { originOf } from '../failure/dead-letter-record.ts';
 import { missingTopicCodes } from '../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../model/message.ts';

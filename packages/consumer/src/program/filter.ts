@@ -1,4 +1,4 @@
-import { ConfigError } from '@sendonce/producer-core/transport';
+import { ConfigError } from '@sendonce/kafka-protocol/common';
 import { deadLetterPrefix } from '../failure/dead-letter-record.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 

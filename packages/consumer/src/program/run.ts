@@ -1,8 +1,7 @@
 import { once } from 'node:events';
 import type { Writable } from 'node:stream';
-import { ConfigError, inOneLine, platformRuntime } from '@sendonce/kafka-protocol/common';
+import { ConfigError, inOneLine, platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import { fieldOf, messageOf } from '../model/thrown.ts';
-import { within } from '../time/within.ts';
 import { type Arguments, readArguments, usageOf } from './arguments.ts';
 import { list, replay, type Session } from './commands.ts';
 import { connectionOf, type Environment } from './connection.ts';

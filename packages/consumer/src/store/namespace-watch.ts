@@ -1,7 +1,7 @@
+import { within } from '@sendonce/kafka-protocol/common';
 import type { DedupGroupWatch } from '../model/deduplicator.ts';
 import type { Parts } from '../partition/parts.ts';
 import { Condition } from '../time/condition.ts';
-import { within } from '../time/within.ts';
 
 const checkEveryMs = 5_000;
 /** The application may close its database right after the consumer, so a running check gets this long to end. */

@@ -1,3 +1,4 @@
+import { ConfigError, guarded, SendonceError } from '@sendonce/kafka-protocol/common';
 import {
   callback,
   type FieldReaders,
@@ -9,15 +10,15 @@ import {
   text,
   withDefault,
   withMethods,
-} from '@sendonce/producer-core/option-reader';
-import { ConfigError, forwarded, type ProtocolTransport, SendonceError } from '@sendonce/producer-core/transport';
+} from '@sendonce/kafka-protocol/option-reader';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { forwarded } from '@sendonce/producer-core/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
 import { missingTopicCodes } from '../failure/missing-topics.ts';
 import { isTooLarge } from '../failure/move.ts';
 import type { Failure, FailureAction } from '../model/failure-policy.ts';
-import { guarded } from '../model/guarded.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';

@@ -1,4 +1,4 @@
-import { SendonceError } from '@sendonce/producer-core/transport';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 import { readAction } from '../failure/read-action.ts';
 import { loggedReasonOf } from '../failure/reason.ts';
 import { isUnknownCommit, isUnknownCommitOfConsumer } from '../failure/unknown-commit.ts';

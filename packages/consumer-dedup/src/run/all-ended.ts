@@ -1,1 +1,0 @@
-export { allEnded } from '@sendonce/kafka-protocol/common';

@@ -1,1 +1,0 @@
-export { guarded, runWrapped } from '@sendonce/kafka-protocol/common';

@@ -1,1 +1,0 @@
-export { AdaptiveTimeout } from '@sendonce/kafka-protocol/common';

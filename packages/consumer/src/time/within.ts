@@ -1,1 +1,0 @@
-export { within } from '@sendonce/kafka-protocol/common';
