@@ -93,6 +93,23 @@ describe('the whole path', () => {
     expect(second).toBe(first);
   });
 
+  it('publishes under the same keys whether or not messages share a transaction', async () => {
+    const { sendonce, kafka } = await start({ postgres });
+    await sendonce.publish(['a', 'b', 'c'].map((id) => ({ ...order(id), partition: 0 })));
+    await sendonce.idle();
+    for (const messagesPerTransaction of [1, 50]) {
+      const groupId = `billing-${messagesPerTransaction}`;
+      const dedup = { namespace: 'billing', commitOffsets: false, allowSharedNamespace: true };
+      const consumer = await sendonce.consume({ ...billing, groupId, dedup, messagesPerTransaction });
+      await sendonce.idle();
+      await consumer.close();
+      await postgres.exec([0, 1, 2].map((index) => `TRUNCATE sendonce.sendonce_dedup_keys_${index}`).join(';'));
+    }
+    const keys = kafka.records('invoices').map(({ key, headers }) => `${key} ${headers['idempotency-key']}`);
+    expect([keys.length, new Set(keys).size]).toEqual([6, 3]);
+    expect((await postgres.query('SELECT DISTINCT xmin::text FROM invoices')).rows).toHaveLength(3 + 1);
+  });
+
   it('moves a failed message through retry topics that it creates, and warns when one is no longer read', async () => {
     const { sendonce, kafka, warnings } = await start({ postgres });
     const attempts = [];
