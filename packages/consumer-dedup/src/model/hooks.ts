@@ -155,14 +155,15 @@ export function callHook<E>(
   if (hook !== undefined) guarded(() => hook.call(hooks, event()));
 }
 
-/** Awaits one request to a store and reports it. */
-export async function observed<T>(
+/** Makes one request to a store and reports it. `request` must reject, not throw. */
+export function observed<T>(
   { namespace, hooks }: { readonly namespace: string; readonly hooks: DedupHooks },
   store: string,
   operation: StoreOperation,
   keys: number,
   request: () => Promise<T>,
 ): Promise<T> {
+  if (hooks.onStoreOperation === undefined) return request();
   const startMs = performance.now();
   const report = (error: unknown): void =>
     callHook(hooks, hooks.onStoreOperation, () => ({
@@ -173,12 +174,7 @@ export async function observed<T>(
       durationMs: performance.now() - startMs,
       error,
     }));
-  try {
-    const response = await request();
-    report(null);
-    return response;
-  } catch (error) {
-    report(error);
-    throw error;
-  }
+  const response = request();
+  response.then(() => report(null), report);
+  return response;
 }

@@ -205,7 +205,7 @@ export interface DedupTransaction<Client> {
   storeOffsets(offsets: readonly NextOffset[], mayDefer?: boolean): Promise<void>;
   /** Replaces the notes of this transaction's claims. Without it, messages that share a transaction keep no note of a hook. */
   keepNotes?(notes: readonly { readonly key: Buffer; readonly note: string }[]): Promise<void>;
-  /** A hint: a transaction with the same settings will probably claim this key, alone, as soon as this one has committed. */
+  /** A hint: a transaction with the same settings will probably claim this key, alone, as soon as this one has committed. Must not throw. */
   expectNext?(request: ClaimRequest): void;
   /** Runs `work` in a savepoint: if it throws, only its own changes are rolled back. */
   savepoint<T>(work: () => Promise<T>): Promise<T>;

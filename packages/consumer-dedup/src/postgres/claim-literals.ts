@@ -51,7 +51,7 @@ function array<T>(values: readonly T[], literal: (value: T) => string): string {
 }
 
 function integer(value: number | bigint | null): string {
-  return value === null || value === undefined ? 'NULL' : `'${BigInt(value)}'`;
+  return value === null || value === undefined ? 'NULL' : `'${typeof value === 'number' ? value : BigInt(value)}'`;
 }
 
 function hex(value: Buffer | null): string {

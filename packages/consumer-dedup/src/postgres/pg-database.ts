@@ -69,7 +69,8 @@ export class PgDatabase<Client extends PostgresClient> implements Database<Clien
     const index = this.#offered.findIndex((each) => each.script === script);
     if (index < 0) return undefined;
     const { open, expiry } = this.#offered.splice(index, 1)[0]!;
-    clearTimeout(expiry);
+    // Unreferenced, Node keeps its list for this delay instead of rebuilding it for each message.
+    clearTimeout(expiry.unref());
     return open;
   }
 }

@@ -21,18 +21,16 @@ interface Submittable extends QueryConfig {
 
 /** What the handler gets: the pool's client, with every query passing through the session, and no way to give up the connection. */
 export function pgHandlerClient<Client extends object>(client: Client, session: HandlerSession): Client {
-  const own: Readonly<Record<PropertyKey, unknown>> = {
-    __proto__: null,
-    [sessionKey]: session,
-    [connectKey]: (): Client => pgHandlerClient(client, session),
-    query: (...args: unknown[]): unknown => query(client as Queryable, session, proxy, args),
-    release: (): void => {},
-    end: async (callback?: () => void): Promise<void> => callback?.(),
-  };
+  const send = (...args: unknown[]): unknown => query(client as Queryable, session, proxy, args);
   const proxy: Client = new Proxy(client, {
     get(target, name) {
-      const value: unknown = own[name] ?? Reflect.get(target, name, target);
-      if (name in own || name === 'constructor' || typeof value !== 'function') return value;
+      if (name === 'query') return send;
+      if (name === sessionKey) return session;
+      if (name === connectKey) return (): Client => pgHandlerClient(client, session);
+      if (name === 'release') return release;
+      if (name === 'end') return end;
+      const value: unknown = Reflect.get(target, name, target);
+      if (name === 'constructor' || typeof value !== 'function') return value;
       return (...args: unknown[]): unknown => {
         const result: unknown = value.apply(target, args);
         return result === target ? proxy : result;
@@ -40,6 +38,12 @@ export function pgHandlerClient<Client extends object>(client: Client, session: 
     },
   });
   return proxy;
+}
+
+function release(): void {}
+
+async function end(callback?: () => void): Promise<void> {
+  callback?.();
 }
 
 function query(client: Queryable, session: HandlerSession, sender: Sender, args: readonly unknown[]): unknown {

@@ -28,8 +28,8 @@ export interface Statements {
   readonly claim: string;
   /** The same with its arguments in the text. */
   claimOf(literals: readonly string[]): string;
-  /** The lock, and the claim of one key: see `migration-5.ts`. */
-  claimOne(waitMs: number, literals: readonly string[]): string;
+  /** The lock, and the claim of one key by how long it waits: see `migration-5.ts`. */
+  claimOne(literals: readonly string[]): (waitMs: number) => string;
   /** Gives up keys that this transaction inserted, one statement for each table. 1 namespace, 2 keys. */
   readonly forget: readonly string[];
   /** One statement for each table. 1 namespace, 2 keys, 3 results. */
@@ -49,15 +49,19 @@ export interface Statements {
 }
 
 /** Every argument has its exact type, or another role's overload could be a better match. */
-function call(name: string, types: readonly string[], args: readonly string[]): string {
-  return `SELECT ${name}(${types.map((type, index) => `${args[index]}::${type}`).join(', ')})`;
+function typed(types: readonly string[], args: readonly string[]): string {
+  let text = `${args[0]}::${types[0]}`;
+  for (let index = 1; index < types.length; index++) text += `, ${args[index]}::${types[index]}`;
+  return text;
 }
 
 export function statementsFor(names: TableNames, epoch: number): Statements {
   const { keys, claims, offsets } = names;
   const lock = `LOCK TABLE ${names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
   const written = tablesInUse(epoch).written.map((table) => keys[table]!);
-  const claimOf = (args: readonly string[]): string => `${call(claims[phaseOf(epoch)]!, claimTypes, args)} AS claim`;
+  const claimOf = (args: readonly string[]): string => `SELECT ${claims[phaseOf(epoch)]}(${typed(claimTypes, args)}) AS claim`;
+  const [epochType, waitType, ...keyTypes] = claimOneTypes;
+  const claimOneHead = `${lock}; SELECT ${names.claimOne}('${epoch}'::${epochType}`;
   const update = (column: string): string[] =>
     written.map(
       (table) =>
@@ -68,8 +72,10 @@ export function statementsFor(names: TableNames, epoch: number): Statements {
     lock,
     claim: claimOf(claimTypes.map((_, index) => `$${index + 1}`)),
     claimOf,
-    claimOne: (waitMs, literals) =>
-      `${lock}; ${call(names.claimOne, claimOneTypes, [`'${epoch}'`, `'${Number(waitMs)}'`, ...literals])} AS claim`,
+    claimOne(literals) {
+      const key = typed(keyTypes, literals);
+      return (waitMs) => `${claimOneHead}, '${Number(waitMs)}'::${waitType}, ${key}) AS claim`;
+    },
     forget: written.map(
       (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
     ),
@@ -89,7 +95,7 @@ WHERE stored.next_offset ${less} excluded.next_offset OR stored.topic_id ${diffe
   WHERE given.topic ${equals} excluded.topic AND given.partition ${equals} excluded.partition AND given.processed_from ${less} stored.next_offset
 )
 RETURNING topic, partition::pg_catalog.text AS partition, (CASE WHEN stored.xmax ${equals} 0 THEN 0 ELSE next_offset END)::pg_catalog.text AS found`,
-    storeOffset: (literals) => call(names.storeOffset, storeOffsetTypes, literals),
+    storeOffset: (literals) => `SELECT ${names.storeOffset}(${typed(storeOffsetTypes, literals)})`,
     readOffsets: `SELECT topic, topic_id, partition, next_offset::pg_catalog.text AS next_offset, reader FROM ${offsets} WHERE namespace ${equals} $1 AND topic ${equals} ANY ($2::pg_catalog.text[]) ORDER BY topic, partition`,
   };
 }

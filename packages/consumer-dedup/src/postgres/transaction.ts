@@ -185,7 +185,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   /** The preamble that claims one key, by how long it waits; `null` if the general claim is needed. */
   #claimOne(request: ClaimRequest): ((waitMs: number) => string) | null {
     const literals = this.#plan.hasScalarFunctions ? claimOneLiterals(this.#settings.namespace, request) : null;
-    return literals === null ? null : (waitMs) => this.#statements.claimOne(waitMs, literals);
+    return literals && this.#statements.claimOne(literals);
   }
 
   expectNext(request: ClaimRequest): void {

@@ -36,16 +36,14 @@ export function isEntry<M>(read: Read<M>): read is Entry<M> {
  * R6).
  */
 export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | 'by-key'): KeyGroup<M>[] {
+  if (reads.length === 1) return reads.filter(isEntry).map(groupOf);
   const groups = new Map<string, GrowingGroup<M>>();
   for (const read of reads) {
     if (!isEntry(read)) continue;
     const name = read.key.toString('latin1');
     const group = groups.get(name);
-    if (group === undefined) {
-      // Field by field: spread costs more than all the rest of this loop.
-      const { message, index, key, businessKey, formerKey, fingerprint, source, note } = read;
-      groups.set(name, { message, index, key, businessKey, formerKey, fingerprint, source, note, repeats: [] });
-    } else group.repeats.push(read);
+    if (group === undefined) groups.set(name, groupOf(read));
+    else group.repeats.push(read);
   }
   if (order === 'by-message') return Array.from(groups.values());
   // Latin-1 names compare as their bytes do.
@@ -56,6 +54,12 @@ export function groupByKey<M>(reads: readonly Read<M>[], order: 'by-message' | '
 
 interface GrowingGroup<M> extends Entry<M> {
   readonly repeats: Entry<M>[];
+}
+
+function groupOf<M>(entry: Entry<M>): GrowingGroup<M> {
+  // Field by field: spread costs more than all the rest of grouping.
+  const { message, index, key, businessKey, formerKey, fingerprint, source, note } = entry;
+  return { message, index, key, businessKey, formerKey, fingerprint, source, note, repeats: [] };
 }
 
 /** The outcome of an entry whose key was processed before. */
@@ -92,8 +96,8 @@ export function failed<M>(
 }
 
 /** Groups as their messages came: handlers see messages in that order, whatever order keys are claimed in. */
-export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): KeyGroup<M>[] {
-  return groups.toSorted((a, b) => a.index - b.index);
+export function inMessageOrder<M>(groups: readonly KeyGroup<M>[]): readonly KeyGroup<M>[] {
+  return groups.length < 2 ? groups : groups.toSorted((a, b) => a.index - b.index);
 }
 
 /**

@@ -8,22 +8,24 @@ import { warn } from '../model/logger.ts';
 import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from '../model/message.ts';
 import type { Failed } from '../model/outcome.ts';
 import type { Settings } from '../options.ts';
-import type { Read } from './batch-plan.ts';
+import { type Entry, isEntry, type Read } from './batch-plan.ts';
 
 /** Reads what is claimed for a message: its key, fingerprint and note. */
 export class MessageReader {
   /** Whether reading calls functions of the application, which expect each message once, when it is due. */
-  readonly callsApplication: boolean;
+  readonly #callsApplication: boolean;
   readonly #settings: Settings;
   readonly #readKey: KeyReader;
   readonly #scope: KeyScope;
   readonly #firstPosition: FirstPositionReader;
   readonly #readFingerprint: FingerprintReader;
+  /** By the value of a message that was read ahead, so that it is hashed only once. */
+  readonly #payloads = new WeakMap<object, Entry<unknown>>();
   #hasWarnedOfMissingTopic = false;
 
   constructor(settings: Settings) {
     const { key, scope, fingerprint } = settings;
-    this.callsApplication = [key, scope.tenant, fingerprint].some((source) => typeof source === 'function');
+    this.#callsApplication = [key, scope.tenant, fingerprint].some((source) => typeof source === 'function');
     this.#settings = settings;
     this.#readKey = createKeyReader(key);
     this.#scope = createKeyScope(scope);
@@ -68,12 +70,29 @@ export class MessageReader {
       }
       if (source.topic === null) this.#warnOfMissingTopic();
       const key = this.#scope(businessKey, message, source.topic, at?.originalTopic);
-      const fingerprint = this.#readFingerprint(message);
-      const kept = this.#settings.fingerprint === 'value' ? withJsonDigest(note, message, fingerprint!) : note;
+      const known = note === null ? this.#takePayload(message) : undefined;
+      const fingerprint = known ? known.fingerprint : this.#readFingerprint(message);
+      const hasDigest = this.#settings.fingerprint === 'value';
+      const kept = known ? known.note : hasDigest ? withJsonDigest(note, message, fingerprint!) : note;
       return { message, index, key, businessKey, formerKey, source, fingerprint, note: kept };
     } catch (error) {
       return unreadable(error);
     }
+  }
+
+  /** Reads `at.next`, if that has no effect that the application could notice. */
+  readAhead(at: TopicPartition | undefined): Entry<unknown> | null {
+    if (at?.next === undefined || this.#callsApplication) return null;
+    const read = this.read(at.next, readSource(at.next, at), at, 0);
+    if (!isEntry(read)) return null;
+    if (at.next.value instanceof Uint8Array) this.#payloads.set(at.next.value, read);
+    return read;
+  }
+
+  #takePayload({ value, decodedValue }: ConsumedMessage): Entry<unknown> | undefined {
+    const known = this.#payloads.get(value as object);
+    if (known !== undefined) this.#payloads.delete(value as object);
+    return known?.message.decodedValue === decodedValue ? known : undefined;
   }
 
   #warnOfMissingTopic(): void {

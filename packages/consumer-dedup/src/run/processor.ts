@@ -8,7 +8,7 @@ import { snapshotOf } from '../model/message-snapshot.ts';
 import { isCommittable, type Outcome } from '../model/outcome.ts';
 import type { DedupStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Found, failed, groupByKey, isEntry, nextOffsets, spread } from './batch-plan.ts';
+import { type Found, failed, groupByKey, nextOffsets, spread } from './batch-plan.ts';
 import { LeaseRunner } from './lease-runner.ts';
 import { MessageReader, readSource, reportedSource } from './message-reader.ts';
 import type { Job, Runner } from './runner.ts';
@@ -98,7 +98,7 @@ export class Processor {
       invoke: (fresh, context) => call.invoke(fresh.map(restored), context),
       offsetsAfter: (found) => (commitOffsets ? nextOffsets(sources, spread(reads, groups, found), at) : []),
       // The claim of a watched message has a note, which is not known in advance.
-      next: isBatch || watch !== undefined ? null : this.#readAhead(at),
+      readNext: () => (isBatch || watch !== undefined ? null : this.reader.readAhead(at)),
     };
     const outcomes = spread(reads, groups, await runWatched(watch, () => this.#run(job, at)));
     if (hooks.onOutcome === undefined && watches === null) return outcomes;
@@ -106,12 +106,6 @@ export class Processor {
     for (const [index, outcome] of outcomes.entries())
       this.report(reportedSource(sources[index]!), outcome, durationMs, watches?.[index]);
     return outcomes;
-  }
-
-  #readAhead(at: TopicPartition | undefined): Keyed | null {
-    if (at?.next === undefined || this.#store.kind === 'lease' || this.reader.callsApplication) return null;
-    const read = this.reader.read(at.next, readSource(at.next, at), at, 0);
-    return isEntry(read) ? read : null;
   }
 
   async #run<M, R, Context>(job: Job<M, R, Context>, at: TopicPartition | undefined): Promise<Found<M, R>> {

@@ -11,8 +11,8 @@ export interface Job<M, R, Context> {
   readonly isolate: Isolation;
   /** Whether the handler takes an array of messages. */
   readonly isBatch: boolean;
-  /** The message that the caller expects to submit next. */
-  readonly next?: Keyed | null;
+  /** Reads the message that the caller expects to submit next. */
+  readNext?(): Keyed | null;
   /** Runs the caller's handler on groups, given in message order; one result per group. */
   invoke(groups: readonly KeyGroup<M>[], context: Context): Promise<readonly R[]>;
   /** The offsets for `commitOffsets` to store, given the results so far; none if it is off. */

@@ -51,7 +51,7 @@ export class StoreLifecycle {
     if (store.kind === 'lease' || performance.now() < this.#nextMaintenanceMs) return;
     const intervalMs = Math.min(maxMaintenanceIntervalMs, this.#settings.retentionMs / maintenanceChecksPerRetention);
     this.#nextMaintenanceMs = performance.now() + intervalMs;
-    void this.track(observed(this.#settings, store.name, 'maintain', 0, () => store.maintain()));
+    void this.track(observed(this.#settings, store.name, 'maintain', 0, async () => store.maintain()));
   }
 
   /** `topics` maps names to their current IDs, where known. */

@@ -59,7 +59,11 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
 
   async #process<M, R>(job: Job<M, R, TransactionContext<Client>>, keys: ClaimedKeys<M, R, Client>): Promise<void> {
     const fresh = inMessageOrder(await keys.claim(job.groups));
-    const failure = fresh.length === 0 ? null : await keys.invoke(job, fresh, job.isolate === 'message');
+    const handling = fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message');
+    // While the handler waits for its first statement.
+    const next = keys.transaction.expectNext && job.readNext?.();
+    if (next && this.#aliasesOf(next).length === 0) keys.transaction.expectNext?.(next);
+    const failure = await handling;
     if (failure !== null && job.isolate === 'batch') {
       for (const group of fresh) keys.found.set(group, failed(group, 'handler', failure.cause));
       throw new RollBack('the handler failed', failure);
@@ -73,7 +77,6 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
     }
     const offsets = job.offsetsAfter(keys.found);
     if (offsets.length > 0) await keys.transaction.storeOffsets(offsets, true);
-    if (job.next && this.#aliasesOf(job.next).length === 0) keys.transaction.expectNext?.(job.next);
   }
 
   /** No group's effect was committed, or it is not known whether all were. */
