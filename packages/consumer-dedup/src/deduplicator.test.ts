@@ -104,7 +104,7 @@ describe('D6: a store that does not respond', () => {
     expect((await dedup.process(messageOf('a'), () => undefined)).status).toBe('processed');
   });
 
-  it('at release leaves the handler’s own error to be seen', async () => {
+  it('at release does not hide the handler’s error', async () => {
     const error = new Error('handler');
     const store = storeWith({ release: () => Promise.reject(new Error('store')) });
     const outcome = await createDeduplicator({ store, namespace: 'n' }).process(messageOf('a'), () => {
@@ -153,14 +153,14 @@ describe('results', () => {
   });
 });
 
-describe('what a call can’t use is refused at once, with a typed error', () => {
+describe('invalid arguments are rejected at once, with a typed error', () => {
   const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n' });
 
   it.each([null, undefined, 'abc', { length: 1 }])('messages: %j', async (messages) => {
     await expect(dedup.processBatch(messages as never, () => undefined)).rejects.toThrow(DedupConfigError);
   });
 
-  it('a handler that is none', async () => {
+  it('a handler that is not a function', async () => {
     await expect(dedup.processBatch([], null as never)).rejects.toThrow(/handler: must be a function/);
     expect(() => dedup.eachMessage(undefined as never)).toThrow(DedupConfigError);
     expect(() => dedup.eachBatch({} as never)).toThrow(DedupConfigError);
@@ -185,7 +185,7 @@ describe('what a call can’t use is refused at once, with a typed error', () =>
 });
 
 describe('batches', () => {
-  it('that are too long, or isolated in no known way, are refused whole', async () => {
+  it('that are too long, or have an unknown isolation, are rejected as a whole', async () => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'n' });
     const many = Array.from({ length: maxBatchMessages + 1 }, (_, index) => messageOf(`k${index}`));
     await expect(dedup.processBatch(many, () => undefined)).rejects.toThrow(DedupConfigError);
@@ -274,14 +274,14 @@ it('D4: a renewal that finds keys already marked is no lost lease', async () => 
     release: (...args) => store.release(...args),
     async renew(...args) {
       found.push(await store.renew(...args));
-      // What waits for the answer comes before what waits for the latch.
+      // What waits for the response comes before what waits for the latch.
       setImmediate(renewed.open);
       return found.at(-1)!;
     },
     async complete(...args) {
-      const answers = await store.complete(...args);
+      const responses = await store.complete(...args);
       await renewed.opened;
-      return answers;
+      return responses;
     },
   });
   const lost: unknown[] = [];
@@ -302,13 +302,13 @@ it('D4: a lease that ends unrenewed while its keys are being marked is not repor
   onTestFinished(() => void vi.useRealTimers());
   const store = memoryStore();
   const completing = latch();
-  const answered = latch();
+  const responded = latch();
   const slow = storeWith({
     claim: (...args) => store.claim(...args),
     renew: () => new Promise(() => undefined),
     async complete(...args) {
       completing.open();
-      await answered.opened;
+      await responded.opened;
       return store.complete(...args);
     },
   });
@@ -318,7 +318,7 @@ it('D4: a lease that ends unrenewed while its keys are being marked is not repor
   const processing = dedup.process(messageOf('a'), () => undefined);
   await completing.opened;
   await vi.advanceTimersByTimeAsync(2_000);
-  answered.open();
+  responded.open();
   expect((await processing).status).toBe('processed');
   expect(lost).toEqual([]);
 });

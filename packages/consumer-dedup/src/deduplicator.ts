@@ -1,4 +1,4 @@
-import { checkHandler, checkIsolation, maxBatchMessages } from './call-checks.ts';
+import { checkHandler, maxBatchMessages } from './call-checks.ts';
 import { type GroupWatch, StoreGroupWatch } from './groups/group-watch.ts';
 import {
   type AdapterReports,
@@ -10,7 +10,6 @@ import {
   type EachMessageOptions,
 } from './kafkajs/kafkajs.ts';
 import { adapterReports } from './kafkajs/reports.ts';
-import { DedupConfigError } from './model/errors.ts';
 import type {
   BatchHandler,
   BatchMarks,
@@ -23,7 +22,7 @@ import type {
 } from './model/handler.ts';
 import { warn } from './model/logger.ts';
 import type { ConsumedMessage, TopicPartition } from './model/message.ts';
-import { strayCharacterWarning } from './model/option-values.ts';
+import { fail, strayCharacterWarning } from './model/option-values.ts';
 import type { Outcome } from './model/outcome.ts';
 import type { DedupStore, MaintenanceStep, StoredOffset, TransactionStore } from './model/store.ts';
 import { type DeduplicatorOptions, resolveOptions, type Settings } from './options.ts';
@@ -188,14 +187,12 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>,
     { isolate = 'batch', at }: BatchOptions = {},
   ): Promise<Outcome<R | undefined>[]> {
-    if (!Array.isArray(messages)) throw new DedupConfigError('messages: must be an array', ['messages']);
+    if (!Array.isArray(messages)) fail('messages', 'must be an array');
     checkHandler(handler);
-    if (messages.length > maxBatchMessages) {
-      throw new DedupConfigError(`messages: ${messages.length} in one call; pass at most ${maxBatchMessages}`, [
-        'messages',
-      ]);
-    }
-    checkIsolation(isolate);
+    if (messages.length > maxBatchMessages)
+      fail('messages', `${messages.length} in one call; pass at most ${maxBatchMessages}`);
+    if (isolate !== 'batch' && isolate !== 'message')
+      fail('isolate', `is ${JSON.stringify(isolate)}; it must be 'batch' or 'message'`);
     const invoke = async (fresh: readonly T[], context: BatchContextOf<S>): Promise<readonly (R | undefined)[]> => {
       const given = [...fresh];
       return batchResults<T, R>(fresh, given, await handler(given, { markDone: markInTransaction, ...context }));

@@ -41,7 +41,7 @@ describe('invalid options are rejected by name', () => {
     ['an unknown scope', { scope: 'partition' }, ['scope']],
     ['retries of retries', { originalTopics: { r2: 'r1', r1: 'payments' } }, ['originalTopics']],
     ['an original topic without a name', { originalTopics: { retry: {} } }, ['originalTopics']],
-    ['original topics that nobody asks for', { scope: 'namespace', originalTopics: {} }, ['originalTopics', 'scope']],
+    ['original topics that have no effect', { scope: 'namespace', originalTopics: {} }, ['originalTopics', 'scope']],
     ['a key of no kind', { key: { field: 'id' } }, ['key']],
   ])('%s', (_, options, fields) => {
     expect(wrong(options)).toEqual(fields);
@@ -49,7 +49,7 @@ describe('invalid options are rejected by name', () => {
 });
 
 describe('a store', () => {
-  it('without its database is refused when it is made', () => {
+  it('without its database is rejected on creation', () => {
     expect(() => postgresStore({} as never)).toThrow(/pool: must be pg's Pool/);
     expect(() => pgliteStore({} as never)).toThrow(/db: must be PGlite's database/);
   });

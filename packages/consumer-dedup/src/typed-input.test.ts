@@ -100,8 +100,8 @@ describe('payloads under one key', () => {
     const message = messageOf('k', { value: '{ "b": 1, "a": 2 }' });
     await last({ store }, message);
     const request = { key: Buffer.from('payments//k'), fingerprint: null, source: message, note: null };
-    const [answer] = await store.claim('ledger', [request], { leaseMs: 1000, retentionMs: 1000 });
-    expect(answer).toMatchObject({ record: { fingerprint: createFingerprintReader(() => message.value)(message) } });
+    const [response] = await store.claim('ledger', [request], { leaseMs: 1000, retentionMs: 1000 });
+    expect(response).toMatchObject({ record: { fingerprint: createFingerprintReader(() => message.value)(message) } });
   });
 
   it.each([undefined, 'trace', 'n'.repeat(256)])('keep the note of a hook as it is', async (note) => {

@@ -1,7 +1,6 @@
 import { hash } from 'node:crypto';
-import { DedupConfigError } from '../model/errors.ts';
 import type { ConsumedMessage } from '../model/message.ts';
-import { notAsync } from '../model/option-values.ts';
+import { fail, notAsync } from '../model/option-values.ts';
 import type { StoredRecord } from '../model/store.ts';
 import { decodedAsJson, jsonDocument, normalizeJson } from './json-text.ts';
 
@@ -23,9 +22,7 @@ export function createFingerprintReader(source: FingerprintSource): FingerprintR
   // A null value and an empty one count as the same payload.
   if (source === 'value') return ({ value }) => sha256(value ?? '');
   if (typeof source === 'function') return (message) => sha256(notAsync('fingerprint', source(message)));
-  throw new DedupConfigError(`fingerprint: must be 'value', false or a function, not ${JSON.stringify(source)}`, [
-    'fingerprint',
-  ]);
+  return fail('fingerprint', `must be 'value', false or a function, not ${JSON.stringify(source)}`);
 }
 
 /**

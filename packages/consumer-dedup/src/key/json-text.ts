@@ -1,3 +1,5 @@
+import { fail } from '../model/option-values.ts';
+
 /** Invalid UTF-8 would become U+FFFD, and two different keys would be one. */
 const strictUtf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 const utf16le = new TextDecoder('utf-16le', { fatal: true });
@@ -114,4 +116,33 @@ function closed({ isObject, members }: Container, order: 'sorted' | 'as-written'
   let text = '';
   for (const { name, value } of members) text += `${text === '' ? '' : ','}${isObject ? `${name}:` : ''}${value}`;
   return isObject ? `{${text}}` : `[${text}]`;
+}
+
+/** The reference tokens of a JSON pointer (RFC 6901). Throws {@link DedupConfigError} for one that isn't valid. */
+export function parseJsonPointer(pointer: string, field: string): readonly string[] {
+  if (pointer === '') return [];
+  if (!pointer.startsWith('/') || /~(?![01])/.test(pointer)) {
+    fail(
+      field,
+      `${JSON.stringify(pointer)} is not a JSON pointer; use a form like "/payment/id" (RFC 6901: "~1" for "/", "~0" for "~")`,
+    );
+  }
+  return pointer
+    .slice(1)
+    .split('/')
+    .map((token) => token.replaceAll('~1', '/').replaceAll('~0', '~'));
+}
+
+/** What the tokens lead to in `document`; `undefined` when there is nothing. */
+export function resolveJsonPointer(document: unknown, tokens: readonly string[]): unknown {
+  let value = document;
+  for (const token of tokens) {
+    if (Array.isArray(value)) {
+      if (!/^(0|[1-9]\d*)$/.test(token)) return undefined;
+      value = value[Number(token)];
+    } else if (typeof value === 'object' && value !== null && Object.hasOwn(value, token)) {
+      value = (value as Record<string, unknown>)[token];
+    } else return undefined;
+  }
+  return value;
 }

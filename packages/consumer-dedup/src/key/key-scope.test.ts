@@ -13,7 +13,7 @@ interface Sent {
   readonly headers?: Readonly<Record<string, string>>;
 }
 
-/** Processes messages with the same payload, one after the other, and tells what became of them. */
+/** Processes messages with the same payload, one after the other, and returns their statuses. */
 async function statuses(options: Partial<DeduplicatorOptions<LeaseStore>>, messages: readonly Sent[]) {
   const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger', ...options });
   const found: string[] = [];
@@ -39,8 +39,14 @@ describe('D1: a key is unique in the topic that its message was first written to
 
   it('which retry and dead-letter topics are mapped to', async () => {
     const originalTopics = { 'payments.retry': 'payments', failed: { header: 'original-topic' } };
-    const parked = (original: string) => ({ topic: 'failed', headers: { 'original-topic': original } });
-    const messages = [{}, { topic: 'payments.retry' }, parked('payments'), parked('refunds'), { topic: 'refunds' }];
+    const deadLettered = (original: string) => ({ topic: 'failed', headers: { 'original-topic': original } });
+    const messages = [
+      {},
+      { topic: 'payments.retry' },
+      deadLettered('payments'),
+      deadLettered('refunds'),
+      { topic: 'refunds' },
+    ];
     expect(await statuses({ originalTopics }, messages)).toEqual([
       'processed',
       'duplicate',
@@ -50,7 +56,7 @@ describe('D1: a key is unique in the topic that its message was first written to
     ]);
   });
 
-  it('or who passes the messages', async () => {
+  it('or which the caller names', async () => {
     const dedup = createDeduplicator({ store: memoryStore(), namespace: 'ledger' });
     const message = { partition: 0, offset: 0, headers: { 'idempotency-key': 'order-7', from: 'payments' } };
     const retried = { topic: 'payments.retry', partition: 0, originalTopic: { header: 'from' } };

@@ -1,5 +1,6 @@
-import { DedupConfigError, KeyError } from '../model/errors.ts';
+import { KeyError } from '../model/errors.ts';
 import { type ConsumedMessage, headerValues, type OriginalTopic } from '../model/message.ts';
+import { fail } from '../model/option-values.ts';
 import { topicBefore } from './earlier-positions.ts';
 import { createKeyReader, type KeySource } from './key.ts';
 
@@ -106,18 +107,16 @@ function tenantReader(source: KeySource): (message: ConsumedMessage) => string {
 
 /** Throws {@link DedupConfigError} for topics that can't be resolved in one step. */
 export function checkOriginalTopics(originals: Readonly<Record<string, OriginalTopic>>): void {
-  const fail = (problem: string): never => {
-    throw new DedupConfigError(`originalTopics: ${problem}`, ['originalTopics']);
-  };
   if (typeof originals !== 'object' || originals === null)
-    fail("must be an object, such as { 'payments.retry': 'payments' }");
+    fail('originalTopics', "must be an object, such as { 'payments.retry': 'payments' }");
   for (const [topic, original] of Object.entries(originals)) {
     const name = typeof original === 'string' ? original : original?.header;
     if (typeof name !== 'string' || name === '') {
-      fail(`${topic} needs a topic name, or { header: 'name' }`);
+      fail('originalTopics', `${topic} needs a topic name, or { header: 'name' }`);
     }
     if (typeof original === 'string' && Object.hasOwn(originals, original)) {
       fail(
+        'originalTopics',
         `${topic} maps to ${original}, which is itself listed in originalTopics; name the topic that the messages were first written to`,
       );
     }

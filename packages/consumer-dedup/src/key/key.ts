@@ -1,5 +1,5 @@
 import { hash } from 'node:crypto';
-import { DedupConfigError, KeyError } from '../model/errors.ts';
+import { KeyError } from '../model/errors.ts';
 import {
   type ConsumedMessage,
   type HeaderValue,
@@ -7,9 +7,8 @@ import {
   headerValues,
   type MessageSource,
 } from '../model/message.ts';
-import { lowerCase, notAsync } from '../model/option-values.ts';
-import { parseJsonPointer, resolveJsonPointer } from './json-pointer.ts';
-import { hasRegistryFrame, jsonDocument, jsonText } from './json-text.ts';
+import { fail, lowerCase, notAsync } from '../model/option-values.ts';
+import { hasRegistryFrame, jsonDocument, jsonText, parseJsonPointer, resolveJsonPointer } from './json-text.ts';
 
 /** The default header for the business key. A producer can set it from the record. */
 export const idempotencyKeyHeader = 'idempotency-key';
@@ -83,10 +82,8 @@ function createSourceReader(
       };
     }
   }
-  throw new DedupConfigError(
-    `${option}: must be { header: 'name' }, { jsonPointer: '/path' }, 'record-key' or a function, not ${JSON.stringify(source)}`,
-    [option],
-  );
+  const forms = "{ header: 'name' }, { jsonPointer: '/path' }, 'record-key' or a function";
+  return fail(option, `must be ${forms}, not ${JSON.stringify(source)}`);
 }
 
 /** The header with exactly this name comes first, so that keys which are stored already stay the same. */

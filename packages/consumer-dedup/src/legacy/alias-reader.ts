@@ -58,8 +58,8 @@ export function createAliasReader(options: KeyScopeOptions): (keyed: Keyed, with
 function isSameRecord(keyed: Keyed, record: StoredRecord): boolean {
   const { topic, partition, offset } = record.source;
   const { source } = keyed;
-  const samePlace = offset !== null && offset === source.offset && partition === source.partition;
-  return samePlace && topic === source.topic && isSamePayload(keyed, record);
+  const samePosition = offset !== null && offset === source.offset && partition === source.partition;
+  return samePosition && topic === source.topic && isSamePayload(keyed, record);
 }
 
 /** Format 1 recorded the topic that a message was read from, if it was given one, and no tenant. */

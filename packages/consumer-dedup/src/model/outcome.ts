@@ -97,9 +97,9 @@ export function committable<R>(outcome: Outcome<R>): Committable<R> {
 
 export function conflict(key: Buffer, first: FirstRun): Conflict {
   const { topic, partition, offset } = first.source;
-  const place = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
+  const position = topic === null ? '' : ` (${topic}-${partition ?? '?'}, offset ${offset ?? '?'})`;
   const error = new ConflictError(
-    `a message with the same key but a different payload was already processed${place}; check which is correct, and resend the other with its own key`,
+    `a message with the same key but a different payload was already processed${position}; check which is correct, and resend the other with its own key`,
   );
   return { status: 'conflict', key, first, error };
 }

@@ -236,11 +236,7 @@ export interface TransactionStore<Client> {
   open(retentionMs: number): Promise<readonly string[]>;
   /** Called after `open`, then about once a minute. Without it, the store is taken to have no format 1 keys. */
   findLegacyKeys?(query: LegacyKeysQuery): Promise<LegacyKeysAnswer>;
-  /**
-   * Records `entry` for the namespace with the current time, for at least `keepMs`, and returns the namespace's other entries; its own
-   * and expired ones may be among them. Called after `open`, every five seconds for each consumer, to detect groups that share a namespace.
-   * Without it, only groups that use the same store object are detected.
-   */
+  /** As for a {@link LeaseStore}. */
   announce?(namespace: string, entry: string, keepMs: number): Promise<readonly Announcement[]>;
   /**
    * Runs `work` in a transaction and commits, or rolls back if it throws. Retries it in a new

@@ -3,30 +3,23 @@ const oids = { bytea: 17, int8: 20, int4: 23, text: 25 } as const;
 const headerBytes = 20;
 const nullLength = -1;
 
+type Element = Buffer | string | number | bigint | null;
+
+/** Makes parameters that each hold one field of all rows. */
+export function columnsOf<T>(
+  rows: readonly T[],
+): (type: keyof typeof oids, read: (row: T) => Element) => ArrayParameter {
+  return (type, read) => new ArrayParameter(type, rows.map(read));
+}
+
 /** An array that a statement takes as one parameter. */
 export class ArrayParameter {
-  readonly values: readonly (Buffer | string | number | bigint | null)[];
+  readonly values: readonly Element[];
   readonly #type: keyof typeof oids;
 
-  private constructor(type: keyof typeof oids, values: ArrayParameter['values']) {
+  constructor(type: keyof typeof oids, values: readonly Element[]) {
     this.#type = type;
     this.values = values;
-  }
-
-  static bytea(values: readonly (Buffer | null)[]): ArrayParameter {
-    return new ArrayParameter('bytea', values);
-  }
-
-  static text(values: readonly (string | null)[]): ArrayParameter {
-    return new ArrayParameter('text', values);
-  }
-
-  static int4(values: readonly (number | null)[]): ArrayParameter {
-    return new ArrayParameter('int4', values);
-  }
-
-  static int8(values: readonly (bigint | null)[]): ArrayParameter {
-    return new ArrayParameter('int8', values);
   }
 
   /**
@@ -66,8 +59,8 @@ export class ArrayParameter {
 }
 
 /** Reuses the bytes of repeated values, as topics mostly are. */
-function bytesOfAll(values: ArrayParameter['values']): (Buffer | null)[] {
-  let last: ArrayParameter['values'][number] = null;
+function bytesOfAll(values: readonly Element[]): (Buffer | null)[] {
+  let last: Element = null;
   let bytes: Buffer | null = null;
   return values.map((value) => {
     if (value !== last) bytes = value === null ? null : Buffer.from(String(value));

@@ -8,9 +8,9 @@ import {
 } from '../model/errors.ts';
 import {
   isLeaseLost,
-  isLockTimeout,
-  isSetupProblem,
+  lockNotAvailable,
   ownRefusal,
+  setupStates,
   sqlState,
   transactionAborted,
   wantsRetry,
@@ -23,17 +23,17 @@ import {
 export function explain(cause: unknown): unknown {
   if (cause instanceof DedupError || wantsRetry(cause)) return cause;
   if (isLeaseLost(cause)) return leaseLost(cause);
-  if (isLockTimeout(cause)) {
+  const state = sqlState(cause);
+  if (state === lockNotAvailable) {
     return new InProgressError('another consumer is processing one of the keys', { cause });
   }
-  if (sqlState(cause) === ownRefusal) return new StoreSetupError((cause as Error).message, { cause });
-  if (isSetupProblem(cause)) {
+  if (state === ownRefusal) return new StoreSetupError((cause as Error).message, { cause });
+  if (setupStates.has(state)) {
     return new StoreSetupError(
       `the deduplication tables are missing, outdated or inaccessible: ${(cause as Error).message}; run ensureSchema() or the migration, as a user with access to them`,
       { cause },
     );
   }
-  const state = sqlState(cause);
   if (state === transactionAborted) return transactionEnded(endedEarly, cause);
   return new StoreUnavailableError(
     `the database ${state === null ? `is unreachable${networkCode(cause)}` : `rejected the request (SQLSTATE ${state})`}; nothing was committed`,

@@ -5,7 +5,7 @@ import { generationTables, lockOf, nextStep, phaseOf, spareTable, tablesInUse } 
 const epochs = fc.integer({ min: 0, max: 100_000 });
 
 describe('D8: generations', () => {
-  it('go round as documented', () => {
+  it('rotate as documented', () => {
     expect([0, 1, 2, 3, 4, 5, 6].map(tablesInUse)).toEqual([
       { written: [0], read: 2 },
       { written: [0, 1], read: 2 },

@@ -1,4 +1,4 @@
-import { DedupConfigError } from '../model/errors.ts';
+import { fail } from '../model/option-values.ts';
 import { type ClientOf, PgDatabase, type PostgresPool } from './pg-database.ts';
 import type { PostgresClient } from './pg-transaction.ts';
 import { PGliteDatabase, type PGliteDatabaseLike, type PGliteTransaction } from './pglite-database.ts';
@@ -42,7 +42,7 @@ export function postgresStore<Pool extends PostgresPool>(
   options: PostgresStoreOptions & PostgresPoolOptions & { readonly pool: Pool },
 ): PostgresStore<ClientOf<Pool>> {
   const { pool, reservedConnections, ...rest } = options;
-  if (typeof pool?.connect !== 'function') throw new DedupConfigError("pool: must be pg's Pool", ['pool']);
+  if (typeof pool?.connect !== 'function') fail('pool', "must be pg's Pool");
   // The type of `connect` says so; a generic pool can't be followed that far.
   const connectable = pool as PostgresPool as PostgresPool<PostgresClient & ClientOf<Pool>>;
   return new DatabaseStore(new PgDatabase<ClientOf<Pool>>(connectable, reservedConnections), rest);
@@ -57,6 +57,6 @@ export function pgliteStore<Transaction extends PGliteTransaction>(
   options: PostgresStoreOptions & { readonly db: PGliteDatabaseLike<Transaction> },
 ): PostgresStore<Transaction> {
   const { db, ...rest } = options;
-  if (typeof db?.transaction !== 'function') throw new DedupConfigError("db: must be PGlite's database", ['db']);
+  if (typeof db?.transaction !== 'function') fail('db', "must be PGlite's database");
   return new DatabaseStore(new PGliteDatabase(db), rest);
 }

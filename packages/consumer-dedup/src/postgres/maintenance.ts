@@ -4,8 +4,8 @@ import type { Database, Row } from './database.ts';
 import { type GenerationState, lockOf, nextStep, spareTable } from './generations.ts';
 import { type TableNames, useSafeSearchPath } from './names.ts';
 import { ownTransaction, type Query } from './own-transaction.ts';
-import { applyRetention, type Clocks, inMs, promise, readClocks } from './retention.ts';
-import { isLockTimeout } from './sql-state.ts';
+import { applyRetention, type Clocks, inMs, readClocks, requestRetention } from './retention.ts';
+import { lockNotAvailable, sqlState } from './sql-state.ts';
 
 /**
  * How long a step may wait for an epoch's transactions to end, and so how long it can block a stale
@@ -23,8 +23,8 @@ export async function maintain(
   retentionMs: number | null,
 ): Promise<MaintenanceStep> {
   const clocks = readClocks();
-  const promising = retentionMs === null ? '' : `${promise(names, retentionMs, clocks)}; `;
-  const check = `${useSafeSearchPath}; ${promising}${applyRetention(names, clocks)}; ${selectState(names, clocks, '')}`;
+  const request = retentionMs === null ? '' : `${requestRetention(names, retentionMs, clocks)}; `;
+  const check = `${useSafeSearchPath}; ${request}${applyRetention(names, clocks)}; ${selectState(names, clocks, '')}`;
   const lock = `${useSafeSearchPath}; SET LOCAL lock_timeout = ${lockTimeoutMs}; ${selectState(names, clocks, 'FOR UPDATE SKIP LOCKED')}`;
   try {
     // Most checks find nothing to do, and write nothing.
@@ -33,7 +33,7 @@ export async function maintain(
       rows.length === 0 ? 'busy' : take(stateOf(rows), query, names, clocks),
     );
   } catch (error) {
-    if (error instanceof InProgressError && isLockTimeout(error.cause)) return 'busy';
+    if (error instanceof InProgressError && sqlState(error.cause) === lockNotAvailable) return 'busy';
     throw error;
   }
 }

@@ -181,9 +181,9 @@ it('works with the tables of a later release', async () => {
 it('the first version’s tables keep their keys, and its consumers keep working beside this version’s', async () => {
   await run(1, 'first');
   const claimAsBefore = async (key: string): Promise<unknown> => {
-    const claim = `SELECT "first_claim_0"(0, '1000', 'ledger', ARRAY['${key}']::bytea[], ARRAY[NULL]::bytea[], ARRAY['payments'], ARRAY[0], ARRAY[0]::int8[], ARRAY[NULL]::text[]) AS answer`;
-    const { rows } = await db.query<{ answer: { taken: number } }>(claim);
-    return rows[0]?.answer.taken;
+    const sql = `SELECT "first_claim_0"(0, '1000', 'ledger', ARRAY['${key}']::bytea[], ARRAY[NULL]::bytea[], ARRAY['payments'], ARRAY[0], ARRAY[0]::int8[], ARRAY[NULL]::text[]) AS claim`;
+    const { rows } = await db.query<{ claim: { taken: number } }>(sql);
+    return rows[0]?.claim.taken;
   };
   expect(await claimAsBefore('a')).toBe(1);
   const store = pgliteStore({ db, table: 'first' });
@@ -196,7 +196,7 @@ it('the first version’s tables keep their keys, and its consumers keep working
   expect(await process('c')).toBe('duplicate');
 });
 
-it('tables of before offsets had a topic’s id and a reader get them, and keep what they hold', async () => {
+it('an offsets table without the topic ID and reader columns gets them, and keeps its rows', async () => {
   const store = pgliteStore({ db, table: 'early' });
   await store.ensureSchema();
   await db.exec(`ALTER TABLE early_offsets DROP COLUMN topic_id, DROP COLUMN reader;

@@ -1,4 +1,4 @@
-import { DedupConfigError } from '../model/errors.ts';
+import { fail } from '../model/option-values.ts';
 import { epochLocks, epochPhases, generationTables } from './generations.ts';
 
 /** Quoted and schema-qualified names of all that the store keeps in the database. */
@@ -54,9 +54,9 @@ export function tableNames(configured: string = defaultTable): TableNames {
     parts.every((part) => identifier.test(part) && part.length <= 63) &&
     table.length <= maxTableLength;
   if (!usable) {
-    throw new DedupConfigError(
-      `table: ${JSON.stringify(configured)} is invalid; use 'name' or 'schema.name' with letters, digits and underscores, at most ${maxTableLength} characters for the name`,
-      ['table'],
+    fail(
+      'table',
+      `${JSON.stringify(configured)} is invalid; use 'name' or 'schema.name' with letters, digits and underscores, at most ${maxTableLength} characters for the name`,
     );
   }
   const schema = parts.length === 2 ? parts[0] : 'public';

@@ -1,6 +1,6 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import type { EventEmitter } from 'node:events';
-import { DedupConfigError } from '../model/errors.ts';
+import { fail } from '../model/option-values.ts';
 import { connectKey } from './handler-session.ts';
 import type { PostgresPool } from './pg-database.ts';
 import type { PostgresClient } from './pg-transaction.ts';
@@ -14,10 +14,7 @@ export interface HandlerClient {
 /** A further connection in the handler's transaction. */
 function connect(client: HandlerClient): PostgresClient {
   const method = (client as { readonly [connectKey]?: () => PostgresClient } | undefined)?.[connectKey];
-  if (method !== undefined) return method();
-  throw new DedupConfigError('client: must be the client that a handler gets from postgresStore() or pgliteStore()', [
-    'client',
-  ]);
+  return method?.() ?? fail('client', 'must be the client that a handler gets from postgresStore() or pgliteStore()');
 }
 
 /** A pool whose connections are all in one deduplication transaction. It can also be queried, as `pg`'s pool can. */
@@ -139,10 +136,7 @@ export async function withPrisma<Transaction, T>(
   const start: { connection: PostgresClient | null } = { connection };
   const checked = async (transaction: Transaction): Promise<T> => {
     if (start.connection === null) return work(confined(transaction as Transaction & object, connection));
-    throw new DedupConfigError(
-      'prisma: its writes would not commit with the key; create it with new PrismaPg(prismaPool(pool))',
-      ['prisma'],
-    );
+    return fail('prisma', 'its writes would not commit with the key; create it with new PrismaPg(prismaPool(pool))');
   };
   return starting.run(start, async () => prisma.$transaction(checked, noTimeouts));
 }

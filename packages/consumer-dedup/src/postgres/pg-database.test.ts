@@ -45,7 +45,7 @@ describe('D3: with pg-native', () => {
   beforeEach(() => void vi.useFakeTimers());
   afterEach(() => void vi.useRealTimers());
 
-  it('a database that vanished while the handler did something else is an outage after leaseMs', async () => {
+  it('a database that stops responding while the handler is busy elsewhere is an outage after leaseMs', async () => {
     const client = new NativeClient();
     const open = await begin(client);
     await vi.advanceTimersByTimeAsync(leaseMs + 1);
@@ -56,7 +56,7 @@ describe('D3: with pg-native', () => {
     expect(client.keepAlives, 'one keep-alive at a time').toBe(4);
   });
 
-  it('one that works on a statement of the handler for longer has not vanished', async () => {
+  it('a statement of the handler that runs longer is no outage', async () => {
     const client = new NativeClient();
     const open = await begin(client);
     const done = client.work();

@@ -31,7 +31,7 @@ export function inMs(interval: string): string {
 }
 
 /** Registers or renews a retention request. Writes nothing if it was renewed recently. */
-export function promise({ retentions }: TableNames, retentionMs: number, { later }: Clocks): string {
+export function requestRetention({ retentions }: TableNames, retentionMs: number, { later }: Clocks): string {
   const until = (times: number) => `${later} + ${Math.round(times * retentionMs)} * interval '1 ms'`;
   return `INSERT INTO ${retentions} AS promised VALUES (${retentionMs}, ${until(validityPerRetention)})
 ON CONFLICT (retention_ms) DO UPDATE SET promised_until = excluded.promised_until

@@ -2,18 +2,11 @@ import { StoreSetupError } from '../model/errors.ts';
 import type { Row } from './database.ts';
 import type { TableNames } from './names.ts';
 import { type Clocks, inMs } from './retention.ts';
-import { requiredVersion } from './schema.ts';
 
 const minServerVersion = 130_000;
 /** `schema_version` of the state table. Every release refuses another value, so it changes only to lock earlier releases out. */
 const compatibility = 1;
 const hourMs = 3_600_000;
-
-export function notMigrated({ state }: TableNames): StoreSetupError {
-  return new StoreSetupError(
-    `the tables (${state} and others) are missing or older than schema version ${requiredVersion}; run ensureSchema() or the migration, migrations/postgres.sql, as their owner. Consumers of earlier releases keep working after it`,
-  );
-}
 
 /**
  * Everything that is checked when a store opens. Unprivileged roles can see only that replicas

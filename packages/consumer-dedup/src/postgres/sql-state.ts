@@ -1,10 +1,10 @@
 /** PostgreSQL's error codes that something here depends on. */
 const retryStates = new Set(['40001', '40P01']);
-const lockNotAvailable = '55P03';
+export const lockNotAvailable = '55P03';
 export const transactionAborted = '25P02';
 const idleInTransactionTimeout = '25P03';
 /** Undefined table, function, schema or column, and insufficient privilege: retries cannot help. */
-const setupStates = new Set(['42P01', '42883', '3F000', '42703', '42501']);
+export const setupStates: ReadonlySet<unknown> = new Set(['42P01', '42883', '3F000', '42703', '42501']);
 /** Connection exceptions and server shutdown: the last request may have been executed. */
 const connectionStates = /^(08|57P)/;
 const maxCauses = 10;
@@ -41,15 +41,6 @@ function hasState(error: unknown, matches: (state: string) => boolean): boolean 
     at = 'cause' in at ? at.cause : null;
   }
   return false;
-}
-
-export function isLockTimeout(error: unknown): boolean {
-  return sqlState(error) === lockNotAvailable;
-}
-
-export function isSetupProblem(error: unknown): boolean {
-  const state = sqlState(error);
-  return state !== null && setupStates.has(state);
 }
 
 /**

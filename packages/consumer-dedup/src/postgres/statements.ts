@@ -24,18 +24,14 @@ export interface Statements {
    * reads the epoch under it, and does nothing when it is not the one the lock is for.
    */
   readonly lock: string;
-  /** See `claim-function.ts` for its parameters and result. */
-  readonly claim: string;
-  /** The same with its arguments in the text. */
-  claimOf(literals: readonly string[]): string;
+  /** See `claim-function.ts` for its parameters and result. With `literals`, they are in the text. */
+  claim(literals?: readonly string[]): string;
   /** The lock, and the claim of one key by how long it waits: see `migration-5.ts`. */
   claimOne(literals: readonly string[]): (waitMs: number) => string;
   /** Gives up keys that this transaction inserted, one statement for each table. 1 namespace, 2 keys. */
   readonly forget: readonly string[];
-  /** One statement for each table. 1 namespace, 2 keys, 3 results. */
-  readonly keepResults: readonly string[];
-  /** Likewise, with notes. */
-  readonly keepNotes: readonly string[];
+  /** One statement for each table. 1 namespace, 2 keys, 3 values. */
+  update(column: 'result' | 'note'): readonly string[];
   /**
    * 1 namespace, 2 topics, 3 partitions, 4 next offsets, 5 topic ids, 6 first offsets that were processed, 7 readers, 8 expected offsets.
    * Returns the rows that it wrote. `found` is below the expected offset where the row was: then it is the row's offset, or 0 for no row of this
@@ -59,19 +55,13 @@ export function statementsFor(names: TableNames, epoch: number): Statements {
   const { keys, claims, offsets } = names;
   const lock = `LOCK TABLE ${names.epochs[lockOf(epoch)]} IN ACCESS SHARE MODE`;
   const written = tablesInUse(epoch).written.map((table) => keys[table]!);
-  const claimOf = (args: readonly string[]): string => `SELECT ${claims[phaseOf(epoch)]}(${typed(claimTypes, args)}) AS claim`;
   const [epochType, waitType, ...keyTypes] = claimOneTypes;
   const claimOneHead = `${lock}; SELECT ${names.claimOne}('${epoch}'::${epochType}`;
-  const update = (column: string): string[] =>
-    written.map(
-      (table) =>
-        `UPDATE ${table} AS kept SET ${column} = given.value FROM ${rowsOf('$2::pg_catalog.bytea[]', '$3::pg_catalog.text[]')} AS given (key, value) WHERE kept.namespace ${equals} $1 AND kept.key ${equals} given.key`,
-    );
   return {
     epoch,
     lock,
-    claim: claimOf(claimTypes.map((_, index) => `$${index + 1}`)),
-    claimOf,
+    claim: (args = claimTypes.map((_, index) => `$${index + 1}`)) =>
+      `SELECT ${claims[phaseOf(epoch)]}(${typed(claimTypes, args)}) AS claim`,
     claimOne(literals) {
       const key = typed(keyTypes, literals);
       return (waitMs) => `${claimOneHead}, '${Number(waitMs)}'::${waitType}, ${key}) AS claim`;
@@ -79,8 +69,11 @@ export function statementsFor(names: TableNames, epoch: number): Statements {
     forget: written.map(
       (table) => `DELETE FROM ${table} WHERE namespace ${equals} $1 AND key ${equals} ANY ($2::pg_catalog.bytea[])`,
     ),
-    keepResults: update('result'),
-    keepNotes: update('note'),
+    update: (column) =>
+      written.map(
+        (table) =>
+          `UPDATE ${table} AS kept SET ${column} = given.value FROM ${rowsOf('$2::pg_catalog.bytea[]', '$3::pg_catalog.text[]')} AS given (key, value) WHERE kept.namespace ${equals} $1 AND kept.key ${equals} given.key`,
+      ),
     storeOffsets: `INSERT INTO ${offsets} AS stored (namespace, topic, partition, next_offset, topic_id, reader)
 SELECT $1, given.* FROM ${rowsOf('$2::pg_catalog.text[]', '$3::pg_catalog.int4[]', '$4::pg_catalog.int8[]', '$5::pg_catalog.text[]', '$7::pg_catalog.text[]')} AS given
 ON CONFLICT (namespace, topic, partition) DO UPDATE SET reader = excluded.reader, updated_at = pg_catalog.now(),

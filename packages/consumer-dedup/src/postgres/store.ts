@@ -21,9 +21,9 @@ import { type Inspection, inspect, prepareSql, refuseLosses, repairSql } from '.
 import { maintain } from './maintenance.ts';
 import { type TableNames, tableNames, useSafeSearchPath } from './names.ts';
 import { ownTransaction, type Query } from './own-transaction.ts';
-import { applyRetention, promise, readClocks } from './retention.ts';
+import { applyRetention, readClocks, requestRetention } from './retention.ts';
 import { migration1RanLast, requiredVersion, schemaSql, schemaVersion, upgradeSql } from './schema.ts';
-import { checkSetup, notMigrated, selectSetup } from './setup.ts';
+import { checkSetup, selectSetup } from './setup.ts';
 import { wantsRetry } from './sql-state.ts';
 import { type Statements, statementsFor } from './statements.ts';
 import { PostgresTransaction, StaleEpoch } from './transaction.ts';
@@ -158,8 +158,10 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     const names = this.#names;
     const { version, isUpgradable, withoutPrimaryKey } = await this.#inspect();
     if (version < requiredVersion) {
-      if (!isUpgradable) throw notMigrated(names);
-      return this.ensureSchema();
+      if (isUpgradable) return this.ensureSchema();
+      throw new StoreSetupError(
+        `the tables (${names.state} and others) are missing or older than schema version ${requiredVersion}; run ensureSchema() or the migration, migrations/postgres.sql, as their owner. Consumers of earlier releases keep working after it`,
+      );
     }
     // Anything else that is missing makes a statement fail. This would make every key look new.
     const unguarded = names.keys.filter((table) => withoutPrimaryKey.includes(table));
@@ -180,7 +182,7 @@ export class DatabaseStore<Client> implements PostgresStore<Client> {
     return this.#own(selectSetup(this.#names, clocks), async (query, [row]) => {
       const warnings = checkSetup(row, this.#names);
       this.#moveTo(row!.epoch as number);
-      await query(promise(this.#names, retentionMs, clocks));
+      await query(requestRetention(this.#names, retentionMs, clocks));
       await query(applyRetention(this.#names, clocks));
       this.#retentionMs = Math.max(this.#retentionMs ?? 0, retentionMs);
       return [...warnings, ...this.#database.warnings];

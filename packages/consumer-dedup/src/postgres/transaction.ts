@@ -1,7 +1,7 @@
 import { DedupError, StoreUnavailableError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import type { ClaimRequest, DedupTransaction, NextOffset, StoredRecord, TransactionSettings } from '../model/store.ts';
-import { ArrayParameter } from './array-parameter.ts';
+import { ArrayParameter, columnsOf } from './array-parameter.ts';
 import type { ClaimResult, StoredKey } from './claim-function.ts';
 import { claimLiterals, claimOneLiterals, offsetLiterals } from './claim-literals.ts';
 import {
@@ -161,9 +161,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     if (taken + records.size !== requests.length) {
       throw new DedupError(
         'a key violated a unique index but was not found in that table; something else is writing to the deduplication tables',
-        {
-          code: 'STORE_CHANGED',
-        },
+        { code: 'STORE_CHANGED' },
       );
     }
     return requests.map(({ key }) => records.get(key.toString('hex')) ?? 'fresh');
@@ -174,11 +172,11 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
    * which saves CPU.
    */
   #sendClaim(requests: readonly ClaimRequest[]): Promise<readonly Row[]> {
-    const { epoch, lock, claimOf } = this.#statements;
+    const { epoch, lock } = this.#statements;
     const one = requests.length === 1 ? this.#claimOne(requests[0]!) : null;
     if (one !== null) return this.begin(this.#beginOptions(one(this.#waitMs), true));
     const literals = claimLiterals(epoch, this.#waitMs, this.#settings.namespace, requests);
-    if (literals !== null) return this.begin(this.#beginOptions(`${lock}; ${claimOf(literals)}`, true));
+    if (literals !== null) return this.begin(this.#beginOptions(`${lock}; ${this.#statements.claim(literals)}`, true));
     return this.#claimByParameters(requests);
   }
 
@@ -199,19 +197,20 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   async #claimByParameters(requests: readonly ClaimRequest[]): Promise<readonly Row[]> {
     const { namespace, storeTimeoutMs } = this.#settings;
     await this.begin(this.#beginOptions(this.#statements.lock));
+    const column = columnsOf(requests);
     const parameters = [
       this.#statements.epoch,
       String(this.#waitMs),
       namespace,
-      ArrayParameter.bytea(requests.map(({ key }) => key)),
-      ArrayParameter.bytea(requests.map(({ fingerprint }) => fingerprint)),
-      ArrayParameter.text(requests.map(({ source }) => source.topic)),
-      ArrayParameter.int4(requests.map(({ source }) => source.partition)),
-      ArrayParameter.int8(requests.map(({ source }) => source.offset)),
+      column('bytea', ({ key }) => key),
+      column('bytea', ({ fingerprint }) => fingerprint),
+      column('text', ({ source }) => source.topic),
+      column('int4', ({ source }) => source.partition),
+      column('int8', ({ source }) => source.offset),
       // An array of nulls would cost as much as one of notes.
-      requests.some(({ note }) => note !== null) ? ArrayParameter.text(requests.map(({ note }) => note)) : null,
+      requests.some(({ note }) => note !== null) ? column('text', ({ note }) => note) : null,
     ];
-    return this.#send(this.#statements.claim, parameters, storeTimeoutMs + this.#waitMs);
+    return this.#send(this.#statements.claim(), parameters, storeTimeoutMs + this.#waitMs);
   }
 
   #opened(): OpenTransaction<Client> {
@@ -220,24 +219,19 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   async forget(keys: readonly Buffer[]): Promise<void> {
-    for (const statement of this.#statements.forget) await this.#query(statement, [ArrayParameter.bytea(keys)]);
+    for (const statement of this.#statements.forget) await this.#query(statement, [new ArrayParameter('bytea', keys)]);
   }
 
-  keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void> {
-    return this.#update(this.#statements.keepResults, results, ({ result }) => result);
+  async keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void> {
+    const column = columnsOf(results);
+    const parameters = [column('bytea', ({ key }) => key), column('text', ({ result }) => result)];
+    for (const statement of this.#statements.update('result')) await this.#query(statement, parameters);
   }
 
-  keepNotes(notes: readonly { readonly key: Buffer; readonly note: string }[]): Promise<void> {
-    return this.#update(this.#statements.keepNotes, notes, ({ note }) => note);
-  }
-
-  async #update<T extends { readonly key: Buffer }>(
-    statements: readonly string[],
-    rows: readonly T[],
-    textOf: (row: T) => string,
-  ): Promise<void> {
-    const parameters = [ArrayParameter.bytea(rows.map(({ key }) => key)), ArrayParameter.text(rows.map(textOf))];
-    for (const statement of statements) await this.#query(statement, parameters);
+  async keepNotes(notes: readonly { readonly key: Buffer; readonly note: string }[]): Promise<void> {
+    const column = columnsOf(notes);
+    const parameters = [column('bytea', ({ key }) => key), column('text', ({ note }) => note)];
+    for (const statement of this.#statements.update('note')) await this.#query(statement, parameters);
   }
 
   async storeOffsets(offsets: readonly NextOffset[], mayDefer = false): Promise<void> {
@@ -250,14 +244,15 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
   }
 
   async #storeByParameters(offsets: readonly NextOffset[]): Promise<void> {
+    const column = columnsOf(offsets);
     const rows = await this.#query(this.#statements.storeOffsets, [
-      ArrayParameter.text(offsets.map(({ topic }) => topic)),
-      ArrayParameter.int4(offsets.map(({ partition }) => partition)),
-      ArrayParameter.int8(offsets.map(({ nextOffset }) => nextOffset)),
-      ArrayParameter.text(offsets.map(({ topicId }) => topicId)),
-      ArrayParameter.int8(offsets.map(({ processedFrom }) => processedFrom)),
-      ArrayParameter.text(offsets.map(({ reader }) => reader)),
-      ArrayParameter.int8(offsets.map(({ expectedOffset }) => expectedOffset ?? null)),
+      column('text', ({ topic }) => topic),
+      column('int4', ({ partition }) => partition),
+      column('int8', ({ nextOffset }) => nextOffset),
+      column('text', ({ topicId }) => topicId),
+      column('int8', ({ processedFrom }) => processedFrom),
+      column('text', ({ reader }) => reader),
+      column('int8', ({ expectedOffset }) => expectedOffset ?? null),
     ]);
     for (const next of offsets) {
       const row = rows.find(({ topic, partition }) => topic === next.topic && partition === String(next.partition));

@@ -52,7 +52,7 @@ describe('D5: keys of a batch', () => {
     );
   });
 
-  it('repeats of a key that was not processed share its fate', () => {
+  it('repeats of a key that was not processed share its outcome', () => {
     const reads = entries(['a', 'a']);
     const groups = groupByKey(reads, 'by-message');
     const failed: Outcome<never> = {

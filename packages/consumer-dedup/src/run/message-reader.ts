@@ -1,11 +1,18 @@
+import { positionBeforeReturn, positionIn } from '../key/earlier-positions.ts';
 import { createFingerprintReader, type FingerprintReader, withJsonDigest } from '../key/fingerprint.ts';
-import { createFirstPositionReader, type FirstPositionReader } from '../key/first-position.ts';
 import { createKeyReader, type KeyReader, positionKey } from '../key/key.ts';
-import { createKeyScope, type KeyScope } from '../key/key-scope.ts';
+import { createKeyScope, type KeyScope, originalTopicReader } from '../key/key-scope.ts';
 import type { FormerKey } from '../legacy/alias-reader.ts';
 import { DedupConfigError, KeyError } from '../model/errors.ts';
 import { warn } from '../model/logger.ts';
-import { type ConsumedMessage, type MessageSource, sourceOf, type TopicPartition } from '../model/message.ts';
+import {
+  type ConsumedMessage,
+  type LogPosition,
+  type MessageSource,
+  sourceOf,
+  type TopicPartition,
+} from '../model/message.ts';
+import { fail } from '../model/option-values.ts';
 import type { Failed } from '../model/outcome.ts';
 import type { Settings } from '../options.ts';
 import { type Entry, isEntry, type Read } from './batch-plan.ts';
@@ -17,7 +24,7 @@ export class MessageReader {
   readonly #settings: Settings;
   readonly #readKey: KeyReader;
   readonly #scope: KeyScope;
-  readonly #firstPosition: FirstPositionReader;
+  readonly #originalTopicOf: ReturnType<typeof originalTopicReader>;
   readonly #readFingerprint: FingerprintReader;
   /** By the value of a message that was read ahead, so that it is hashed only once. */
   readonly #payloads = new WeakMap<object, Entry<unknown>>();
@@ -29,7 +36,7 @@ export class MessageReader {
     this.#settings = settings;
     this.#readKey = createKeyReader(key);
     this.#scope = createKeyScope(scope);
-    this.#firstPosition = createFirstPositionReader(scope.originalTopics);
+    this.#originalTopicOf = originalTopicReader(scope.originalTopics);
     this.#readFingerprint = createFingerprintReader(fingerprint);
   }
 
@@ -44,11 +51,8 @@ export class MessageReader {
     try {
       const { onMissingKey, commitOffsets } = this.#settings;
       const hasPosition = source.topic !== null && source.partition !== null && source.offset !== null;
-      if (commitOffsets && !hasPosition) {
-        throw new DedupConfigError('commitOffsets: is on, and the message has no topic, partition and offset', [
-          'commitOffsets',
-        ]);
-      }
+      if (commitOffsets && !hasPosition)
+        fail('commitOffsets', 'is on, and the message has no topic, partition and offset');
       const usesPosition = onMissingKey === 'use-position';
       let formerKey: FormerKey | null = null;
       const onFormer = (blank: Buffer | null): void => {
@@ -57,7 +61,7 @@ export class MessageReader {
       };
       let businessKey = this.#readKey(message, onFormer);
       if (businessKey === null && usesPosition) {
-        const first = this.#firstPosition(message, source, at);
+        const first = hasPosition ? this.#firstPosition(message, source as LogPosition, at) : undefined;
         businessKey = positionKey(first ?? source, (first ?? at)?.topicId);
         // Earlier releases gave a moved message the key of its new position.
         if (first !== undefined && formerKey === null) onFormer(null);
@@ -87,6 +91,13 @@ export class MessageReader {
     if (!isEntry(read)) return null;
     if (at.next.value instanceof Uint8Array) this.#payloads.set(at.next.value, read);
     return read;
+  }
+
+  /** A moved message's original position, if it can be trusted. */
+  #firstPosition(message: ConsumedMessage, own: LogPosition, at: TopicPartition | undefined): LogPosition | undefined {
+    const original = this.#originalTopicOf(message, own.topic, at?.originalTopic);
+    const first = original === own.topic ? null : (positionIn(message, original) ?? at?.originalPosition?.(message));
+    return first?.topic === original ? first : positionBeforeReturn(message, { ...own, topicId: at?.topicId });
   }
 
   #takePayload({ value, decodedValue }: ConsumedMessage): Entry<unknown> | undefined {

@@ -2,7 +2,7 @@ import { createAliasReader, type Keyed } from '../legacy/alias-reader.ts';
 import { withAliases } from '../legacy/aliased-leases.ts';
 import { withExpectedOffset } from '../model/expected-offset.ts';
 import type { Isolation } from '../model/handler.ts';
-import { callHook, type MessageWatch, type OutcomeEvent } from '../model/hooks.ts';
+import { callHook, type MessageWatch, noteOf, type OutcomeEvent, runWatched, watchMessages } from '../model/hooks.ts';
 import type { ConsumedMessage, MessageSource, TopicPartition } from '../model/message.ts';
 import { snapshotOf } from '../model/message-snapshot.ts';
 import { isCommittable, type Outcome } from '../model/outcome.ts';
@@ -14,7 +14,6 @@ import { MessageReader, readSource, reportedSource } from './message-reader.ts';
 import type { Job, Runner } from './runner.ts';
 import { StoreLifecycle } from './store-lifecycle.ts';
 import { TransactionRunner } from './transaction-runner.ts';
-import { noteOf, runWatched, watchMessages } from './watched-message.ts';
 
 /** One call of `process` or `processBatch`. A single message is a batch of one. */
 export interface Call<M, R, Context> {

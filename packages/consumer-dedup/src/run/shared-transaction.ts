@@ -3,6 +3,7 @@ import { isSamePayload, joinNotes } from '../key/fingerprint.ts';
 import { DedupError, StoreUnavailableError } from '../model/errors.ts';
 import { withExpectedOffset } from '../model/expected-offset.ts';
 import type { Handler, SharedCall, SharedTransaction, TransactionContext } from '../model/handler.ts';
+import { noteOf, runWatched, watchMessages } from '../model/hooks.ts';
 import type { ConsumedMessage, TopicPartition } from '../model/message.ts';
 import { snapshotOf } from '../model/message-snapshot.ts';
 import type { FailureReason, Outcome } from '../model/outcome.ts';
@@ -11,7 +12,6 @@ import type { ClaimedKeys } from './claimed-keys.ts';
 import { readSource } from './message-reader.ts';
 import type { Processor } from './processor.ts';
 import { failureReasonOf, RollBack, type TransactionRunner } from './transaction-runner.ts';
-import { noteOf, runWatched, watchMessages } from './watched-message.ts';
 
 type AnyHandler<M> = Handler<M, TransactionContext<unknown>, unknown>;
 

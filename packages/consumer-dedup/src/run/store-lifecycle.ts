@@ -1,9 +1,10 @@
 import { LegacyMode } from '../legacy/legacy-mode.ts';
-import { DedupConfigError, DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
+import { DedupError, networkCode, StoreUnavailableError } from '../model/errors.ts';
 import { checkExpectedOffset } from '../model/expected-offset.ts';
 import { observed } from '../model/hooks.ts';
 import { warn } from '../model/logger.ts';
 import type { TopicPartition } from '../model/message.ts';
+import { fail } from '../model/option-values.ts';
 import type { DedupStore, StoredOffset } from '../model/store.ts';
 import type { Settings } from '../options.ts';
 import { withTimeout } from './timeout.ts';
@@ -56,9 +57,8 @@ export class StoreLifecycle {
 
   /** `topics` maps names to their current IDs, where known. */
   async offsets(topics: ReadonlyMap<string, string | undefined>): Promise<readonly StoredOffset[]> {
-    if (this.#store.kind === 'lease' || !this.#settings.commitOffsets) {
-      throw new DedupConfigError('commitOffsets: is off, so no offsets are stored; turn it on', ['commitOffsets']);
-    }
+    if (this.#store.kind === 'lease' || !this.#settings.commitOffsets)
+      fail('commitOffsets', 'is off, so no offsets are stored; turn it on');
     await this.ready();
     const stored = await this.#store.offsets(this.#settings.namespace, [...topics.keys()]);
     // A store written against the first release has neither topic ids nor readers.

@@ -1,8 +1,8 @@
 import { AsyncLocalStorage } from 'node:async_hooks';
 import { describe, expect, it } from 'vitest';
-import { createDeduplicator } from '../deduplicator.ts';
-import { memoryStore } from '../memory/memory-store.ts';
-import type { DedupHooks, MessageWatch, OutcomeEvent } from '../model/hooks.ts';
+import { createDeduplicator } from './deduplicator.ts';
+import { memoryStore } from './memory/memory-store.ts';
+import type { DedupHooks, MessageWatch, OutcomeEvent } from './model/hooks.ts';
 
 const message = (key: string, value = 'v', offset = 0) => ({
   topic: 'payments',
@@ -42,7 +42,7 @@ describe('onMessage', () => {
     expect(order).toEqual(['watch processed', 'hook processed', 'caller', 'watch duplicate', 'hook duplicate']);
   });
 
-  it('a duplicate and a conflict are shown the run that came first', async () => {
+  it('a duplicate and a conflict report the first run', async () => {
     const events: OutcomeEvent[] = [];
     const dedup = deduplicatorWith({ onOutcome: (event) => events.push(event) });
     await dedup.process(message('a', 'v', 7), async () => {});
@@ -56,16 +56,16 @@ describe('onMessage', () => {
   });
 
   it('each message of a batch has its own watch; none of them runs the work', async () => {
-    const heard: [string, string][] = [];
+    const reported: [string, string][] = [];
     let runs = 0;
     const dedup = deduplicatorWith({
       onMessage: ({ value }) => ({
         run: () => runs++,
-        onOutcome: ({ status }) => heard.push([String(value), status]),
+        onOutcome: ({ status }) => reported.push([String(value), status]),
       }),
     });
     await dedup.processBatch([message('a', '1'), message('b', '2'), message('a', '1')], async () => {});
-    expect(heard).toEqual([
+    expect(reported).toEqual([
       ['1', 'processed'],
       ['2', 'processed'],
       ['1', 'duplicate'],
@@ -87,10 +87,10 @@ describe('onMessage', () => {
   });
 
   it('is called for a message whose position is invalid', async () => {
-    const heard: OutcomeEvent[] = [];
-    const dedup = deduplicatorWith({ onMessage: () => ({ onOutcome: (event) => heard.push(event) }) });
+    const reported: OutcomeEvent[] = [];
+    const dedup = deduplicatorWith({ onMessage: () => ({ onOutcome: (event) => reported.push(event) }) });
     await dedup.process({ topic: 'payments', offset: 'not a number', value: null }, async () => {});
-    expect(heard).toMatchObject([{ status: 'failed', reason: 'config', source: { topic: null } }]);
+    expect(reported).toMatchObject([{ status: 'failed', reason: 'config', source: { topic: null } }]);
   });
 
   const boom = (): never => {
