@@ -26,16 +26,13 @@ export class HandlerContext implements MessageContext {
     this.#partition.commits.useTransactions();
     return { ...this.#partition.group };
   }
-
-  /** A deduplicator's claim may have a field of this name, which does not replace it. */
-  set group(_: GroupMetadata) {}
 }
 
-/** The delivery with further fields in its context. They cannot change the attempt number. */
+/** The delivery with further fields in its context. They replace neither `attempt` nor `group`, which stays lazy. */
 export function withContext(delivery: Delivery, fields: object): Delivery {
-  const { attempt } = delivery.context;
-  const context = Object.assign(new HandlerContext(delivery.partition, attempt), delivery.context, fields, { attempt });
-  return { ...delivery, context };
+  const { context } = delivery;
+  const extended = { ...context, ...fields, attempt: context.attempt };
+  return { ...delivery, context: Object.defineProperty(extended, 'group', { get: () => context.group }) };
 }
 
 /** Runs `run` with a signal that aborts when either of the two does. */

@@ -62,10 +62,8 @@ function ofBatches(next: Step, dedup: MessageDeduplicator<object, object>, parts
       if (!dedup.commitsOffsets) done.add(message.offset);
     }
     // A handler call for one message is that message's first attempt: bisecting its batch does not run the handler again.
-    const known = outcomes.findIndex(
-      (outcome, index) =>
-        mustWait(outcome) || (isHandlerFailure(outcome) && lastCall.length === 1 && lastCall[0] === copies[index]),
-    );
+    const alone = lastCall.length === 1 ? copies.indexOf(lastCall[0]!) : -1;
+    const known = alone >= 0 && isHandlerFailure(outcomes[alone]!) ? alone : outcomes.findIndex(mustWait);
     throw known < 0 ? errorOf(refused) : failureOf(outcomes[known] as Refused, messages[known]!);
   };
 }

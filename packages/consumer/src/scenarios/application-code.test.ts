@@ -197,3 +197,17 @@ test('X7: an unknown commit of the handler’s own offset transaction is resolve
   });
   expect(calls).toBe(2);
 });
+
+test('a wrapper can derive its own context from a batch handler’s', async () => {
+  const group = new SimulatedGroup(1);
+  const seen: unknown[] = [];
+  await group.play(async () => {
+    await group.send(['one']);
+    await group.consume({
+      handleBatch: (_, context) => seen.push(Object.create(context).group, new Proxy(context, {}).group),
+      onFailure: () => ({ outcome: 'skipped' }),
+    });
+    await group.pause(10_000);
+  });
+  expect(seen).toMatchObject([{ groupId: 'ledger' }, { groupId: 'ledger' }]);
+});

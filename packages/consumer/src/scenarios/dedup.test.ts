@@ -7,6 +7,7 @@ import { expect, test } from 'vitest';
 import {
   type ConsumerMessage,
   createConsumer,
+  type DedupOutcome,
   type MessageDeduplicator,
   type ReadPlace,
   retryThenPark,
@@ -421,4 +422,40 @@ test('messages that are retried one at a time under leases stop at close()', asy
     await consumer.close();
     expect(calls).toEqual(['abcd', 'a']);
   });
+});
+
+test('a handler call that fails alone is an attempt, also while an earlier message of its batch waits', async () => {
+  const group = new SimulatedGroup(1);
+  const calls: string[] = [];
+  let isHeld = true;
+  const dedup: MessageDeduplicator<unknown, object> = {
+    process: async () => ({ status: 'processed' }),
+    async processBatch(messages, handler) {
+      const outcomes: DedupOutcome[] = [];
+      for (const message of messages) {
+        try {
+          const waits = isHeld && message.offset === 0n;
+          if (!waits) await handler([message], {});
+          outcomes.push(waits ? { status: 'in-progress', error: new Error('held') } : { status: 'processed' });
+        } catch (error) {
+          outcomes.push({ status: 'failed', reason: 'handler', error });
+        }
+      }
+      isHeld = false;
+      return outcomes;
+    },
+  };
+  await group.play(async () => {
+    await group.send(['waits', 'fails']);
+    await group.consume({
+      dedup,
+      handleBatch([message]) {
+        calls.push(textOf(message!));
+        if (message!.offset === 1n) throw new Error('refused');
+      },
+      onFailure: () => ({ outcome: 'skipped' }),
+    });
+    await group.until(() => group.committed() === 2);
+  });
+  expect(calls).toEqual(['fails', 'waits']);
 });
