@@ -8,8 +8,7 @@ import { nameOf } from '../model/topic-partition.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';
 import { Condition } from '../time/condition.ts';
-import { ReadingToEnd } from './reading-to-end.ts';
-import { runningHealth } from './running-health.ts';
+import { ReadingToEnd, runningHealth } from './reading-to-end.ts';
 
 export interface MessagesOfOptions<Value = Buffer | null>
   extends Omit<

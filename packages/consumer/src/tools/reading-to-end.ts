@@ -21,7 +21,8 @@ const idleMs = 5_000;
  * The end offset of every partition, by name.
  * @throws {SendonceError} `TOPIC_UNKNOWN` if none of the named topics can be read, or `OFFSETS_UNKNOWN`.
  */
-async function endOffsets({ transport, topics, patterns, isolation }: Source): Promise<Map<string, number>> {
+export async function endOffsets(source: Omit<Source, 'runtime'>): Promise<Map<string, number>> {
+  const { transport, topics, patterns, isolation } = source;
   const all = [...new Set([...topics, ...(await matchingTopics(transport, patterns))])];
   const cluster = new ClusterView(transport, all);
   const partitions = [...(await cluster.countPartitions(all))].flatMap(([topic, count]) =>
@@ -113,4 +114,15 @@ export function hasReached(ends: ReadonlyMap<string, number>, { partitions }: Co
     (each) => each.offset !== null && Number(each.offset) >= (ends.get(nameOf(each)) ?? 0),
   );
   return partitions.length > 0 && isReached;
+}
+
+/**
+ * The health of a tool's own consumer.
+ * @throws {SendonceError} if it has closed itself after an internal error, since the tool would wait for ever.
+ */
+export function runningHealth(consumer: { health(): ConsumerHealth }): ConsumerHealth {
+  const health = consumer.health();
+  if (health.state === 'closed')
+    throw new SendonceError(health.reason ?? 'The consumer has closed.', { code: 'INTERNAL' });
+  return health;
 }

@@ -13,7 +13,6 @@ import {
 } from '@sendonce/kafka-protocol/option-reader';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { forwarded } from '@sendonce/producer-core/transport';
-import { ClusterView } from '../cluster/cluster-view.ts';
 import { Consumer } from '../consumer.ts';
 import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
 import { missingTopicCodes } from '../failure/missing-topics.ts';
@@ -25,11 +24,9 @@ import type { MovedRecord } from '../model/moved-record.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { textOf } from '../observe/error-text.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';
-import { offsetsAt } from '../partition/start-offsets.ts';
 import { Condition } from '../time/condition.ts';
 import { readWithoutGroup } from './read-without-group.ts';
-import { hasReached } from './reading-to-end.ts';
-import { runningHealth } from './running-health.ts';
+import { endOffsets, hasReached, runningHealth } from './reading-to-end.ts';
 
 /** The part of a transactional producer that `replayDeadLetters` uses. */
 export interface ReturningProducer {
@@ -145,20 +142,8 @@ export async function replayDeadLetters(options: ReplayDeadLettersOptions): Prom
 export const returnParked: typeof replayDeadLetters = replayDeadLetters;
 
 /** The current end offset of each partition. */
-async function endsOf(transport: ProtocolTransport, topic: string): Promise<ReadonlyMap<string, number>> {
-  const cluster = new ClusterView(transport, [topic]);
-  await cluster.refresh();
-  const fault = cluster.faultOf(topic);
-  if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN' });
-  const count = cluster.partitionCounts.get(topic) ?? 0;
-  const partitions = Array.from({ length: count }, (_, partition) => ({ topic, partition }));
-  const ends = await offsetsAt({ transport, cluster, isolation: 'read_committed' }, partitions, 'latest');
-  const unresolved = partitions.find((partition) => !ends.has(nameOf(partition)));
-  if (unresolved === undefined) return ends;
-  throw new SendonceError(`Cannot find the end offset of ${nameOf(unresolved)}: its leader returned none. Try again.`, {
-    code: 'OFFSETS_UNKNOWN',
-    retriable: true,
-  });
+function endsOf(transport: ProtocolTransport, topic: string): Promise<ReadonlyMap<string, number>> {
+  return endOffsets({ transport, topics: [topic], patterns: [], isolation: 'read_committed' });
 }
 
 /** One pass through the dead-letter topic. */
