@@ -12,8 +12,8 @@ const codecs = await loadAvailableCodecs();
 /** Packages that are not installed, as it looks to the consumer. */
 const missingPackages = new Set<string>();
 
-vi.mock('@sendonce/producer-core/record-batch', async (importOriginal) => ({
-  ...(await importOriginal<typeof import('@sendonce/producer-core/record-batch')>()),
+vi.mock('@sendonce/kafka-protocol/record-batch', async (importOriginal) => ({
+  ...(await importOriginal<typeof import('@sendonce/kafka-protocol/record-batch')>()),
   loadCodec: async (name: string) => {
     if (missingPackages.has(name)) throw new ConfigError(`Install the package ${name}.`, ['codecs']);
     return codecs.find((codec) => codec.name === name);
