@@ -15,9 +15,9 @@ export interface SendonceModuleOptions extends Omit<ProducerOptions, 'transport'
   readonly closeTimeoutMs?: number | undefined;
 }
 
-export interface SendonceModuleClientOptions {
+export interface SendonceModuleClientOptions<Client extends SendonceClient = SendonceClient> {
   /** The result of `createClient`. The module closes it at shutdown. */
-  readonly client: SendonceClient;
+  readonly client: Client;
   /**
    * How long the client may take to close.
    * @defaultValue that of its `close`

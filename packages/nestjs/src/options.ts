@@ -42,7 +42,7 @@ export interface SendonceStrategyOptions<Action extends FailureAction = Verdict>
    * Sends the replies of `@MessagePattern` handlers.
    * @defaultValue that of `client`
    */
-  readonly producer?: Pick<Producer, 'send'> | undefined;
+  readonly producer?: Producer | undefined;
 }
 
 /** A client and the options of its `consume`, without the topics and the handler. */

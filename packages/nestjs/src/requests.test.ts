@@ -54,7 +54,7 @@ async function start(handle: Handler, optionsOf: OptionsOf = () => ({}), decorat
       headers: { kafka_correlationId: 'c-1', kafka_replyTopic: 'sum.reply', ...headers },
     });
   const consumed = () => cluster.untilConsumed('shop', { timeoutMs: 20_000 });
-  return { app, cluster, producer, request, consumed };
+  return { app, strategy, cluster, producer, request, consumed };
 }
 
 async function callerOf(cluster: Cluster) {
@@ -253,10 +253,10 @@ describe('requests', () => {
   });
 
   test('a regular expression does not subscribe to the replies', async () => {
-    const { app, cluster, request, consumed } = await start(() => 3, undefined, [onRequest(/^su|other/)]);
+    const { app, strategy, cluster, request, consumed } = await start(() => 3, undefined, [onRequest(/^su|other/)]);
     await request();
     await consumed();
-    expect(app.unwrap<{ assignment: object[] }>().assignment).toEqual([{ topic: 'sum', partition: 0 }]);
+    expect(strategy.unwrap().assignment).toEqual([{ topic: 'sum', partition: 0 }]);
     await app.close();
     expect(cluster.records('sum.reply')).toHaveLength(1);
   });

@@ -48,7 +48,7 @@ export class Requests {
   /** The consumer's options, changed to reply once an outcome is known. */
   adapt(options: AnyConsumerOptions): AnyConsumerOptions {
     const { dedup, transactions, onFailure = retryForever } = options;
-    if (((options as { readonly messagesPerTransaction?: number }).messagesPerTransaction ?? 1) > 1) {
+    if ((options.messagesPerTransaction ?? 1) > 1) {
       throw new ConfigError(
         '@MessagePattern handlers cannot share a transaction. Remove messagesPerTransaction, or give them a strategy of their own.',
         ['messagesPerTransaction'],
