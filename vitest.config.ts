@@ -4,7 +4,7 @@ import { BaseSequencer, type TestSpecification } from 'vitest/node';
 
 const conditions = ['@sendonce/source'];
 /** Slow tests that rarely break: run by `npm run test:long`, not by `npm test`. */
-const long = '**/*.long.test.ts';
+const long = '{packages,apps,tests,scripts,bench}/**/*.long.test.ts';
 const docsWithServices = 'scripts/docs/services.test.ts';
 
 /** Brokers and databases are slow, especially to start. */
