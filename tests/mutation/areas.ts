@@ -1,3 +1,5 @@
+import { globSync } from 'node:fs';
+
 export interface Area {
   /** The sources to mutate. */
   readonly sources: readonly string[];
@@ -5,39 +7,40 @@ export interface Area {
   readonly tests: readonly string[];
 }
 
+const dedupTests = [
+  'packages/consumer-dedup/src/*.test.ts',
+  'packages/consumer-dedup/src/{key,memory,run}/**/*.test.ts',
+];
+
 const areas: Readonly<Record<string, Area>> = {
   producer: {
     sources: [
       'packages/producer-core/src/partition/{batch-line,gate,leader-log,partition,resolution}.ts',
       'packages/producer-core/src/protocol/reply-table.ts',
-      'packages/producer-core/src/time/retry-policy.ts',
+      'packages/kafka-protocol/src/time/retry-policy.ts',
       'packages/transport-memory/src/log/{validation,batch-check,record-walk,producer-state}.ts',
     ],
     tests: [
-      'packages/producer-core/src/{partition,protocol,sender,time,transaction}/*.test.ts',
-      'packages/producer-core/src/**/{producer*,health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
+      'packages/kafka-protocol/src/time/*.test.ts',
+      'packages/producer-core/src/{partition,pool,producer,protocol,sender,time,transaction}/*.test.ts',
+      'packages/producer-core/src/{observe,scenarios}/{health,idle-topics,linger,recreated-topics,unusable-topics}.test.ts',
       'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',
       'packages/transport-memory/src/scenarios/{kafka-vectors,worked-example,restart}.test.ts',
     ],
   },
   commits: {
-    sources: ['packages/consumer/src/**/*commit*.ts', 'packages/consumer/src/**/commit*/*.ts'],
+    sources: ['packages/consumer/src/**/*commit*.ts'],
     tests: [
       'packages/consumer/src/**/*commit*.test.ts',
       'packages/consumer/src/scenarios/{closing,group-failures,offset-expiry,rebalance,transactions,working}.test.ts',
     ],
   },
   dedup: {
-    sources: ['packages/consumer-dedup/src/run/**/*.ts'],
-    tests: [
-      'packages/consumer-dedup/src/{.,run,memory}/*.test.ts',
-      'packages/consumer-dedup/test/conformance-pglite.test.ts',
-    ],
+    sources: ['packages/consumer-dedup/src/run/**/!(lease*).ts'],
+    tests: [...dedupTests, 'packages/consumer-dedup/test/conformance-pglite.test.ts'],
   },
-  'dedup-keys': {
-    sources: ['packages/consumer-dedup/src/key/**/*.ts'],
-    tests: ['packages/consumer-dedup/src/{.,key}/*.test.ts'],
-  },
+  'dedup-leases': { sources: ['packages/consumer-dedup/src/**/lease-!(cases).ts'], tests: dedupTests },
+  'dedup-keys': { sources: ['packages/consumer-dedup/src/key/**/*.ts'], tests: dedupTests },
   outbox: {
     sources: ['packages/outbox/src/relay/**/*.ts'],
     tests: ['packages/outbox/src/{relay,scenarios}/**/*.test.ts', 'packages/outbox/test/relay.test.ts'],
@@ -50,5 +53,7 @@ export const areaName: string = process.env.AREA ?? 'producer';
 export function selectedArea(): Area {
   const area = areas[areaName];
   if (area === undefined) throw new Error(`AREA is "${areaName}"; use one of ${Object.keys(areas).join(', ')}.`);
+  const stale = [...area.sources, ...area.tests].filter((pattern) => globSync(pattern).length === 0);
+  if (stale.length > 0) throw new Error(`No file matches ${stale.join(', ')}; update tests/mutation/areas.ts.`);
   return area;
 }
