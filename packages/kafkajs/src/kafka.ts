@@ -1,8 +1,8 @@
 import type { KafkaConfig, ProducerConfig } from 'kafkajs-original';
-import { copyOfClientConfig, readConfig } from './config.ts';
 import { nonRetriable } from './errors.ts';
 import { committedOffsetsOf, OriginalKafka } from './original.ts';
-import { createKafkajsProducer } from './producer.ts';
+import { copyOfClientConfig, readConfig } from './producer/config.ts';
+import { createKafkajsProducer } from './producer/producer.ts';
 
 /** A property, which a proxy of the client has too. It holds a function, so that logging the client shows no password. */
 const configKey = Symbol('config');

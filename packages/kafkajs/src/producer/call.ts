@@ -3,9 +3,9 @@ import type { CompressionCodec } from '@sendonce/kafka-protocol/record-batch';
 import type { ProducerRecord, RecordBytes } from '@sendonce/producer-core';
 import { isForwarded } from '@sendonce/producer-core/transport';
 import type { ICustomPartitioner, Message, ProducerBatch } from 'kafkajs-original';
-import { nonRetriable } from './errors.ts';
-import { Codecs, DefaultPartitioner, LegacyPartitioner } from './original.ts';
-import { unknownOptionCheck } from './unknown-options.ts';
+import { nonRetriable } from '../errors.ts';
+import { Codecs, DefaultPartitioner, LegacyPartitioner } from '../original.ts';
+import { unknownOptionCheck } from '../unknown-options.ts';
 
 export type Codec = Omit<CompressionCodec, 'decompress'>;
 

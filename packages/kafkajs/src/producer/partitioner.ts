@@ -1,7 +1,7 @@
 import { type Partitioner, partitionForKey } from '@sendonce/producer-core';
 import type { ICustomPartitioner } from 'kafkajs-original';
+import { DefaultPartitioner } from '../original.ts';
 import type { MessageRecord } from './call.ts';
-import { DefaultPartitioner } from './original.ts';
 import type { TopicLane } from './topic-lane.ts';
 
 /** Creates the kafkajs partitioner, and returns it in sendonce's form for each session's topics. */

@@ -1,11 +1,11 @@
 import { describe } from '@sendonce/kafka-protocol/option-reader';
 import { type BegunTransaction, type TransactionalProducer, TransactionError } from '@sendonce/producer-core';
 import type { Offsets, Transaction } from 'kafkajs-original';
+import { nonRetriable, toKafkajsError } from '../errors.ts';
+import type { CommittedOffsets } from '../original.ts';
 import { invalid, readCall, readInteger } from './call.ts';
 import type { Config } from './config.ts';
-import { nonRetriable, toKafkajsError } from './errors.ts';
 import { OnDemand } from './on-demand.ts';
-import type { CommittedOffsets } from './original.ts';
 import { senderOf } from './sender.ts';
 import type { Session } from './session.ts';
 

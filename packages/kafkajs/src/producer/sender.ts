@@ -1,5 +1,5 @@
 import type { Producer, ProducerBatch, ProducerRecord, RecordMetadata } from 'kafkajs-original';
-import { unknownOptionCheck } from './unknown-options.ts';
+import { unknownOptionCheck } from '../unknown-options.ts';
 
 const checkSend = unknownOptionCheck('send()', ['topic', 'messages', 'acks', 'timeout', 'compression']);
 const checkSendBatch = unknownOptionCheck('sendBatch()', ['topicMessages', 'acks', 'timeout', 'compression']);

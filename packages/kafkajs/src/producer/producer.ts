@@ -1,9 +1,9 @@
 import type { Logger, Producer } from 'kafkajs-original';
+import { disconnected, isProducerIdFailure, nonRetriable, toKafkajsError } from '../errors.ts';
+import { ProducerEvents } from '../events.ts';
+import { type CommittedOffsets, events } from '../original.ts';
 import { readCall } from './call.ts';
 import type { Config } from './config.ts';
-import { disconnected, isProducerIdFailure, nonRetriable, toKafkajsError } from './errors.ts';
-import { ProducerEvents } from './events.ts';
-import { type CommittedOffsets, events } from './original.ts';
 import { adaptPartitioner } from './partitioner.ts';
 import { senderOf } from './sender.ts';
 import { Session } from './session.ts';

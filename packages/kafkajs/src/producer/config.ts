@@ -16,9 +16,9 @@ import {
 import type { ProducerOptions } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import type { ICustomPartitioner, KafkaConfig, ProducerConfig, RetryOptions } from 'kafkajs-original';
-import { nonRetriable, toKafkajsError } from './errors.ts';
-import { DefaultPartitioner } from './original.ts';
-import { unknownOptionCheck } from './unknown-options.ts';
+import { nonRetriable, toKafkajsError } from '../errors.ts';
+import { DefaultPartitioner } from '../original.ts';
+import { unknownOptionCheck } from '../unknown-options.ts';
 
 /** kafkajs's client and producer options, in sendonce's terms. */
 export interface Config {

@@ -9,9 +9,9 @@ import {
 } from '@sendonce/producer-core';
 import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
 import type { Logger, RecordMetadata } from 'kafkajs-original';
+import { disconnected, toKafkajsError } from '../errors.ts';
 import type { Call } from './call.ts';
 import type { Config } from './config.ts';
-import { disconnected, toKafkajsError } from './errors.ts';
 import { OnDemand, type Sink } from './on-demand.ts';
 import { sharedTransport } from './shared-transport.ts';
 import { TopicLane } from './topic-lane.ts';
