@@ -22,7 +22,9 @@ import { UnhandledMessages } from './observe/unhandled-messages.ts';
 import { type ConsumerOptions, paddedIdWarnings, type ResolvedOptions, resolveOptions } from './options.ts';
 import { AssignedPartitions } from './partition/assigned-partitions.ts';
 import { Committer } from './partition/committer.ts';
+import type { Driver } from './partition/driver.ts';
 import type { Partition } from './partition/partition.ts';
+import { PartitionFeed } from './partition/partition-feed.ts';
 import { type CommittedOffset, committedOf, lagOf, type PartitionLag } from './partition/partition-lag.ts';
 import type { Parts } from './partition/parts.ts';
 import { ProgressWatch } from './progress/progress-watch.ts';
@@ -83,7 +85,10 @@ export class Consumer implements AsyncDisposable {
   readonly #running: Promise<unknown>;
 
   /** @internal Use `createConsumer`. Without `commits`, offsets are committed by transactions alone. */
-  constructor(given: ResolvedOptions, { commits = true }: { readonly commits?: boolean } = {}) {
+  constructor(
+    given: ResolvedOptions,
+    { commits = true, driver }: { readonly commits?: boolean; readonly driver?: Driver } = {},
+  ) {
     const partitions = new Map<string, Partition>();
     const observer = new Observer(given);
     const errors = new OngoingErrors({ ...given, observer, partitions });
@@ -94,7 +99,7 @@ export class Consumer implements AsyncDisposable {
     const cluster = new ClusterView(transport, options.topics);
     const coordinator = new Coordinator(transport, groupId, runtime, options.requestTimeoutMs);
     const subscription = new Subscription(options, cluster, coordinator, observer);
-    const parts = { ...options, observer, errors, cluster, coordinator, partitions, subscription };
+    const parts = { ...options, observer, errors, cluster, coordinator, partitions, subscription, driver };
     const member = createMember(parts);
     this.groupId = groupId;
     this.#parts = parts;
@@ -109,20 +114,21 @@ export class Consumer implements AsyncDisposable {
     const pipeline = createPipeline({ ...parts, options, storeWatch: this.#storeWatch, trace: this.#trace });
     const intervalMs = commits ? options.commitIntervalMs : null;
     this.#committer = new Committer({ ...parts, member, intervalMs, transactions: pipeline.transactionQueue });
+    const onRoom = (): void => this.#fetcher.wake();
     const work = createWork({
       ...parts,
       options,
       pipeline,
       unhandled: this.#unhandled,
       committer: this.#committer,
-      onRoom: () => this.#fetcher.wake(),
+      onRoom,
       onInternalError: (error) => supervisor.stop(error),
     });
     this.#assigned = new AssignedPartitions({
       ...parts,
       committer: this.#committer,
       budget: this.#fetcher.budget,
-      work: (partition) => this.#trace.around(work(partition)),
+      work: (partition) => this.#trace.around(driver?.work(new PartitionFeed(partition, onRoom)) ?? work(partition)),
       // What `resume` or `seek` sets off is the consumer's own work, not their caller's.
       onChange: coalesced(() => outsideCallers(() => supervisor.call(wake))),
     });
@@ -130,7 +136,9 @@ export class Consumer implements AsyncDisposable {
     this.#group = new GroupLoop({ ...parts, member, assigned: this.#assigned, onJoined: () => this.#changes.notify() });
     this.#progress = new ProgressWatch({ ...parts, member, fetcher: this.#fetcher });
     options.hooks.started({ groupId, health: () => this.health() });
-    const loops = [...this.#group.loops, () => this.#progress.run(), () => this.#storeWatch.run()];
+    // Progress within a driver's batch is not visible here.
+    const watches = driver === undefined ? [() => this.#progress.run(), () => this.#storeWatch.run()] : [];
+    const loops = [...this.#group.loops, ...watches];
     this.#running = Promise.all(loops.map((loop) => supervisor.keepRunning(loop)));
   }
 

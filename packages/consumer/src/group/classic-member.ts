@@ -136,6 +136,8 @@ export class ClassicMember implements GroupMember {
 
   /** See {@link GroupMember.join}. */
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
+    const { driver } = this.#options;
+    driver?.onJoining();
     this.#become('joining');
     const joined = await this.#join(owned);
     this.#become('syncing');
@@ -174,7 +176,10 @@ export class ClassicMember implements GroupMember {
     // The next JoinGroup has a new generation in its metadata, and changed metadata starts a rebalance.
     if (isOutdated) return this.join(owned, loseAll);
     if (assignment.basis !== null) this.#assignedCounts = assignment.basis.partitionCounts;
-    return assignment.partitions.filter(({ topic }) => topics.includes(topic));
+    const { partitions } = assignment;
+    const { memberId, generationId, leader: leaderId, protocolName } = joined;
+    driver?.onJoined({ memberId, generationId, leaderId, protocol: protocolName ?? '', partitions });
+    return partitions.filter(({ topic }) => topics.includes(topic));
   }
 
   async heartbeat(): Promise<boolean> {
@@ -191,6 +196,7 @@ export class ClassicMember implements GroupMember {
     this.#check(body.errorCode, 'Heartbeat');
     if (++this.#heartbeatsSinceJoin >= strayJoinHeartbeats) this.#strayJoins = 0;
     this.#mayReclaim = true;
+    this.#options.driver?.onHeartbeat();
     return this.mustRejoin;
   }
 
@@ -214,7 +220,7 @@ export class ClassicMember implements GroupMember {
   }
 
   async #join(owned: readonly TopicPartition[]) {
-    const { groupId, subscription, sessionTimeoutMs, rebalanceTimeoutMs } = this.#options;
+    const { driver, groupId, subscription, sessionTimeoutMs, rebalanceTimeoutMs } = this.#options;
     this.#subscribed = subscription.topics;
     const metadata = encodeSubscription({ topics: this.#subscribed, owned, generation: this.#generation });
     const request = {
@@ -223,7 +229,7 @@ export class ClassicMember implements GroupMember {
       sessionTimeoutMs,
       rebalanceTimeoutMs,
       protocolType,
-      protocols: protocolNames.map((name) => ({ name, metadata })),
+      protocols: (driver?.protocols ?? protocolNames).map((name) => ({ name, metadata })),
     };
     const send = async () => {
       const { body } = await this.#coordinator.request(

@@ -39,7 +39,26 @@ export function areSameTopics(one: readonly string[], other: readonly string[]):
   return names.size === other.length && other.every((topic) => names.has(topic));
 }
 
+export interface JoinedGeneration {
+  readonly memberId: string;
+  readonly generationId: number;
+  readonly leaderId: string;
+  readonly protocol: string;
+  /** As the leader assigned them, whether or not this member subscribes to their topics. */
+  readonly partitions: readonly TopicPartition[];
+}
+
+/** Follows a classic member. Its methods must not throw. */
+export interface MemberListener {
+  /** Called before each attempt to join. */
+  onJoining(): void;
+  onJoined(generation: JoinedGeneration): void;
+  /** Called when the coordinator has acknowledged a heartbeat. */
+  onHeartbeat(): void;
+}
+
 export interface MemberOptions {
+  readonly driver?: (MemberListener & { readonly protocols: readonly string[] }) | undefined;
   readonly groupId: string;
   readonly groupInstanceId: string | null;
   readonly subscription: SubscribedTopics;

@@ -51,6 +51,16 @@ export class BatchBuffer {
     this.#exceedsBytes = Math.max(this.#exceedsBytes, room);
   }
 
+  /** The next batches that fit in `maxBytes`, or the first alone. */
+  peek(maxBytes: number): readonly FetchedBatch[] {
+    let end = this.#at;
+    for (let bytes = 0; end < this.#batches.length; end++) {
+      bytes += this.#batches[end]!.bytes.length;
+      if (bytes > maxBytes && end > this.#at) break;
+    }
+    return this.#batches.slice(this.#at, end);
+  }
+
   /** Adds the batches of one response. */
   add(batches: readonly FetchedBatch[]): void {
     const last = batches.at(-1);

@@ -7,6 +7,7 @@ import type { RetryTopic } from '../model/retry-topic.ts';
 import type { StartPosition } from '../model/topic-partition.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Driver } from './driver.ts';
 import type { MemoryLimits } from './memory-budget.ts';
 import type { Partition } from './partition.ts';
 
@@ -33,4 +34,6 @@ export interface Parts extends MemoryLimits {
   readonly coordinator: Coordinator;
   /** The assigned partitions by name. */
   readonly partitions: ReadonlyMap<string, Partition>;
+  /** Set by `startDriven`, in place of a handler. */
+  readonly driver?: Driver | undefined;
 }

@@ -5,7 +5,7 @@ import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import { recordMoveBack } from '../partition/reading.ts';
 import { positionsAt } from '../partition/start-offsets.ts';
-import { type Lookup, startAt } from './start-at.ts';
+import { type Lookup, resetPositionOf, startAt } from './start-at.ts';
 
 /** Repositions partitions whose next offset is not in the log. */
 export async function reposition(lookup: Lookup, led: readonly Partition[]): Promise<void> {
@@ -18,8 +18,12 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
     const first = firsts.get(name);
     const end = ends.get(name);
     if (first === undefined || end === undefined || partition.state !== 'starting') continue;
-    const position = positionInLog(partition, first, end, untagged.get(partition));
     const from = handling.handledTo;
+    const isOutOfRange = from < first.offset || from > end.offset;
+    const position =
+      lookup.driver !== undefined && isOutOfRange && fetching.truncatedAt === null
+        ? { earliest: first, latest: end }[resetPositionOf(lookup, partition)]
+        : positionInLog(partition, first, end, untagged.get(partition));
     const to = position.offset;
     const isTruncated = to < from || fetching.truncatedAt !== null;
     const what = isTruncated
@@ -32,7 +36,7 @@ export async function reposition(lookup: Lookup, led: readonly Partition[]): Pro
     }
     if (to !== from) {
       const moved = { topic: partition.topic, partition: partition.partition, from: BigInt(from), to: BigInt(to) };
-      if (from < first.offset || from > end.offset) observer.event({ type: 'messages-missed', ...moved });
+      if (isOutOfRange) observer.event({ type: 'messages-missed', ...moved });
       if (isTruncated) observer.event({ type: 'log-truncated', ...moved });
       errors.happened(sourceOf(partition), what, isTruncated ? 'SENDONCE_LOG_TRUNCATED' : 'SENDONCE_MESSAGES_MISSED');
     }

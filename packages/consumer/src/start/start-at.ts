@@ -32,6 +32,12 @@ export function maySkip({ delays, from }: Parts, topic: string): boolean {
   return from !== 'earliest' && !delays.some((delay) => delay.topic === topic);
 }
 
+/** A driver's `auto.offset.reset`. All records of a partition that was added since the consumer started are new to it. */
+export function resetPositionOf({ cluster, driver }: Parts, { topic, partition }: Partition): 'earliest' | 'latest' {
+  const isAdded = partition >= (cluster.firstCountOf(topic) ?? Number.POSITIVE_INFINITY);
+  return isAdded || driver === undefined ? 'earliest' : driver.resetPositionOf(topic);
+}
+
 /** One request per broker and topic, so that an unresponsive broker or unauthorized topic blocks no other. */
 export function byLeader({ cluster }: Parts, partitions: readonly Partition[]): Partition[][] {
   return [...Map.groupBy(partitions, (each) => `${cluster.leaderOf(each)} ${each.topic}`).values()];

@@ -3,7 +3,7 @@ import type { StartPosition } from '../model/topic-partition.ts';
 import { topicSourceOf } from '../observe/error-sources.ts';
 import type { Partition } from '../partition/partition.ts';
 import { committedOffsets, type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
-import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
+import { byLeader, type Lookup, maySkip, resetPositionOf, startAt } from './start-at.ts';
 
 /** Starts partitions for which nothing is committed: at `from`, unless they were added after the group started on their topic. */
 export async function startUncommitted(lookup: Lookup, partitions: readonly Partition[]): Promise<void> {
@@ -26,7 +26,11 @@ export async function startUncommitted(lookup: Lookup, partitions: readonly Part
     });
     await allEnded(starts);
   };
-  await allEnded([...begin(whole, 'earliest'), ...(skipping === undefined ? [] : [beginSkipping(skipping)])]);
+  const resets = [...Map.groupBy(whole, (partition) => resetPositionOf(lookup, partition))];
+  await allEnded([
+    ...resets.flatMap(([position, some]) => begin(some, position)),
+    ...(skipping === undefined ? [] : [beginSkipping(skipping)]),
+  ]);
 }
 
 async function startLed(lookup: Lookup, led: readonly Partition[], position: StartPosition): Promise<void> {

@@ -1,0 +1,25 @@
+/** For `@sendonce/kafkajs`, which bundles it. Not public: any release may change it. */
+
+import { Consumer } from './consumer.ts';
+import { type ConsumerOptions, resolveOptions } from './options.ts';
+import type { Driver } from './partition/driver.ts';
+
+export { matchingTopics } from './cluster/matching-topics.ts';
+export { Coordinator } from './group/coordinator.ts';
+export { groupActionFor } from './group/group-errors.ts';
+export type { JoinedGeneration } from './group/group-member.ts';
+export type { Driver } from './partition/driver.ts';
+export type { FetchedBatch } from './partition/fetched-batch.ts';
+export type { PartitionFeed } from './partition/partition-feed.ts';
+export { TimeSlicer } from './time/time-slicer.ts';
+
+/** Starts a classic member on a connected transport. Of the options, those for handlers and commits have no effect. */
+export function startDriven(
+  options: Omit<ConsumerOptions, 'topics'>,
+  topics: readonly string[],
+  driver: Driver,
+): Consumer {
+  // A driven consumer may have no topics.
+  const resolved = resolveOptions({ ...options, groupProtocol: 'classic', topics: ['none'], handle: () => {} });
+  return new Consumer({ ...resolved, topics }, { commits: false, driver });
+}
