@@ -23,8 +23,8 @@ export interface MessageRecord extends ProducerRecord {
 
 export interface Call {
   readonly options: CallOptions;
-  /** Without topics that have no messages. */
-  readonly recordsByTopic: ReadonlyMap<string, MessageRecord[]>;
+  /** One list for each topic that has messages. */
+  readonly recordsByTopic: readonly MessageRecord[][];
 }
 
 /** Consumed messages are often sent on as they are. */
@@ -44,14 +44,16 @@ export function readCall(batch: ProducerBatch, requiresAllAcks: boolean, partiti
   }
   // Any other partitioner may overrule a message's partition, and read fields of its own.
   const keepsPartition = partitioner === DefaultPartitioner || partitioner === LegacyPartitioner;
-  const recordsByTopic = new Map<string, MessageRecord[]>();
-  for (const { topic, messages } of topicMessages) {
+  const lists = topicMessages.map(({ topic, messages }) => {
     if (!Array.isArray(messages)) throw nonRetriable(`Invalid messages array [${messages}] for topic "${topic}"`);
-    if (messages.length === 0) continue;
-    const records = recordsByTopic.get(topic) ?? [];
-    for (const message of messages) records.push(toRecord(topic, message, keepsPartition));
-    recordsByTopic.set(topic, records);
-  }
+    // Of the exact size: `push` would reserve 17 elements for each pending call.
+    const records = new Array<MessageRecord>(messages.length);
+    for (let index = 0; index < records.length; index++)
+      records[index] = toRecord(topic, messages[index]!, keepsPartition);
+    return records;
+  });
+  const isOneTopic = lists.length === 1 && lists[0]!.length > 0;
+  const recordsByTopic = isOneTopic ? lists : [...Map.groupBy(lists.flat(), ({ topic }) => topic).values()];
   const options = { acks: readAcks(acks), timeoutMs: readTimeout(timeout), codec: readCodec(compression) };
   return { options, recordsByTopic };
 }

@@ -35,8 +35,6 @@ export class Session {
   readonly #transport: ProtocolTransport;
   readonly #lanes = new Map<string, TopicLane>();
   readonly #closed = new AbortController();
-  #pendingCalls = 0;
-  #onIdle: (() => void) | null = null;
 
   /** @throws {ConfigError} if a connection option is invalid. */
   constructor(
@@ -70,35 +68,23 @@ export class Session {
   readonly #laneOf = (topic: string): TopicLane => {
     let lane = this.#lanes.get(topic);
     if (lane === undefined) {
-      lane = new TopicLane();
+      lane = new TopicLane((error) => toKafkajsError(error, this.#config));
       this.#lanes.set(topic, lane);
     }
     return lane;
   };
 
-  /** Settles when all of the call's records have. */
-  async send(sink: Sink, { options, recordsByTopic }: Call): Promise<RecordMetadata[]> {
-    this.#pendingCalls++;
-    try {
-      const sent: Promise<RecordMetadata[]>[] = [];
-      for (const [topic, records] of recordsByTopic) sent.push(this.#laneOf(topic).send(sink, options, records));
-      if (sent.length === 1) return await sent[0]!;
-      await Promise.allSettled(sent);
-      return (await Promise.all(sent)).flat();
-    } catch (error) {
-      throw toKafkajsError(error, this.#config);
-    } finally {
-      if (--this.#pendingCalls === 0) this.#onIdle?.();
-    }
+  /** Settles when all of the call's records have. Not `async`: with many callers, what a pending call holds is most of its cost. */
+  send(sink: Sink, { options, recordsByTopic }: Call): Promise<RecordMetadata[]> {
+    const first = recordsByTopic[0];
+    if (recordsByTopic.length === 1) return this.#laneOf(first![0]!.topic).send(sink, options, first!);
+    const sent = recordsByTopic.map((records) => this.#laneOf(records[0]!.topic).send(sink, options, records));
+    return Promise.allSettled(sent).then(async () => (await Promise.all(sent)).flat());
   }
 
   /** Waits for pending calls, aborts an open transaction and closes the connections. */
   async close(): Promise<void> {
-    if (this.#pendingCalls > 0) {
-      await new Promise<void>((resolve) => {
-        this.#onIdle = resolve;
-      });
-    }
+    await Promise.all(Array.from(this.#lanes.values(), (lane) => lane.idle()));
     this.#closed.abort(disconnected());
     await Promise.all([this.idempotent, this.unacknowledged, this.transactional].map(close));
     await this.#transport.close();

@@ -14,9 +14,24 @@ export class TopicLane {
   partitionMetadata: PartitionMetadata[] = [];
   /** The latest successful response for each partition. */
   readonly responses = new Map<number, PartitionResult>();
+  readonly #translate: (error: unknown) => unknown;
   #sink: Sink | null = null;
   #running = 0;
   #waiting: { readonly sink: Sink; readonly options: CallOptions; readonly start: () => void }[] = [];
+  #idle: PromiseWithResolvers<void> | null = null;
+  /** The last log start offset that was reported, since printing a `BigInt` is slow. */
+  #logStart = { offset: -1n, text: '-1' };
+
+  constructor(translate: (error: unknown) => unknown) {
+    this.#translate = translate;
+  }
+
+  /** Resolves once no call is pending. */
+  async idle(): Promise<void> {
+    if (this.#running === 0) return;
+    this.#idle ??= Promise.withResolvers();
+    await this.#idle.promise;
+  }
 
   send(sink: Sink, options: CallOptions, records: MessageRecord[]): Promise<KafkajsMetadata[]> {
     if (this.#waiting.length === 0 && this.#admit(sink, options)) return this.#start(sink, options, records);
@@ -41,7 +56,7 @@ export class TopicLane {
 
   readonly #onFailed = (error: unknown): never => {
     this.#finish();
-    throw error;
+    throw this.#translate(error);
   };
 
   #admit(sink: Sink, options: CallOptions): boolean {
@@ -63,27 +78,34 @@ export class TopicLane {
 
   #finish(): void {
     if (--this.#running > 0) return;
+    if (this.#waiting.length === 0) {
+      this.#idle?.resolve();
+      this.#idle = null;
+      return;
+    }
     const blocked = this.#waiting.findIndex(({ sink, options }) => !this.#admit(sink, options));
     for (const { start } of this.#waiting.splice(0, blocked < 0 ? this.#waiting.length : blocked)) start();
   }
 
   /** One result per partition, with the offset of the call's first record in it. */
   #results(stored: readonly RecordMetadata[]): KafkajsMetadata[] {
-    const results: KafkajsMetadata[] = [];
-    const seen = new Set<number>();
-    for (const { topic, partition, offset, timestamp } of stored) {
-      if (seen.has(partition)) continue;
-      seen.add(partition);
-      const { logAppendTimeMs = -1, logStartOffset = -1n } = this.responses.get(partition) ?? {};
-      results.push({
-        topicName: topic,
-        partition,
-        errorCode: 0,
-        baseOffset: String(offset),
-        logAppendTime: logAppendTimeMs < 0 ? '-1' : String(timestamp),
-        logStartOffset: String(logStartOffset),
-      });
-    }
-    return results.sort((a, b) => a.partition - b.partition);
+    if (stored.length === 1) return [this.#resultOf(stored[0]!)];
+    const firsts = new Map<number, RecordMetadata>();
+    for (const each of stored) if (!firsts.has(each.partition)) firsts.set(each.partition, each);
+    return Array.from(firsts.values(), (each) => this.#resultOf(each)).sort((a, b) => a.partition - b.partition);
+  }
+
+  #resultOf({ topic, partition, offset, timestamp }: RecordMetadata): KafkajsMetadata {
+    const { logAppendTimeMs = -1, logStartOffset = -1n } = this.responses.get(partition) ?? {};
+    if (logStartOffset !== this.#logStart.offset)
+      this.#logStart = { offset: logStartOffset, text: String(logStartOffset) };
+    return {
+      topicName: topic,
+      partition,
+      errorCode: 0,
+      baseOffset: String(offset),
+      logAppendTime: logAppendTimeMs < 0 ? '-1' : String(timestamp),
+      logStartOffset: this.#logStart.text,
+    };
   }
 }
