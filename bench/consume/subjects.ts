@@ -30,13 +30,15 @@ const sendonceBatches: Start = (setup, onValue) =>
     },
   });
 
-const kafkajs: Start = async ({ bootstrap, topic, groupId }, onValue) => {
-  const { Kafka, logLevel } = await import('kafkajs');
-  const consumer = new Kafka({ brokers: [...bootstrap], logLevel: logLevel.NOTHING }).consumer({ groupId });
+async function startKafkajs(
+  { Kafka }: Pick<typeof import('kafkajs'), 'Kafka'>,
+  ...[{ bootstrap, topic, groupId }, onValue]: Parameters<Start>
+): Promise<void> {
+  const consumer = new Kafka({ brokers: [...bootstrap], logLevel: 0 }).consumer({ groupId });
   await consumer.connect();
   await consumer.subscribe({ topic, fromBeginning: true });
   await consumer.run({ eachMessage: async ({ message }) => onValue(message.value) });
-};
+}
 
 const kafkaTs: Start = async ({ bootstrap, topic, groupId }, onValue) => {
   const { createKafkaClient } = await import('kafka-ts');
@@ -82,8 +84,9 @@ async function confluent(
 export const subjects: Readonly<Record<string, Start>> = {
   sendonce,
   'sendonce, batches': sendonceBatches,
+  'sendonce-kafkajs': async (...given) => startKafkajs(await import('@sendonce/kafkajs'), ...given),
   'kafka-ts, batches': kafkaTs,
   platformatic,
-  kafkajs,
+  kafkajs: async (...given) => startKafkajs(await import('kafkajs'), ...given),
   ...confluentSubjects(confluent, { 'fetch.queue.backoff.ms': 10, 'js.consumer.max.batch.size': 1_000 }),
 };

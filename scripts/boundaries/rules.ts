@@ -46,6 +46,8 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
     imports: [
       ...foundation,
       ...producer,
+      '@sendonce/consumer',
+      '@sendonce/consumer/internal',
       '@sendonce/transport-kafka',
       '@node-rs/crc32',
       'kafkajs-original',

@@ -4,11 +4,11 @@ import { DeliveryError, SendBatchError } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import { createErrorFromCode, errors } from './original.ts';
 
-/** What kafkajs's errors report about the producer. */
+/** What kafkajs's errors report about the client. Without `retries`, the failure is that of one attempt. */
 export interface ErrorContext {
   readonly transport: Pick<KafkaTransportOptions, 'sasl'>;
-  readonly retries: number;
-  readonly retryTimeMs: number;
+  readonly retries?: number;
+  readonly retryTimeMs?: number;
 }
 
 export const nonRetriable = (message: string): Error => new errors.KafkaJSNonRetriableError(message);
@@ -35,8 +35,8 @@ export function toKafkajsError(thrown: unknown, context?: ErrorContext): unknown
   if (!(thrown instanceof SendonceError)) return thrown;
   const error = thrown instanceof SendBatchError ? firstFailure(thrown) : thrown;
   const translated = Object.assign(translate(error, context), { cause: error });
-  if (!error.retriable || context === undefined || !Reflect.get(translated, 'retriable')) return translated;
-  const details = { retryCount: context.retries, retryTime: context.retryTimeMs };
+  if (!error.retriable || context?.retries === undefined || !Reflect.get(translated, 'retriable')) return translated;
+  const details = { retryCount: context.retries, retryTime: context.retryTimeMs ?? 0 };
   return new errors.KafkaJSNumberOfRetriesExceeded(translated, details);
 }
 

@@ -1,22 +1,27 @@
 import type { RequestEvent } from '@sendonce/transport-kafka';
-import type { Logger, Producer } from 'kafkajs-original';
+import type { Consumer, Logger, Producer } from 'kafkajs-original';
 import { nonRetriable } from './errors.ts';
-import { Emitter, events } from './original.ts';
+import { consumerEvents, Emitter, producerEvents } from './original.ts';
 
-/** kafkajs's instrumentation events of one producer. */
-export class ProducerEvents extends Emitter {
+const eventsOf = { producer: producerEvents, consumer: consumerEvents };
+
+/** kafkajs's instrumentation events of one producer or consumer. */
+export class Instrumentation extends Emitter {
+  readonly #kind: keyof typeof eventsOf;
   readonly #clientId: string | undefined;
   readonly #logger: Logger;
 
-  constructor(clientId: string | undefined, logger: Logger) {
+  constructor(kind: keyof typeof eventsOf, clientId: string | undefined, logger: Logger) {
     super();
+    this.#kind = kind;
     this.#clientId = clientId;
     this.#logger = logger;
   }
 
   readonly on = ((eventName: string, listener: (event: unknown) => unknown) => {
+    const events = eventsOf[this.#kind];
     if (!Object.values<string>(events).includes(eventName)) {
-      const names = Object.keys(events).map((key) => `producer.events.${key}`);
+      const names = Object.keys(events).map((key) => `${this.#kind}.events.${key}`);
       throw nonRetriable(`Event name should be one of ${names.join(', ')}`);
     }
     return this.addListener(eventName, async (event) => {
@@ -27,9 +32,10 @@ export class ProducerEvents extends Emitter {
         this.#logger.error(`Failed to execute listener: ${message}`, { eventName, stack });
       }
     });
-  }) as Producer['on'];
+  }) as Producer['on'] & Consumer['on'];
 
   readonly onRequest = (event: RequestEvent): void => {
+    const events = eventsOf[this.#kind];
     const source = { broker: event.address, clientId: this.#clientId };
     if (event.kind === 'queue-size') {
       this.emit(events.REQUEST_QUEUE_SIZE, { ...source, queueSize: event.queueSize });

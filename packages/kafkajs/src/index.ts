@@ -1,3 +1,3 @@
-/** kafkajs with the sendonce producer. `scripts/bundle-kafkajs.ts` adds every other export of kafkajs to the built package. */
+/** kafkajs on the sendonce producer and consumer. `scripts/bundle-kafkajs.ts` adds every other export of kafkajs to the built package. */
 
 export { Kafka } from './kafka.ts';

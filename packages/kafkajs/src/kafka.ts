@@ -1,13 +1,16 @@
-import type { KafkaConfig, ProducerConfig } from 'kafkajs-original';
-import { nonRetriable } from './errors.ts';
+import type { ConsumerConfig, KafkaConfig, ProducerConfig } from 'kafkajs-original';
+import { copyOfClientConfig } from './client-config.ts';
+import { type ConsumerSettings, readConsumerConfig } from './consumer/config.ts';
+import { createKafkajsConsumer } from './consumer/consumer.ts';
+import { stopIdleTimers } from './idle-timers.ts';
 import { committedOffsetsOf, OriginalKafka } from './original.ts';
-import { copyOfClientConfig, readConfig } from './producer/config.ts';
+import { readConfig } from './producer/config.ts';
 import { createKafkajsProducer } from './producer/producer.ts';
 
 /** A property, which a proxy of the client has too. It holds a function, so that logging the client shows no password. */
 const configKey = Symbol('config');
 
-/** kafkajs's client, whose `producer()` returns the sendonce producer. */
+/** kafkajs's client, whose `producer()` and `consumer()` run on sendonce. */
 export class Kafka extends OriginalKafka {
   constructor(config: KafkaConfig) {
     super(config);
@@ -16,16 +19,38 @@ export class Kafka extends OriginalKafka {
   }
 }
 
-// Not an override: OpenTelemetry patches the package whose folder is named `kafkajs`. Under pnpm that is the original, and an
-// override would hide the patch. Instances of the original class keep their own producer.
-const originalProducer = OriginalKafka.prototype.producer;
+/** `undefined` for an instance of the original class, which keeps its own producer and consumer. */
+const configOf = (kafka: OriginalKafka): KafkaConfig | undefined => Reflect.get(kafka, configKey)?.();
+
+// Not overrides: OpenTelemetry patches the package whose folder is named `kafkajs`. Under pnpm that is the original, and an
+// override would hide the patch.
+const { producer: originalProducer, consumer: originalConsumer } = OriginalKafka.prototype;
+
 OriginalKafka.prototype.producer = function producer(this: OriginalKafka, config?: ProducerConfig) {
-  const client: KafkaConfig | undefined = Reflect.get(this, configKey)?.();
+  const client = configOf(this);
   if (client === undefined) return originalProducer.call(this, config);
-  // kafkajs runs on Node 14, and npm only warns of `engines`.
-  const { node } = process.versions;
-  if (Number.parseInt(node, 10) < 22)
-    throw nonRetriable(`@sendonce/kafkajs requires Node 22.12 or later, not ${node}.`);
   const logger = this.logger().namespace('Producer');
   return createKafkajsProducer(readConfig(client, config), logger, committedOffsetsOf(this));
 };
+
+const loggedFallbacks = new Set<string>();
+
+OriginalKafka.prototype.consumer = function consumer(this: OriginalKafka, config: ConsumerConfig) {
+  const client = configOf(this);
+  if (client === undefined) return originalConsumer.call(this, config);
+  const logger = this.logger().namespace('Consumer');
+  let settings: ConsumerSettings;
+  try {
+    settings = readConsumerConfig(client, config);
+  } catch (error) {
+    // What kafkajs accepts keeps working. What it rejects gets its own error.
+    const original = originalConsumer.call(this, config);
+    const line = `Group "${config.groupId}" runs on KafkaJS's own consumer: ${(error as Error).message}`;
+    if (!loggedFallbacks.has(line)) logger.warn(line);
+    loggedFallbacks.add(line);
+    return original;
+  }
+  return createKafkajsConsumer(settings, logger, committedOffsetsOf(this));
+};
+
+stopIdleTimers();

@@ -16,9 +16,11 @@ declare module 'kafkajs-original/src/protocol/error.js' {
 }
 
 declare module 'kafkajs-original/src/protocol/message/compression/index.js' {
-  const compression: {
-    readonly Codecs: Partial<Record<number, () => { compress(encoder: { buffer: Buffer }): Promise<Uint8Array> }>>;
-  };
+  export interface Codec {
+    compress(encoder: { buffer: Buffer }): Promise<Uint8Array>;
+    decompress(buffer: Buffer): Promise<Uint8Array>;
+  }
+  const compression: { readonly Codecs: Partial<Record<number, () => Codec>> };
   export default compression;
 }
 
@@ -36,5 +38,33 @@ declare module 'kafkajs-original/src/instrumentation/emitter.js' {
   export default class InstrumentationEventEmitter {
     emit(eventName: string, payload?: object): void;
     addListener(eventName: string, listener: (event: unknown) => void): () => void;
+  }
+}
+
+declare module 'kafkajs-original/src/consumer/instrumentationEvents.js' {
+  const instrumentationEvents: { readonly events: import('kafkajs-original').ConsumerEvents };
+  export default instrumentationEvents;
+}
+
+declare module 'kafkajs-original/src/consumer/assigners/index.js' {
+  const assigners: typeof import('kafkajs-original').PartitionAssigners;
+  export default assigners;
+}
+
+declare module 'kafkajs-original/src/retry/index.js' {
+  export default function createRetrier(
+    options: import('kafkajs-original').RetryOptions,
+  ): <T>(attempt: (bail: (error: unknown) => void) => Promise<T>) => Promise<T>;
+}
+
+declare module 'kafkajs-original/src/retry/defaults*' {
+  const defaults: Required<Omit<import('kafkajs-original').RetryOptions, 'restartOnFailure'>>;
+  export default defaults;
+}
+
+declare module 'kafkajs-original/src/network/requestQueue/index.js' {
+  export default class RequestQueue {
+    readonly pending: readonly unknown[];
+    scheduleCheckPendingRequests(): void;
   }
 }

@@ -116,6 +116,13 @@ test('Jest needs no flag and no configuration, and can mock the package', async 
       await producer.send({ topic: 'created', compression: 1, messages: [{ value: Buffer.from('a'), headers: { a: 'b' } }] });
       await producer.disconnect();
     }, 60_000);
+    test('consume', async () => {
+      const consumer = new (require('kafkajs').Kafka)({ brokers: ${JSON.stringify(brokers)} }).consumer({ groupId: 'jest' });
+      await consumer.subscribe({ topics: [/^created$/], fromBeginning: true });
+      const { message } = await new Promise((resolve) => consumer.run({ eachMessage: async (payload) => resolve(payload) }));
+      await consumer.disconnect();
+      expect([message.value, message.headers]).toStrictEqual([Buffer.from('a'), { a: Buffer.from('b') }]);
+    }, 60_000);
     test('mock', () => {
       const { Kafka } = jest.createMockFromModule('kafkajs');
       expect(jest.isMockFunction(new Kafka({}).producer)).toBe(true);
@@ -133,7 +140,10 @@ test('webpack bundles it without configuration, and the bundle needs no node_mod
     const producer = new Kafka({ brokers: ${JSON.stringify(brokers)}, logLevel: 0 }).producer();
     await producer.connect();
     await producer.send({ topic: 'created', compression: 1, messages: [{ value: 'a' }] });
-    await producer.disconnect();`,
+    await producer.disconnect();
+    const consumer = new Kafka({ brokers: ${JSON.stringify(brokers)}, logLevel: 0 }).consumer({ groupId: 'webpack' });
+    await consumer.subscribe({ topic: 'created', fromBeginning: true });
+    await consumer.run({ eachMessage: async ({ message }) => (console.log(String(message.value)), consumer.disconnect()) });`,
   );
   const output = { path: join(folder, 'bundle') };
   const stats = await promisify<webpack.Configuration, webpack.Stats | undefined>(webpack)({
@@ -147,7 +157,7 @@ test('webpack bundles it without configuration, and the bundle needs no node_mod
   expect([errors, warnings]).toEqual([[], []]);
   // This project has the optional codec packages, which an application's need not.
   expect(modules.map(({ name }) => name).join()).not.toMatch(/snappy|lz4/);
-  await node(output.path, 'main.js');
+  expect(await node(output.path, 'main.js')).toBe('a\n');
   expect(values('created')).toEqual(['a']);
 });
 

@@ -4,7 +4,7 @@
  *
  *   npm run chaos:consume -- [--client NAME;NAME] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]
  *
- * Every client goes through the same seeds, with its default options. Prints a table. Exits with 1 when sendonce missed a message.
+ * Every client goes through the same seeds, with its default options. Prints a table. Exits with 1 when sendonce or its kafkajs alias missed a message.
  */
 import { clientNames } from '../../../bench/consume/member-command.ts';
 import { argumentsOr } from '../../arguments.ts';
@@ -14,7 +14,7 @@ import { runConsumingChaos } from './run.ts';
 const usage = `usage: npm run chaos:consume -- [--client ${clientNames.join(';')}] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]`;
 const { values } = argumentsOr(usage, {
   options: {
-    client: { type: 'string', default: 'sendonce;kafkajs;platformatic;franz-go' },
+    client: { type: 'string', default: 'sendonce;sendonce-kafkajs;kafkajs;platformatic;franz-go' },
     minutes: { type: 'string', default: '0.5' },
     rate: { type: 'string', default: '100' },
     seed: { type: 'string', default: '1' },
@@ -45,6 +45,6 @@ for (let seed = firstSeed; seed < firstSeed + seeds; seed++) {
     const cells = [client, seed, stored, neverHandled, repeated, inSeconds(longestSilenceMs), inSeconds(recoveryMs)];
     console.log(`| ${cells.join(' | ')} |`);
     console.error(`${ended > 0 ? `${ended} of its processes ended. ` : ''}${JSON.stringify(faults)}`);
-    if (client === 'sendonce' && neverHandled > 0) process.exitCode = 1;
+    if (client.startsWith('sendonce') && neverHandled > 0) process.exitCode = 1;
   }
 }

@@ -1,7 +1,6 @@
 import {
   callback,
   duration,
-  type FieldReader,
   fail,
   flag,
   flagFromText,
@@ -16,6 +15,7 @@ import {
 import type { ProducerOptions } from '@sendonce/producer-core';
 import type { KafkaTransportOptions } from '@sendonce/transport-kafka';
 import type { ICustomPartitioner, KafkaConfig, ProducerConfig, RetryOptions } from 'kafkajs-original';
+import { anyNumber, checkClient, read, readTransport, timer } from '../client-config.ts';
 import { nonRetriable, toKafkajsError } from '../errors.ts';
 import { DefaultPartitioner } from '../original.ts';
 import { unknownOptionCheck } from '../unknown-options.ts';
@@ -36,11 +36,6 @@ export interface Config {
   readonly clientRetry: Pick<Config, 'retries' | 'retryTimeMs'>;
 }
 
-const clientOptions = [
-  ...['brokers', 'ssl', 'sasl', 'clientId', 'socketFactory', 'logLevel', 'logCreator', 'retry', 'requestTimeout'],
-  ...['connectionTimeout', 'authenticationTimeout', 'reauthenticationThreshold', 'enforceRequestTimeout'],
-];
-const checkClient = unknownOptionCheck('new Kafka()', clientOptions);
 const checkProducer = unknownOptionCheck('producer()', [
   ...['createPartitioner', 'retry', 'metadataMaxAge', 'allowAutoTopicCreation', 'idempotent', 'transactionalId'],
   ...['transactionTimeout', 'maxInFlightRequests'],
@@ -55,25 +50,10 @@ const bufferBytes = 64 * 1024 * 1024;
 const firstAttemptMs = 5_000;
 const lingerMs = 5;
 
-/** In kafkajs's configuration, `null` means the default. */
-const read = <T>(reader: FieldReader<T>, given: unknown, field: string): T => reader(given ?? undefined, field);
-const anyNumber = (byDefault: number) => number(byDefault, { max: Number.POSITIVE_INFINITY });
-const timer = (ms: number): number => Math.min(Math.ceil(ms), longestTimerMs);
-
-/** Includes inherited options and getters, which kafkajs reads too. */
-export function copyOfClientConfig(config: KafkaConfig): KafkaConfig {
-  return { ...config, ...Object.fromEntries(clientOptions.map((name) => [name, Reflect.get(config, name)])) };
-}
-
 /** @throws {KafkaJSNonRetriableError} naming an invalid or unsupported option. */
 export function readConfig(client: KafkaConfig, producer: ProducerConfig = {}): Config {
   checkClient(client);
   checkProducer(producer);
-  if (client.enforceRequestTimeout === false) {
-    throw nonRetriable(
-      'enforceRequestTimeout: false is not supported, because a lost response would block a partition forever. Remove it, or raise requestTimeout.',
-    );
-  }
   try {
     return translate(client, producer);
   } catch (error) {
@@ -95,24 +75,11 @@ function translate(client: KafkaConfig, producer: ProducerConfig): Config {
   const deliveryTimeoutMs = timer((retries + 1) * requestTimeoutMs + retryTimeMs + lingerMs);
   // Left unset, a silent connection may be dropped before the timeout. The producer's default is kafkajs's.
   const givenTimeoutMs = client.requestTimeout == null ? undefined : requestTimeoutMs;
-  const clientId = read(withDefault('kafkajs', text), client.clientId || undefined, 'clientId');
+  const transport = readTransport(client, producer.allowAutoTopicCreation);
   return {
-    transport: {
-      brokers: client.brokers,
-      clientId,
-      ssl: readSsl(client.ssl),
-      sasl: (client.sasl || undefined) as KafkaTransportOptions['sasl'],
-      // kafkajs sends credentials to every broker, as its consumer and admin client in this process do.
-      unencryptedCredentialsTo: ['*'],
-      socketFactory: client.socketFactory,
-      connectionTimeout: client.connectionTimeout,
-      authenticationTimeout: client.authenticationTimeout,
-      reauthenticationThreshold: client.reauthenticationThreshold,
-      requestTimeout: givenTimeoutMs,
-      allowAutoTopicCreation: read(withDefault(true, flag), producer.allowAutoTopicCreation, 'allowAutoTopicCreation'),
-    },
+    transport: { ...transport, ssl: readSsl(client.ssl), requestTimeout: givenTimeoutMs },
     producer: {
-      clientId,
+      clientId: transport.clientId,
       requestTimeoutMs: givenTimeoutMs,
       deliveryTimeoutMs,
       maxBlockMs: Math.min(deliveryTimeoutMs, retryTimeMs + firstAttemptMs),
@@ -151,7 +118,7 @@ function readSsl(ssl: KafkaConfig['ssl']): KafkaTransportOptions['ssl'] {
   if (!isOn) {
     const option = typeof ssl === 'object' ? 'ssl.rejectUnauthorized' : 'ssl';
     process.emitWarning(
-      `${option} is text, which the producer reads as false, but kafkajs's consumer and admin client as true. Pass a boolean.`,
+      `${option} is text, which the producer reads as false, but the consumer and the admin client as true. Pass a boolean.`,
       { type: 'SendonceWarning', code: 'SENDONCE_WEAK_GUARANTEES' },
     );
   }

@@ -1,7 +1,7 @@
 import type { Logger, Producer } from 'kafkajs-original';
 import { disconnected, isProducerIdFailure, nonRetriable, toKafkajsError } from '../errors.ts';
-import { ProducerEvents } from '../events.ts';
-import { type CommittedOffsets, events } from '../original.ts';
+import { Instrumentation } from '../events.ts';
+import { type CommittedOffsets, producerEvents as events } from '../original.ts';
 import { readCall } from './call.ts';
 import type { Config } from './config.ts';
 import { adaptPartitioner } from './partitioner.ts';
@@ -11,7 +11,7 @@ import { createTransaction } from './transaction.ts';
 
 /** kafkajs's producer API. A plain object of closures, because applications destructure it and tracers overwrite its methods. */
 export function createKafkajsProducer(config: Config, logger: Logger, committed: CommittedOffsets): Producer {
-  const emitter = new ProducerEvents(config.producer.clientId, logger);
+  const emitter = new Instrumentation('producer', config.producer.clientId, logger);
   const partitionerFor = adaptPartitioner(config.createPartitioner);
   let session: Session | null = null;
   let isConnected = false;

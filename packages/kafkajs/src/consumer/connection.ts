@@ -1,0 +1,140 @@
+import { setTimeout as sleep } from 'node:timers/promises';
+import { Coordinator, groupActionFor, matchingTopics } from '@sendonce/consumer/internal';
+import { describeGroups, offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { platformRuntime } from '@sendonce/kafka-protocol/common';
+import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import { createKafkaTransport, type RequestEvent } from '@sendonce/transport-kafka';
+import type { GroupDescription, RetryOptions, TopicPartitionOffsetAndMetadata } from 'kafkajs-original';
+import { toKafkajsError } from '../errors.ts';
+import { createErrorFromCode, createRetrier } from '../original.ts';
+import type { ConsumerSettings } from './config.ts';
+
+/** A member's identity in one generation. */
+export interface Membership {
+  readonly memberId: string;
+  readonly generationId: number;
+}
+
+export type Commit = TopicPartitionOffsetAndMetadata;
+
+const { NONE, INVALID_TOPIC_EXCEPTION, TOPIC_AUTHORIZATION_FAILED } = protocolErrorCodes;
+/** How long `subscribe` waits for a broker to create a topic. A later topic costs a rebalance. */
+const creationPausesMs = [50, 100, 200, 400, 800];
+
+/** The transport from `connect()` to the next `stop()`, and the requests that the application makes on it. */
+export class Connection {
+  readonly transport: ProtocolTransport;
+  readonly #settings: ConsumerSettings;
+  readonly #coordinator: Coordinator;
+  #isConnected = false;
+  #isClosed = false;
+
+  constructor(settings: ConsumerSettings, onRequest: (event: RequestEvent) => void) {
+    this.#settings = settings;
+    this.transport = createKafkaTransport({ ...settings.transport, onRequest });
+    const { groupId, consumer } = settings;
+    this.#coordinator = new Coordinator(this.transport, groupId, platformRuntime, consumer.requestTimeoutMs);
+  }
+
+  /** Resolves with false if `close` cancelled it. Applications leave it unawaited, so that is no error. */
+  async connect(): Promise<boolean> {
+    try {
+      if (!this.#isConnected) await this.retrying(this.#settings.clientRetry, () => this.transport.connect());
+      this.#isConnected = true;
+    } catch (error) {
+      if (!this.#isClosed) throw error;
+    }
+    return !this.#isClosed;
+  }
+
+  close(): Promise<void> {
+    this.#isClosed = true;
+    return this.transport.close();
+  }
+
+  /** The names of these topics and of those that match the patterns now. Has missing ones created, if that is allowed. */
+  async resolveTopics(subscribed: readonly (string | RegExp)[]): Promise<string[]> {
+    if (!(await this.connect())) return subscribed.filter((each) => typeof each === 'string');
+    const { clientRetry, transport } = this.#settings;
+    const topics: string[] = [];
+    for (const each of subscribed) {
+      if (typeof each === 'string') topics.push(each);
+      else topics.push(...(await this.retrying(clientRetry, () => matchingTopics(this.transport, [each]))));
+    }
+    for (let attempt = 0; topics.length > 0; attempt++) {
+      const metadata = await this.retrying(clientRetry, () => this.transport.metadata(topics));
+      const codes = metadata.topics.map(({ errorCode }) => errorCode);
+      const refusal = codes.find((code) => code === INVALID_TOPIC_EXCEPTION || code === TOPIC_AUTHORIZATION_FAILED);
+      if (refusal !== undefined) throw createErrorFromCode(refusal);
+      const pauseMs = transport.allowAutoTopicCreation ? creationPausesMs[attempt] : undefined;
+      if (pauseMs === undefined || codes.every((code) => code === NONE)) break;
+      await sleep(pauseMs);
+    }
+    return topics;
+  }
+
+  async describeGroup(): Promise<GroupDescription> {
+    await this.connect();
+    const { groupId, retry } = this.#settings;
+    return this.retrying(retry, async () => {
+      // From version 6 on, an unknown group is an error instead of `Dead`.
+      const options = { versions: { min: 0, max: 5 } };
+      const { body } = await this.#coordinator.request(describeGroups, { groups: [groupId] }, options);
+      const { errorCode, groupState, protocolType, protocolData, members } = body.groups[0]!;
+      if (errorCode !== NONE) throw this.#errorOf(errorCode);
+      const described = members.map(({ memberId, clientId, clientHost, memberMetadata, memberAssignment }) => ({
+        memberId,
+        clientId,
+        clientHost,
+        memberMetadata: Buffer.from(memberMetadata),
+        memberAssignment: Buffer.from(memberAssignment),
+      }));
+      const state = groupState as GroupDescription['state'];
+      return { errorCode, groupId, state, protocolType, protocol: protocolData, members: described };
+    });
+  }
+
+  /** Sends one request, and resolves with the error of each commit that was refused. */
+  async commit({ memberId, generationId }: Membership, commits: readonly Commit[]): Promise<Map<Commit, Error>> {
+    const byTopic = Map.groupBy(commits, ({ topic }) => topic);
+    const topics = Array.from(byTopic, ([name, ofTopic]) => ({
+      name,
+      partitions: ofTopic.map(({ partition, offset, metadata }) => ({
+        partitionIndex: partition,
+        committedOffset: BigInt(offset),
+        committedMetadata: metadata ?? null,
+      })),
+    }));
+    const request = { groupId: this.#settings.groupId, memberId, generationIdOrMemberEpoch: generationId, topics };
+    // Later versions name topics by ID.
+    const { body } = await this.#coordinator
+      .request(offsetCommit, request, { versions: { min: 2, max: 9 } })
+      .catch((error: unknown) => Promise.reject(toKafkajsError(error, this.#settings)));
+    const refused = new Map<Commit, Error>();
+    for (const { name, partitions } of body.topics) {
+      for (const { partitionIndex, errorCode } of partitions.filter(({ errorCode }) => errorCode !== NONE)) {
+        const commit = byTopic.get(name)?.find(({ partition }) => partition === partitionIndex);
+        if (commit !== undefined) refused.set(commit, this.#errorOf(errorCode));
+      }
+    }
+    return refused;
+  }
+
+  /** With kafkajs's own retrier, so that attempts, pauses and the final error are the same. */
+  retrying<T>(policy: RetryOptions, attempt: () => Promise<T>): Promise<T> {
+    return createRetrier(policy)(async (bail) => {
+      try {
+        return await attempt();
+      } catch (thrown) {
+        const error = toKafkajsError(thrown, this.#settings);
+        if (this.#isClosed || Reflect.get(Object(error), 'retriable') === false) bail(error);
+        throw error;
+      }
+    });
+  }
+
+  #errorOf(errorCode: number): Error {
+    if (groupActionFor(errorCode) === 'move') this.#coordinator.forget();
+    return createErrorFromCode(errorCode);
+  }
+}

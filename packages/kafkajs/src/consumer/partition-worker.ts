@@ -1,0 +1,298 @@
+import type { Consumer } from '@sendonce/consumer';
+import type { PartitionFeed, TimeSlicer } from '@sendonce/consumer/internal';
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import type { EachBatchHandler, EachMessageHandler } from 'kafkajs-original';
+import { createErrorFromCode, errors, consumerEvents as events } from '../original.ts';
+import { logEnds, readCommit, type TopicSelection } from './arguments.ts';
+import { type MessageBatch, readBatch } from './batch.ts';
+import { type Crash, crashFor, isRebalance, retryTimeOf, toError } from './failures.ts';
+import type { GroupEvents } from './group-events.ts';
+import type { Offsets, Progress } from './offsets.ts';
+import type { RunParts } from './run-parts.ts';
+import type { Slots } from './slots.ts';
+
+/** Before a batch is delivered again of which nothing was resolved. In kafkajs, fetching it takes that time. */
+const unresolvedPauseMs = 5;
+const seekRetryMs = 500;
+const unreadableRetryMs = 10_000;
+
+/** kafkajs awaits a commit after each batch. Only where a backlog is handled this fast would that take most of the time. */
+const outrunsCommits = (batch: MessageBatch, tookMs: number): boolean =>
+  tookMs < 20 && batch.messages.length >= 50 && batch.offsetLag() !== '0';
+
+interface WorkerParts extends RunParts {
+  readonly consumer: Consumer;
+  readonly group: GroupEvents;
+  readonly offsets: Offsets;
+  readonly slots: Slots;
+  readonly slicer: TimeSlicer;
+  readonly seeks: Map<string, { readonly offset: number }>;
+  readonly autoCommit: boolean;
+  readonly isRunning: boolean;
+  setPaused(selections: readonly TopicSelection[], isPaused: boolean): void;
+  crash(error: Crash): Promise<void>;
+}
+
+/** A batch that the application has. */
+interface Delivery {
+  /** The offset after its last resolved message. */
+  resolved: number;
+  /** For the warning: `resolved` at the last heartbeat, and since when. */
+  stuckAt: number;
+  stuckSinceMs: number;
+}
+
+/**
+ * Delivers one partition's messages. It keeps none: each batch is decoded from the consumer's buffer at the partition's position, and only
+ * what is resolved leaves that buffer. So a pause, an error or a partly resolved batch cannot skip a message.
+ */
+export class PartitionWorker implements Progress {
+  readonly topic: string;
+  readonly partition: number;
+  readonly feed: PartitionFeed;
+  readonly #run: WorkerParts;
+  #delivery: Delivery | null = null;
+  #hasStarted = false;
+  /** Retries since the position last moved. */
+  #retryCount = 0;
+  #seekCount = 0;
+
+  constructor(run: WorkerParts, feed: PartitionFeed) {
+    this.topic = feed.topic;
+    this.partition = feed.partition;
+    this.feed = feed;
+    this.#run = run;
+  }
+
+  get resolved(): number {
+    return this.#hasStarted && this.feed.state !== 'gone' ? (this.#delivery?.resolved ?? this.feed.position) : -1;
+  }
+
+  get isRevoked(): boolean {
+    return this.feed.state === 'ending' || this.feed.state === 'gone';
+  }
+
+  /** Resolves once the partition is revoked, its handler has returned and its offset is committed. */
+  async work(joinReported: Promise<void>): Promise<void> {
+    const { feed } = this;
+    const run = this.#run;
+    await joinReported;
+    const hasHandler = Boolean(run.config.eachMessage || run.config.eachBatch);
+    while (!this.isRevoked) {
+      this.#noteStart();
+      if (this.#isStale) await this.#seek();
+      else if (hasHandler && this.#mayDeliver && feed.hasRecords) await this.#backOff(await this.#deliverInTurn());
+      else await feed.changed();
+    }
+    this.#noteStart();
+    if (!run.autoCommit) return;
+    // Without a commit, the next owner would start at a later log end and miss what is sent meanwhile.
+    if (!feed.hadCommit && !run.topics.get(this.topic)) run.offsets.setCommitted(this, undefined);
+    await run.offsets.autoCommit();
+  }
+
+  /** kafkajs's member would have been removed from the group by now. This one keeps its partitions, so the log has to show it. */
+  warnIfStuck(): void {
+    const delivery = this.#delivery;
+    if (delivery === null) return;
+    const { logger, settings } = this.#run;
+    const isStuck = delivery.stuckAt === delivery.resolved;
+    if (isStuck && Date.now() - delivery.stuckSinceMs < settings.rebalanceTimeoutMs) return;
+    delivery.stuckAt = delivery.resolved;
+    delivery.stuckSinceMs = Date.now();
+    if (!isStuck) return;
+    const where = { topic: this.topic, partition: this.partition, offset: String(delivery.resolved) };
+    logger.warn(
+      'The handler has resolved no message for longer than rebalanceTimeout. A rebalance would repeat it',
+      where,
+    );
+  }
+
+  get #isStale(): boolean {
+    const { seeks } = this.#run;
+    return seeks.size > 0 && seeks.has(this.feed.name);
+  }
+
+  get #mayDeliver(): boolean {
+    return this.feed.state === 'running' && !this.feed.isPaused && this.#run.isRunning && !this.#isStale;
+  }
+
+  #noteStart(): void {
+    if (this.#hasStarted || this.feed.position < 0) return;
+    this.#hasStarted = true;
+    this.#run.offsets.setCommitted(this, String(this.feed.position));
+  }
+
+  async #seek(): Promise<void> {
+    const { feed, topic, partition } = this;
+    const run = this.#run;
+    const seek = run.seeks.get(feed.name)!;
+    const to = logEnds.get(seek.offset);
+    try {
+      if (to === undefined) feed.moveTo(seek.offset);
+      else await run.consumer.seek({ topic, partition, to });
+    } catch {
+      // Its leader is unavailable, or it was revoked. The seek stays pending.
+      if (!this.isRevoked) await feed.changed(seekRetryMs);
+      return;
+    }
+    if (run.seeks.get(feed.name) === seek) run.seeks.delete(feed.name);
+    if (!this.#hasStarted) run.offsets.setCommitted(this, undefined);
+    this.#hasStarted = true;
+    this.#seekCount++;
+    this.#retryCount = 0;
+    if (run.autoCommit) await run.offsets.autoCommit();
+  }
+
+  async #backOff(pauseMs: number): Promise<void> {
+    const endMs = performance.now() + pauseMs;
+    while (pauseMs > 0 && performance.now() < endMs && !this.isRevoked && !this.#isStale)
+      await this.feed.changed(endMs - performance.now());
+  }
+
+  /** Resolves with the time until the next delivery. */
+  async #deliverInTurn(): Promise<number> {
+    const { feed, topic, partition } = this;
+    const { logger, settings, slots } = this.#run;
+    await slots.acquire();
+    try {
+      if (!this.#mayDeliver || !feed.hasRecords) return 0;
+      const batch = await readBatch(feed, settings.batchBytes).catch((error: unknown) => {
+        const details = { topic, partition, offset: String(feed.position), error: toError(error).message };
+        logger.error('Cannot read a record batch. Its partition waits; the others continue', details);
+        feed.refetch();
+        return null;
+      });
+      if (batch === null) return unreadableRetryMs;
+      return this.#mayDeliver ? await this.#deliver(batch) : 0;
+    } finally {
+      slots.release();
+    }
+  }
+
+  async #deliver(batch: MessageBatch): Promise<number> {
+    const { feed } = this;
+    const run = this.#run;
+    const { eachMessage, eachBatch } = run.config;
+    const [start, startMs, summary] = [feed.position, Date.now(), batch.summary()];
+    const delivery = { resolved: start, stuckAt: start, stuckSinceMs: startMs };
+    this.#delivery = delivery;
+    run.emitter.emit(events.START_BATCH_PROCESS, summary);
+    let failure: Error | null = null;
+    try {
+      if (eachMessage || batch.isEmpty()) await this.#eachMessage(eachMessage!, batch, delivery);
+      else await this.#eachBatch(eachBatch!, batch, delivery);
+      run.emitter.emit(events.END_BATCH_PROCESS, { ...summary, duration: Date.now() - startMs });
+    } catch (error) {
+      failure = toError(error);
+    }
+    this.#delivery = null;
+    if (feed.state !== 'gone') feed.moveTo(delivery.resolved);
+    if (delivery.resolved !== start) this.#retryCount = 0;
+    const retryCount = this.#retryCount;
+    const isFast = failure === null && outrunsCommits(batch, Date.now() - startMs);
+    // A seek comes before the commit, which would otherwise pass a message that the handler wants again.
+    if (this.#isStale && feed.state !== 'gone') await this.#seek();
+    else if (run.autoCommit) await (isFast ? run.offsets.autoCommitInBackground() : run.offsets.autoCommit());
+    run.group.reportHeartbeat();
+    // A handler that seeks back or resolves nothing may run for ever without any I/O.
+    if (run.slicer.isOver()) await run.slicer.next();
+    if (failure !== null) return this.#failed(failure, delivery.resolved, retryCount);
+    return delivery.resolved === start ? unresolvedPauseMs : 0;
+  }
+
+  /** Returns the time until the retry. */
+  #failed(error: Error, offset: number, retryCount: number): number {
+    const { topic, partition } = this;
+    const run = this.#run;
+    if (!(error instanceof errors.KafkaJSError)) {
+      const details = { topic, partition, offset: String(offset), stack: error.stack, error };
+      run.logger.error(`Error when calling ${run.config.eachMessage ? 'eachMessage' : 'eachBatch'}`, details);
+    }
+    // The next owner retries it.
+    if (this.isRevoked) return 0;
+    const retryTime = retryTimeOf(run.settings.retry, retryCount);
+    this.#retryCount = retryCount + 1;
+    if (isRebalance(error)) return retryTime;
+    const crash = crashFor(error, run.settings.retry, retryCount, retryTime);
+    if (crash !== null) void run.crash(crash);
+    return retryTime;
+  }
+
+  async #eachMessage(handle: EachMessageHandler, batch: MessageBatch, delivery: Delivery): Promise<void> {
+    const { topic, partition } = this;
+    const { autoCommit, config, group, offsets, slicer } = this.#run;
+    const commitsEarly = autoCommit && (config.autoCommitInterval ?? config.autoCommitThreshold) != null;
+    const { messages } = batch;
+    const [heartbeat, pause] = [this.#messageHeartbeat, this.#pause];
+    // No iterator here: across an await it is an allocation per message.
+    for (let index = 0; index < messages.length; index++) {
+      if (!this.#mayDeliver) return;
+      const message = messages[index]!;
+      const offset = Number(message.offset);
+      await handle({ topic, partition, message, heartbeat, pause });
+      delivery.resolved = offset + 1;
+      group.reportHeartbeat();
+      if (commitsEarly && !this.#isStale && offsets.isDue) await offsets.autoCommit();
+      if (slicer.isOver()) await slicer.next();
+    }
+    delivery.resolved = Number(batch.lastOffset()) + 1;
+  }
+
+  async #eachBatch(handle: EachBatchHandler, batch: MessageBatch, delivery: Delivery): Promise<void> {
+    const { feed } = this;
+    const run = this.#run;
+    const { offsets } = run;
+    const { eachBatchAutoResolve = true } = run.config;
+    const lastMessage = Number(batch.messages.at(-1)!.offset);
+    const end = Number(batch.lastOffset()) + 1;
+    const seekCount = this.#seekCount;
+    const isStale = (): boolean => this.#isStale || this.#seekCount !== seekCount;
+    await handle({
+      batch,
+      resolveOffset: (given) => {
+        const offset = Number(given);
+        if (!Number.isSafeInteger(offset) || offset < -1) throw new TypeError(`Invalid offset ${given}`);
+        // The last message also resolves the transaction markers after it.
+        const next = offset === lastMessage ? end : offset + 1;
+        const current = this.#delivery;
+        if (current === delivery) delivery.resolved = next;
+        // After the handler has returned, it can only move forward.
+        else if (isStale() || feed.state !== 'running') return;
+        else if (current !== null) current.resolved = Math.max(current.resolved, next);
+        else if (next > feed.position) feed.moveTo(next);
+      },
+      heartbeat: async () => {
+        await this.#messageHeartbeat();
+        // As in kafkajs, this ends a long batch that would hold up the group.
+        if (this.isRevoked && run.isRunning) throw createErrorFromCode(protocolErrorCodes.REBALANCE_IN_PROGRESS);
+      },
+      pause: this.#pause,
+      commitOffsetsIfNecessary: async (given) => {
+        const commits = given?.topics?.flatMap(({ topic, partitions }) =>
+          partitions.map((each) => readCommit({ ...each, topic })),
+        );
+        if (given || offsets.isDue) await offsets.commit(commits);
+      },
+      uncommittedOffsets: () => offsets.uncommitted(),
+      isRunning: () => run.isRunning,
+      isStale,
+    });
+    if (eachBatchAutoResolve) delivery.resolved = end;
+  }
+
+  /** During a rebalance the message may finish, so that it is not repeated. */
+  readonly #messageHeartbeat = async (): Promise<void> => {
+    const { group, slicer } = this.#run;
+    // A handler that calls this between synchronous steps relies on it to let heartbeats leave.
+    if (slicer.isOver()) await slicer.next();
+    if (this.feed.state === 'gone') throw createErrorFromCode(protocolErrorCodes.REBALANCE_IN_PROGRESS);
+    group.reportHeartbeat();
+  };
+
+  readonly #pause = (): (() => void) => {
+    const selections = [{ topic: this.topic, partitions: [this.partition] }];
+    this.#run.setPaused(selections, true);
+    return () => this.#run.setPaused(selections, false);
+  };
+}

@@ -1,0 +1,180 @@
+import type { Consumer, ConsumerEvent } from '@sendonce/consumer';
+import {
+  type Driver,
+  type JoinedGeneration,
+  type PartitionFeed,
+  startDriven,
+  TimeSlicer,
+} from '@sendonce/consumer/internal';
+import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
+import type { ConsumerRunConfig, Logger, TopicPartitionOffset, TopicPartitions } from 'kafkajs-original';
+import type { Instrumentation } from '../events.ts';
+import { type CommittedOffsets, errors, consumerEvents as events } from '../original.ts';
+import type { TopicSelection } from './arguments.ts';
+import type { ConsumerSettings } from './config.ts';
+import type { Connection } from './connection.ts';
+import { type Crash, toError } from './failures.ts';
+import { GroupEvents, groupByTopic } from './group-events.ts';
+import { Offsets } from './offsets.ts';
+import { PartitionWorker } from './partition-worker.ts';
+import { Pauses } from './pauses.ts';
+import type { RunParts } from './run-parts.ts';
+import { Slots } from './slots.ts';
+
+interface RunArguments extends RunParts {
+  readonly committed: CommittedOffsets;
+  readonly onCrash: (error: Crash) => Promise<void>;
+}
+
+/** How long a partition without a start offset holds back GROUP_JOIN, and the other partitions. */
+const startOffsetsMs = 2_000;
+
+/** One group membership, from `run()` to `stop()` or a crash. It drives a sendonce consumer, and holds what its workers share. */
+export class Run implements RunParts {
+  readonly settings: ConsumerSettings;
+  readonly config: ConsumerRunConfig;
+  readonly topics: ReadonlyMap<string, boolean>;
+  readonly connection: Connection;
+  readonly emitter: Instrumentation;
+  readonly logger: Logger;
+  readonly autoCommit: boolean;
+  readonly group = new GroupEvents(this);
+  readonly offsets: Offsets;
+  readonly slots: Slots;
+  readonly slicer = new TimeSlicer(platformRuntime);
+  readonly workers = new Set<PartitionWorker>();
+  /** By partition name: seeks that are not applied yet. One waits until its partition is assigned. */
+  readonly seeks = new Map<string, { readonly offset: number }>();
+  readonly #pauses = new Pauses();
+  readonly #onCrash: RunArguments['onCrash'];
+  readonly #started = Promise.withResolvers<void>();
+  #consumer: Consumer | null = null;
+  /** Resolves once GROUP_JOIN has been emitted for the current generation. Its listeners may seek and pause before any delivery. */
+  #joinReported: Promise<void> = Promise.resolve();
+  #isRunning = true;
+
+  constructor({ settings, config, topics, connection, committed, emitter, logger, onCrash }: RunArguments) {
+    this.settings = settings;
+    this.config = { ...config };
+    this.topics = new Map(topics);
+    this.connection = connection;
+    this.emitter = emitter;
+    this.logger = logger;
+    this.#onCrash = onCrash;
+    const { autoCommit = true, partitionsConsumedConcurrently } = config;
+    this.autoCommit = autoCommit;
+    this.slots = new Slots(Math.max(1, Number(partitionsConsumedConcurrently) || 1));
+    const ofGroup = committed.get(settings.groupId) ?? {};
+    committed.set(settings.groupId, ofGroup);
+    this.offsets = new Offsets(this, ofGroup);
+  }
+
+  get isRunning(): boolean {
+    return this.#isRunning;
+  }
+
+  /** Whether a shutdown or a rebalance waits for it. */
+  get isLeaving(): boolean {
+    return !this.#isRunning || [...this.workers].some(({ isRevoked }) => isRevoked);
+  }
+
+  get consumer(): Consumer {
+    return this.#consumer!;
+  }
+
+  /** Resolves once it has joined, has reported that it cannot, or has stopped. Never rejects. */
+  async start(): Promise<void> {
+    const { connection, logger, settings } = this;
+    try {
+      if (await connection.connect()) this.emitter.emit(events.CONNECT);
+      if (!this.#isRunning) return;
+      this.group.watchFetches(connection.transport);
+      const options = {
+        ...settings.consumer,
+        transport: connection.transport,
+        groupId: settings.groupId,
+        hooks: { onEvent: (event: ConsumerEvent) => this.#onEvent(event) },
+        logger: { info: (line: string) => logger.info(line), warn: (line: string) => logger.warn(line) },
+      };
+      this.#consumer = startDriven(options, [...this.topics.keys()], this.#driver());
+    } catch (error) {
+      return this.crash(toError(error));
+    }
+    await this.#started.promise;
+  }
+
+  /** Waits for running handlers, however long they take, unless one of them awaits this call. */
+  async stop(): Promise<void> {
+    this.#isRunning = false;
+    this.#started.resolve();
+    if (this.#consumer === null) return this.connection.close();
+    await this.#consumer.close({ timeoutMs: Number.POSITIVE_INFINITY });
+    // Such a handler may go on to exit the process.
+    if (this.autoCommit) await this.offsets.autoCommit();
+  }
+
+  async crash(error: Crash): Promise<void> {
+    if (this.#isRunning) await this.#onCrash(error);
+  }
+
+  seek({ topic, partition, offset }: TopicPartitionOffset): void {
+    this.seeks.set(`${topic}-${partition}`, { offset: Math.min(Number(offset), Number.MAX_SAFE_INTEGER) });
+    for (const { feed } of this.workers) if (feed.topic === topic && feed.partition === partition) feed.wake();
+  }
+
+  setPaused(selections: readonly TopicSelection[], isPaused: boolean): void {
+    const line = `${isPaused ? 'Pausing' : 'Resuming'} fetching from ${selections.length} topics`;
+    this.logger.info(line, { topicPartitions: selections });
+    for (const selection of selections) this.#pauses.set(selection, isPaused);
+    for (const { feed } of this.workers) feed.setPaused(this.#pauses.has(feed));
+  }
+
+  paused(): TopicPartitions[] {
+    return groupByTopic(this.group.assignment.filter((partition) => this.#pauses.has(partition)));
+  }
+
+  #driver(): Driver {
+    return {
+      // kafkajs's eager protocol alone, so that either client can join or lead the group at any time.
+      protocols: ['RoundRobinAssigner'],
+      resetPositionOf: (topic) => (this.topics.get(topic) ? 'earliest' : 'latest'),
+      onJoining: () => this.group.joining(),
+      onJoined: (generation) => {
+        this.#joinReported = this.#reportJoin(generation);
+      },
+      onHeartbeat: () => {
+        this.group.heartbeatAcknowledged(this.slots.isIdle);
+        for (const worker of this.workers) worker.warnIfStuck();
+      },
+      work: (feed) => this.#work(feed),
+    };
+  }
+
+  /** Only once start offsets are known, so that a message that is sent after `run()` or GROUP_JOIN is not before the log end. */
+  async #reportJoin(generation: JoinedGeneration): Promise<void> {
+    const report = this.group.joined(generation);
+    // The consumer has yet to take its partitions.
+    await new Promise<void>((resolve) => platformRuntime.endOfTurn(resolve));
+    await within(startOffsetsMs, Promise.allSettled([this.consumer.ready()]), platformRuntime);
+    if (this.#isRunning) report();
+    this.#started.resolve();
+  }
+
+  async #work(feed: PartitionFeed): Promise<void> {
+    const worker = new PartitionWorker(this, feed);
+    this.workers.add(worker);
+    feed.setPaused(this.#pauses.has(feed));
+    try {
+      await worker.work(this.#joinReported);
+    } catch (error) {
+      // A bug in this package. A restart resumes at the committed offsets.
+      void this.crash(new errors.KafkaJSError(toError(error)));
+    }
+    this.workers.delete(worker);
+  }
+
+  /** The consumer keeps trying to join. An application's start must not wait for that. */
+  #onEvent(event: ConsumerEvent): void {
+    if (event.type === 'trouble' && !event.source?.startsWith('topic')) this.#started.resolve();
+  }
+}
