@@ -136,6 +136,16 @@ describe.each(['Postgres', 'PgBouncer'])('the next claim in the request that com
     expect(requests.at(-1)).toMatch(/COMMIT$/);
   });
 
+  it.each(['acquire', 'release'] as const)('a listener for the pool’s %s event sees every message', async (event) => {
+    const { process } = await setUp();
+    const listener = vi.fn();
+    pool.on(event, listener);
+    await process('a', 0, 'b');
+    await process('b', 1);
+    pool.off(event, listener);
+    expect(listener).toHaveBeenCalledTimes(2);
+  });
+
   it('a key function is not called in advance', async () => {
     const key = vi.fn(({ value }) => value);
     const { process } = await setUp({ key });

@@ -1,3 +1,4 @@
+import { EventEmitter } from 'node:events';
 import { ignoreErrorEvents } from '@sendonce/kafka-protocol/common';
 import { withTimeout } from '../run/timeout.ts';
 import type { BeginOptions, Database } from './database.ts';
@@ -56,8 +57,11 @@ export class PgDatabase<Client extends PostgresClient> implements Database<Clien
     return new PgTransaction(client, options, this).start();
   }
 
-  get isPoolIdle(): boolean {
-    return this.#pool.waitingCount === 0 && !this.#limiter.hasWaiting;
+  get mayKeepConnection(): boolean {
+    const pool = this.#pool;
+    if (pool.waitingCount !== 0 || this.#limiter.hasWaiting || !(pool instanceof EventEmitter)) return false;
+    // An application that follows checkouts may be setting up or resetting each session. One listener is ours.
+    return !Object.hasOwn(pool, 'connect') && pool.listenerCount('acquire') <= 1 && pool.listenerCount('release') === 0;
   }
 
   offer(script: string, open: PgTransaction<Client>): void {

@@ -38,8 +38,8 @@ export interface PostgresClient {
 
 /** Takes a transaction that was begun in advance. */
 export interface Handover<Client extends PostgresClient> {
-  /** Whether no caller is waiting for a connection. */
-  readonly isPoolIdle: boolean;
+  /** False if the connection must go back to the pool between transactions. */
+  readonly mayKeepConnection: boolean;
   offer(script: string, open: PgTransaction<Client>): void;
 }
 
@@ -162,7 +162,8 @@ export class PgTransaction<Client extends PostgresClient> extends OpenTransactio
   }
 
   async commit(timeoutMs: number, more?: WithCommit): Promise<'committed' | 'ended'> {
-    const next = more?.next && this.#handover.isPoolIdle && performance.now() < this.#holdUntilMs ? more.next : null;
+    const next =
+      more?.next && this.#handover.mayKeepConnection && performance.now() < this.#holdUntilMs ? more.next : null;
     let sql = this.options.guarded ? `${closeGuard}; COMMIT` : 'COMMIT';
     if (more?.last) sql = `${more.last}; ${sql}`;
     if (next !== null) sql = `${sql}; ${beginScript(next.options, next.preamble)}`;
