@@ -63,7 +63,7 @@ export interface RelayOptions {
   readonly producer: Producer;
   /**
    * The pause between reads while the active relay has nothing to read.
-   * @defaultValue 10 to 30 ms while rows arrive, growing to 265 ms over two seconds without any
+   * @defaultValue 10 to 265, by load
    */
   readonly pollIntervalMs?: number | undefined;
   /**
