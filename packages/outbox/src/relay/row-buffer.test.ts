@@ -1,10 +1,10 @@
-import { ProtocolError, SendonceError } from '@sendonce/producer-core';
+import { ProtocolError, RecordTooLargeError, SendonceError } from '@sendonce/producer-core';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, it } from 'vitest';
 import type { ReadRequest, StoredRow, TopicKey } from '../model/rows.ts';
 import { RowBuffer } from './row-buffer.ts';
-import type { Lane } from './topic-queue.ts';
+import { blameOf, type Lane } from './topic-queue.ts';
 
 const limits = { maxBufferedRows: 24, maxBufferedBytes: 400 };
 const maxRowBytes = 40;
@@ -170,4 +170,12 @@ it.each([
   for (let id = 1; id <= acknowledged; id++) buffer.acknowledged(send(id, 0)!, 0);
   expect(send(2, 0)?.name).toBe('k2');
   expect(send(3, 30_000)?.name).toBe('k3');
+});
+
+it.each([
+  ['not-stored', 'row'],
+  ['unknown', 'batch'],
+] as const)('blames an oversized batch whose status is %s on the %s', (deliveryStatus, blame) => {
+  const error = new RecordTooLargeError('too large', { deliveryStatus, attempts: 2, topic: 't', partition: 0 });
+  expect(blameOf(error, {} as StoredRow)).toBe(blame);
 });

@@ -181,6 +181,18 @@ describe('a quiet key does not wait for', () => {
   });
 });
 
+it('makes fewer than 60 transactions a second at 1,000 rows a second', async () => {
+  const { runtime, counts, producer, relay, commit } = await setUp();
+  const running = relay({ producer: await producer() });
+  counts.transactions = 0;
+  for (let n = 0; n < 200; n++) {
+    await commit(backlogOf(5, (key) => key));
+    await runtime.advance(5);
+  }
+  expect(running.health().published).toBeGreaterThan(950);
+  expect(counts.transactions).toBeLessThan(60);
+});
+
 describe('an idle relay', () => {
   it.each([
     ['active', 1, 5],
