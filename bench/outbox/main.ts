@@ -173,5 +173,5 @@ if (includes('add')) {
     cases.map(([transaction], index) => ({ transaction, time: Math.round(quantile(samples[index]!, 0.5)) })),
   );
 }
-console.table(goals);
+if (values.only !== 'add') console.table(goals);
 await pool.end();

@@ -3,8 +3,9 @@ const minPauseMs = 10;
 const maxBusyPauseMs = 30;
 /** With the lease's and the health's statements, an idle relay stays under five transactions a second. */
 const maxPauseMs = 265;
-/** A row waits for at most this share of the silence before it. */
-const pausePerQuietMs = 1 / 8;
+/** Between these times without a row, the pause grows from the shortest to the longest. */
+const slowDownAfterMs = 200;
+const idleAfterMs = 2_000;
 
 /**
  * How often the active relay polls. LISTEN would spare the polls, but NOTIFY serialises the commits of a whole server, and PgBouncer in
@@ -32,13 +33,11 @@ export class Pace {
   }
 
   pauseMs(nowMs: number): number {
-    return (
-      this.#fixedPauseMs ??
-      Math.min(maxPauseMs, Math.max(this.#busyPauseMs, (nowMs - this.#activeAtMs) * pausePerQuietMs))
-    );
+    const idleness = Math.min(1, (nowMs - this.#activeAtMs - slowDownAfterMs) / (idleAfterMs - slowDownAfterMs));
+    return this.#fixedPauseMs ?? Math.max(this.#busyPauseMs, idleness * maxPauseMs);
   }
 
   isIdle(nowMs: number): boolean {
-    return (nowMs - this.#activeAtMs) * pausePerQuietMs >= maxPauseMs;
+    return nowMs - this.#activeAtMs >= idleAfterMs;
   }
 }
