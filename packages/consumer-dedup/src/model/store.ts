@@ -191,9 +191,9 @@ export interface DedupTransaction<Client> {
   claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
   /**
    * Called when a handler has returned. Ends its use of the client, and rejects if its work must not commit. The next handler call reads
-   * `client` again.
+   * `client` again. With `isShared` it also rejects if the transaction is aborted, or work of an earlier call may have been undone.
    */
-  endHandler?(): Promise<void>;
+  endHandler?(isShared?: boolean): Promise<void>;
   /** Releases claims of this transaction. */
   forget(keys: readonly Buffer[]): Promise<void>;
   keepResults(results: readonly { readonly key: Buffer; readonly result: string }[]): Promise<void>;

@@ -31,6 +31,8 @@ export interface TransactionConnection {
   abandon(cause: DedupError): void;
 }
 
+const rollbackTo = /\brollback\b.*\bto\b/is;
+
 /** SQL text from the handler, in a driver's terms. */
 export interface TextRequest<Result> {
   readonly sql: string;
@@ -47,6 +49,10 @@ export interface TextRequest<Result> {
  * and knows at the end whether its work may commit.
  */
 export class HandlerSession {
+  /** Whether a statement failed, or its result is not known. */
+  mayHaveAborted = false;
+  /** By its own statement, not through an inner transaction. Errs on the side of `true`. */
+  hasRolledBackToSavepoint = false;
   readonly #connection: TransactionConnection;
   readonly #inner: InnerTransactions;
   #queue: Promise<void> = Promise.resolve();
@@ -86,6 +92,7 @@ export class HandlerSession {
     if (isOutboxProbe(request.sql, this)) return Promise.resolve(request.emulate('SELECT'));
     const statements = statementsOf(request.sql);
     const attributed = this.#attribute(sender);
+    this.hasRolledBackToSavepoint ||= rollbackTo.test(request.sql);
     const begins = statements.some(({ control }) => control?.kind === 'begin') ? 1 : 0;
     this.#queuedBegins += begins;
     return this.#enqueue(false, async () => {
@@ -113,6 +120,7 @@ export class HandlerSession {
     if (hasControl(statementsOf(sql)))
       throw this.#fail(unsupported('transaction control in a cursor or a query object'));
     const attributed = this.#attribute(sender);
+    this.hasRolledBackToSavepoint ||= rollbackTo.test(sql);
     return this.#enqueue(true, () => this.#send(attributed, send));
   }
 
@@ -148,6 +156,7 @@ export class HandlerSession {
         reject(error);
       }
       // Nothing may be sent outside the transaction, where it would commit by itself.
+      this.mayHaveAborted ||= verify;
       if (verify) await this.#connection.verify();
       this.#queued--;
     };

@@ -1,7 +1,6 @@
 import { sessionKey } from '../run/handler-call.ts';
 import { connectKey, type HandlerSession } from './handler-session.ts';
 import { type PGliteClient, PGliteConnection } from './pglite-connection.ts';
-import { statementsOf } from './transaction-control.ts';
 
 /** PGlite's transaction, as far as it sends SQL. */
 interface Transaction {
@@ -33,9 +32,8 @@ export function pgliteHandlerClient<Client extends object>(client: Client, sessi
         combine: (results) => results.flat(),
       }),
     async sql(parts: readonly string[], ...values: unknown[]): Promise<unknown> {
-      const isControl = values.length === 0 && statementsOf(parts[0]!).some(({ control }) => control !== null);
       // A value may be raw SQL, so the text is not known.
-      return isControl ? query(parts[0]!) : session.runOpaque(handle, '', () => raw.sql(parts, ...values));
+      return values.length === 0 ? query(parts[0]!) : session.runOpaque(handle, '', () => raw.sql(parts, ...values));
     },
     rollback: async (): Promise<void> => void (await query('ROLLBACK')),
     /** As on PGlite itself, where ORMs look for it. */

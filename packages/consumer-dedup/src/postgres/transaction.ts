@@ -4,6 +4,7 @@ import type { ClaimRequest, DedupTransaction, NextOffset, StoredRecord, Transact
 import { ArrayParameter, columnsOf } from './array-parameter.ts';
 import type { ClaimResult, StoredKey } from './claim-function.ts';
 import { claimLiterals, claimOneLiterals, offsetLiterals } from './claim-literals.ts';
+import { touchGuard } from './commit-guard.ts';
 import {
   type BeginOptions,
   type Database,
@@ -14,7 +15,7 @@ import {
   type WithCommit,
 } from './database.ts';
 import { endedEarly, explain, leaseLost, transactionEnded } from './errors.ts';
-import { IsolationLevelRequired } from './inner-transactions.ts';
+import { IsolationLevelRequired, misuse } from './inner-transactions.ts';
 import { isLeaseLost, isRefusal, sqlState, storeBehind, wantsRetry } from './sql-state.ts';
 import type { Statements } from './statements.ts';
 import type { IsolationLevel } from './transaction-control.ts';
@@ -132,9 +133,15 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     return this.#loan.client;
   }
 
-  async endHandler(): Promise<void> {
+  async endHandler(isShared = false): Promise<void> {
+    const session = this.#loan?.session;
     const failure = await this.#endLoan();
     if (failure !== null) throw failure;
+    if (!isShared) return;
+    // Savepoints outlive a handler call, so this may have been one of an earlier message.
+    if (session?.hasRolledBackToSavepoint)
+      throw misuse('a handler rolled back to a savepoint in a shared transaction', 'Process the message alone');
+    if (session?.mayHaveAborted) await this.#command(touchGuard);
   }
 
   /** Resolves to why the handler's work must not commit, or `null`. */

@@ -40,7 +40,7 @@ export class ClaimedKeys<M, R, Client> {
   async invoke(
     job: Pick<Job<M, R, TransactionContext<Client>>, 'invoke' | 'isBatch'>,
     groups: readonly KeyGroup<M>[],
-    inSavepoint: boolean,
+    mode: 'alone' | 'savepoint' | 'shared',
   ): Promise<{ cause: unknown } | null> {
     const { transaction } = this;
     const { attempt } = transaction;
@@ -49,11 +49,11 @@ export class ClaimedKeys<M, R, Client> {
     const handle = async (): Promise<void> => {
       const { client } = transaction;
       results = await callHandler(job, groups, { client, attempt }, client, this.#settings);
-      await transaction.endHandler?.();
+      await transaction.endHandler?.(mode === 'shared');
       if (this.#settings.keepResult) kept = results.map(encodeResult);
     };
     try {
-      await (inSavepoint ? transaction.savepoint(handle) : handle());
+      await (mode === 'savepoint' ? transaction.savepoint(handle) : handle());
     } catch (cause) {
       if (transaction.wantsRetry(cause) || cause instanceof StoreUnavailableError) throw cause;
       return { cause };

@@ -8,7 +8,7 @@ import { snapshotOf } from '../model/message-snapshot.ts';
 import { isCommittable, type Outcome } from '../model/outcome.ts';
 import type { DedupStore } from '../model/store.ts';
 import type { Settings } from '../options.ts';
-import { type Found, failed, groupByKey, nextOffsets, spread } from './batch-plan.ts';
+import { type Entry, type Found, failed, groupByKey, nextOffsets, spread } from './batch-plan.ts';
 import { LeaseRunner } from './lease-runner.ts';
 import { MessageReader, readSource, reportedSource } from './message-reader.ts';
 import type { Job, Runner } from './runner.ts';
@@ -23,6 +23,8 @@ export interface Call<M, R, Context> {
   readonly isBatch: boolean;
   /** Given if `onMessage` has been called already. */
   readonly watches?: ReturnType<typeof watchMessages>;
+  /** Given if the messages were read before a handler, which may have changed them, ran. */
+  readonly entries?: readonly Entry<M>[];
   invoke(fresh: readonly M[], context: Context): Promise<readonly R[]>;
 }
 
@@ -77,9 +79,11 @@ export class Processor {
     const sources = messages.map((message) => readSource(message, call.at));
     const at = commitOffsets ? withExpectedOffset(call.at, sources.map(reportedSource)) : call.at;
     const watches = call.watches ?? watchMessages(hooks, messages, (index) => reportedSource(sources[index]!));
-    const reads = messages.map((message, index) =>
-      this.reader.read(message, sources[index]!, at, index, watches && noteOf(watches[index])),
-    );
+    const reads =
+      call.entries ??
+      messages.map((message, index) =>
+        this.reader.read(message, sources[index]!, at, index, watches && noteOf(watches[index])),
+      );
     const groups = groupByKey(reads, this.#store.kind === 'lease' ? 'by-message' : 'by-key');
     const watch = watches?.length === 1 ? watches[0] : undefined;
     const restores: (() => void)[] = [];

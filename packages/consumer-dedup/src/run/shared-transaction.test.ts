@@ -140,3 +140,41 @@ it('D6: nothing commits if the store has lost earlier offsets', async () => {
   expect(await call.finish(null)).toMatchObject({ status: 'failed', reason: 'store' });
   expect(await stored()).toEqual({ transactions: [], offset: undefined });
 });
+
+it.each([
+  ['hides a failed statement', ['SAVEPOINT audit', 'SELECT 1 / 0'], 'failed'],
+  [
+    'leaves a savepoint',
+    ['SAVEPOINT audit', "UPDATE effects SET key = 'A' WHERE key = 'a' AND xid = pg_current_xact_id()::text"],
+    'processed',
+  ],
+])('D7: after a handler that %s, the next one cannot roll back to its savepoint', async (_, first, status) => {
+  const { share, stored } = setUp();
+  const { statuses } = await share('a b', async (key, client) => {
+    if (key === 'b') await client.query('ROLLBACK TO SAVEPOINT audit');
+    else for (const sql of first) await client.query(sql).catch(() => {});
+  });
+  expect(statuses).toEqual(status === 'failed' ? ['failed'] : ['processed', 'failed']);
+  expect((await stored()).transactions).toEqual(status === 'failed' ? [] : ['A']);
+});
+
+it('a handler whose inner transaction fails still shares the transaction', async () => {
+  const { share, stored } = setUp();
+  await share('a b', (_, client) => client.exec('BEGIN; SELECT 1 / 0').catch(() => client.exec('ROLLBACK')));
+  expect((await stored()).transactions).toEqual(['ab']);
+});
+
+it('D1: after a rollback a message keeps the key that it had before its handler ran', async () => {
+  const { dedup } = setUp({ key: ({ decodedValue }) => (decodedValue as { id: string }).id });
+  const messageOf = () => ({ offset: 0, value: 'avro', decodedValue: { id: 'a' } });
+  let call!: SharedCall;
+  await dedup.shareTransaction!([messageOf()], at, async ({ run }) => {
+    call = await run(({ decodedValue }) => {
+      if (decodedValue.id === 'A') return;
+      decodedValue.id = 'A';
+      throw new Error('once');
+    });
+  });
+  expect((await call.finish(at)).status).toBe('processed');
+  expect((await dedup.process(messageOf(), () => {}, at)).status).toBe('duplicate');
+});

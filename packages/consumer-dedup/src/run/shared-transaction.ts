@@ -127,7 +127,7 @@ export class TransactionSharing<M extends ConsumedMessage> {
     const invoke = async (_: unknown, context: TransactionContext<unknown>) => [await handler(message, context)];
     try {
       if (this.#failure === null && !keys.found.has(group)) {
-        const failure = await runWatched(watch, () => keys.invoke({ invoke, isBatch: false }, [group], false));
+        const failure = await runWatched(watch, () => keys.invoke({ invoke, isBatch: false }, [group], 'shared'));
         if (failure === null) this.#keepNote(keys, group, noteOf(watch));
         else this.#failure = { reason: 'handler', error: failure.cause };
       }
@@ -141,9 +141,10 @@ export class TransactionSharing<M extends ConsumedMessage> {
     const finish = async (at: TopicPartition | null): Promise<Outcome> => {
       if (this.#state !== 'committed' && at !== null) {
         restore?.();
-        return (
-          await processor.process({ messages: [message], at, isolate: 'batch', isBatch: false, watches, invoke })
-        )[0]!;
+        const own = noteOf(watch);
+        const entries = [{ ...entry, index: 0, note: own === null ? entry.note : joinNotes(own, entry.note) }];
+        const alone = { messages: [message], at, isolate: 'batch', isBatch: false, watches, entries, invoke } as const;
+        return (await processor.process(alone))[0]!;
       }
       const outcome: Outcome =
         this.#state === 'committed'

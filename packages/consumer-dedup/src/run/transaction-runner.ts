@@ -59,7 +59,8 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
 
   async #process<M, R>(job: Job<M, R, TransactionContext<Client>>, keys: ClaimedKeys<M, R, Client>): Promise<void> {
     const fresh = inMessageOrder(await keys.claim(job.groups));
-    const handling = fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message');
+    const handling =
+      fresh.length === 0 ? null : keys.invoke(job, fresh, job.isolate === 'message' ? 'savepoint' : 'alone');
     // While the handler waits for its first statement.
     const next = keys.transaction.expectNext && job.readNext?.();
     if (next && this.#aliasesOf(next).length === 0) keys.transaction.expectNext?.(next);
@@ -69,7 +70,7 @@ export class TransactionRunner<Client> implements Runner<TransactionContext<Clie
       throw new RollBack('the handler failed', failure);
     }
     for (const group of failure === null ? [] : fresh) {
-      const again = fresh.length === 1 ? failure : await keys.invoke(job, [group], true);
+      const again = fresh.length === 1 ? failure : await keys.invoke(job, [group], 'savepoint');
       if (again === null) continue;
       // The claim was made before the savepoint: without this, the failed message's retry would be a duplicate (rule D7).
       await keys.forget([group]);
