@@ -214,7 +214,7 @@ describe.each<[string, Library]>([
       const error = await producer.send(message('x'.repeat(2_000))).catch((error: unknown) => error);
       expect(error).toBeInstanceOf(library.KafkaJSProtocolError);
       expect(error).toMatchObject({ type: 'MESSAGE_TOO_LARGE', code: 10, retriable: false });
-      cluster.faults.answerWith(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED);
+      cluster.faults.injectError(protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED);
       await expect(producer.send(message('a'))).rejects.toMatchObject({ type: 'TOPIC_AUTHORIZATION_FAILED' });
       await expect(producer.send({ ...message('a'), topic: 'a b' })).rejects.toThrow('on an invalid topic');
       await producer.send(message('b'));
@@ -225,7 +225,7 @@ describe.each<[string, Library]>([
       const { connect, client, cluster } = await start();
       const producer = await connect({ retry: { retries: 1 } }, client({ requestTimeout: 1_500 }));
       await producer.send(message('first'));
-      cluster.faults.answerWith(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { times: 10_000 });
+      cluster.faults.injectError(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { times: 10_000 });
       const error = await producer.send(message('a')).catch((error: unknown) => error);
       expect(error).toBeInstanceOf(library.KafkaJSNumberOfRetriesExceeded);
       expect(error).toMatchObject({ retryCount: 1, cause: { type: 'NOT_ENOUGH_REPLICAS' } });
@@ -268,7 +268,7 @@ describe.each<[string, Library]>([
 
     test('connects as a principal that may write to no topic, unless idempotent is set', async () => {
       const { connect, cluster, values } = await start();
-      const denied = cluster.faults.answerWith(protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, {
+      const denied = cluster.faults.injectError(protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, {
         api: 'initProducerId',
         times: Number.POSITIVE_INFINITY,
       });

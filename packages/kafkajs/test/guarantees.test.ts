@@ -44,7 +44,7 @@ describe('one write per message', () => {
     const producer = await connect();
     cluster.faults.resetConnection({ nth: 2 }, 'after');
     cluster.faults.resetConnection({ nth: 5 }, 'before');
-    cluster.faults.answerWith(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { nth: 8 });
+    cluster.faults.injectError(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { nth: 8 });
     const options = [{}, { acks: 1 }, { timeout: 900 }, { compression: 1 }, { compression: 1, acks: 1 }];
     await Promise.all(numbers(60).map((value, index) => producer.send({ ...message(value), ...options[index % 5] })));
     expect(values()).toEqual(numbers(60));
@@ -72,7 +72,7 @@ describe('one write per message', () => {
 
   test('nothing is sent without a producer ID', async () => {
     const { connect, cluster, values } = await start();
-    cluster.faults.answerWith(protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, { api: 'initProducerId', times: 2 });
+    cluster.faults.injectError(protocolErrorCodes.CLUSTER_AUTHORIZATION_FAILED, { api: 'initProducerId', times: 2 });
     await expect((await connect()).send(message('a'))).rejects.toMatchObject({ type: 'CLUSTER_AUTHORIZATION_FAILED' });
     expect(values()).toEqual([]);
   });

@@ -136,8 +136,8 @@ export class ChoosingMember implements GroupMember {
   #hasMembers(group: DescribedGroup | undefined, request: string): boolean {
     if (group === undefined) return false;
     const action = groupActionFor(group.errorCode);
-    if (action === 'move') this.#coordinator.forget();
-    if (action === 'move' || action === 'again') throw new GroupError(group.errorCode, request);
+    if (action === 'rediscover') this.#coordinator.forget();
+    if (action === 'rediscover' || action === 'retry') throw new GroupError(group.errorCode, request);
     return group.members.length > 0;
   }
 }

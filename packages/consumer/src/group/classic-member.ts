@@ -29,7 +29,7 @@ import {
 
 /**
  * The coordinator responds once all members have joined. A repeated request keeps the member's
- * place, and recovers a lost response at once, so this can be short.
+ * registration, and recovers a lost response at once, so this can be short.
  */
 const joinTimeoutMs = 10_000;
 /** A JoinGroup that timed out is expected to arrive, if at all, within so many heartbeats of the one that succeeded. */
@@ -298,9 +298,9 @@ export class ClassicMember implements GroupMember {
   /** @throws {GroupError} */
   #check(errorCode: number, request: string): void {
     const action = groupActionFor(errorCode);
-    if (action === 'fine') return;
+    if (action === 'none') return;
     if (action === 'fenced' && this.#excusesFencing()) this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
-    if (action === 'move') this.#coordinator.forget();
+    if (action === 'rediscover') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') {
       this.lose();
       if (errorCode === protocolErrorCodes.UNKNOWN_MEMBER_ID) this.#memberId = '';

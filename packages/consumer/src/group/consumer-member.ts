@@ -179,11 +179,11 @@ export class ConsumerMember implements GroupMember {
   /** @throws {GroupError} */
   #check({ errorCode }: HeartbeatResponse): void {
     const action = groupActionFor(errorCode);
-    if (action === 'fine') return;
+    if (action === 'none') return;
     // A coordinator that timed out waiting for its replicas may still have written the change.
     this.#mayHaveMissed = true;
     if (errorCode === protocolErrorCodes.FENCED_MEMBER_EPOCH) this.#isEpochRefused = true;
-    if (action === 'move') this.#coordinator.forget();
+    if (action === 'rediscover') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') this.#lose();
     throw new GroupError(errorCode, 'ConsumerGroupHeartbeat');
   }

@@ -19,7 +19,7 @@ const findTimeoutMs = 3_000;
 const lateAfterMs = 2_000;
 const finalAttempts = 5;
 /** How long an attempt of a final request may go without a response before the next starts. */
-const finalPatienceMs = 500;
+const finalAttemptMs = 500;
 /** Added to the backoff with each of its failures. */
 const finalBackoffMs = 100;
 
@@ -83,7 +83,7 @@ export class Coordinator {
       try {
         const { errorCode } = (await send(nth === 0 ? {} : { connection: `final-${nth}` })).body;
         const action = groupActionFor(errorCode);
-        if (action === 'move' || action === 'again') failure = new GroupError(errorCode, 'Leaving the group');
+        if (action === 'rediscover' || action === 'retry') failure = new GroupError(errorCode, 'Leaving the group');
         else isDelivered = true;
       } catch (error) {
         failure = error;
@@ -94,7 +94,7 @@ export class Coordinator {
     for (let nth = 0; nth < finalAttempts && !isDelivered && leftMs() > 0; nth++) {
       if (nth > 0) this.forget();
       void attempt(nth);
-      await wakeUp.wait(Math.min(finalPatienceMs, leftMs() / 3));
+      await wakeUp.wait(Math.min(finalAttemptMs, leftMs() / 3));
       if (!isDelivered && pending === 0) await wakeUp.wait(Math.min(nth * finalBackoffMs, leftMs() / 3));
     }
     while (!isDelivered && pending > 0 && leftMs() > 0) await wakeUp.wait(leftMs());

@@ -1,15 +1,15 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 
 /**
- * - `fine`: success.
- * - `again`: the coordinator is not ready; retry after a backoff.
- * - `move`: the coordinator has moved.
+ * - `none`: success.
+ * - `retry`: the coordinator is not ready; retry after a backoff.
+ * - `rediscover`: the coordinator has moved.
  * - `rejoin`: a rebalance is in progress; partitions are kept meanwhile.
  * - `lost`: the member was removed from the group and has lost its partitions.
  * - `fenced`: another process has joined with the same `groupInstanceId`.
  * - `refused`: needs an operator; retried with a long backoff.
  */
-export type GroupAction = 'fine' | 'again' | 'move' | 'rejoin' | 'lost' | 'fenced' | 'refused';
+export type GroupAction = 'none' | 'retry' | 'rediscover' | 'rejoin' | 'lost' | 'fenced' | 'refused';
 
 const {
   COORDINATOR_LOAD_IN_PROGRESS,
@@ -33,15 +33,15 @@ const {
 } = protocolErrorCodes;
 
 const groupActions: ReadonlyMap<number, GroupAction> = new Map<number, GroupAction>([
-  [NONE, 'fine'],
-  [COORDINATOR_LOAD_IN_PROGRESS, 'again'],
-  [REQUEST_TIMED_OUT, 'again'],
-  [NOT_ENOUGH_REPLICAS, 'again'],
-  [UNKNOWN_TOPIC_OR_PARTITION, 'again'],
+  [NONE, 'none'],
+  [COORDINATOR_LOAD_IN_PROGRESS, 'retry'],
+  [REQUEST_TIMED_OUT, 'retry'],
+  [NOT_ENOUGH_REPLICAS, 'retry'],
+  [UNKNOWN_TOPIC_OR_PARTITION, 'retry'],
   // An open transaction is about to commit offsets of that partition.
-  [UNSTABLE_OFFSET_COMMIT, 'again'],
-  [COORDINATOR_NOT_AVAILABLE, 'move'],
-  [NOT_COORDINATOR, 'move'],
+  [UNSTABLE_OFFSET_COMMIT, 'retry'],
+  [COORDINATOR_NOT_AVAILABLE, 'rediscover'],
+  [NOT_COORDINATOR, 'rediscover'],
   [REBALANCE_IN_PROGRESS, 'rejoin'],
   [MEMBER_ID_REQUIRED, 'rejoin'],
   [ILLEGAL_GENERATION, 'lost'],
@@ -50,9 +50,9 @@ const groupActions: ReadonlyMap<number, GroupAction> = new Map<number, GroupActi
   [FENCED_MEMBER_EPOCH, 'lost'],
   [GROUP_ID_NOT_FOUND, 'lost'],
   // The previous process with this instance ID has not left yet.
-  [UNRELEASED_INSTANCE_ID, 'again'],
+  [UNRELEASED_INSTANCE_ID, 'retry'],
   // The next heartbeat returns the current epoch.
-  [STALE_MEMBER_EPOCH, 'again'],
+  [STALE_MEMBER_EPOCH, 'retry'],
 ]);
 
 /** The action for an error code in any coordinator response. */

@@ -148,7 +148,7 @@ export class AssignedPartitions {
     const wakeUp = new Condition(runtime);
     for (;;) {
       const action = await committer.commit(partitions);
-      if (action === 'fine' || action === 'lost' || action === 'refused') return;
+      if (action === 'none' || action === 'lost' || action === 'refused') return;
       if (Math.min(endMs - runtime.monotonicMs(), this.closeDeadlines.commit.leftMs) <= 0) return;
       await wakeUp.wait(commitAgainMs);
     }

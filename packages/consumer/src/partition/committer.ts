@@ -70,7 +70,7 @@ export class Committer {
   /** Commits these partitions now, and resolves with the action for the response. Never rejects. */
   async commit(partitions: readonly Partition[]): Promise<GroupAction> {
     const { errors, intervalMs, runtime, transactions } = this.#parts;
-    if (intervalMs === null) return 'fine';
+    if (intervalMs === null) return 'none';
     const nowMs = runtime.monotonicMs();
     if (partitions.some((partition) => this.#needsCommit(partition) && partition.isTopicUnconfirmed(nowMs)))
       await confirmTopics(this.#parts, partitions);
@@ -79,7 +79,7 @@ export class Committer {
     if (dirty.length === 0) {
       if (errors.find(source) && !this.#assigned.some((each) => this.#needsCommit(each)))
         errors.ended(source, 'no assigned partition needs a commit. Uncommitted messages may be redelivered.');
-      return 'fine';
+      return 'none';
     }
     for (const partition of dirty) partition.commits.begin();
     this.#committing = transactions ? this.#transact(transactions, dirty) : this.#send(dirty);
@@ -135,7 +135,7 @@ export class Committer {
     if (this.#isScheduled) return;
     const open = this.#assigned.filter((partition) => this.#needsCommit(partition));
     if (open.some(({ commits }) => commits.isDirty))
-      this.#commitLater(Math.max(this.#parts.intervalMs ?? 0, action === 'fine' ? 0 : retryMs));
+      this.#commitLater(Math.max(this.#parts.intervalMs ?? 0, action === 'none' ? 0 : retryMs));
     else if (open.length > 0) this.#commitLater(Math.max(intervalMs, repeatMs));
   }
 
@@ -150,7 +150,7 @@ export class Committer {
       if (memberOf() === null) return 'lost';
       errors.ended(source);
       for (const partition of partitions) if (this.#blocked.delete(partition)) errors.ended(sourceOf(partition));
-      return 'fine';
+      return 'none';
     } catch (error) {
       const isStopped = stoppedCodes.includes(fieldOf(error, 'code'));
       const blocked = partitions.filter(
@@ -158,7 +158,7 @@ export class Committer {
       );
       for (const partition of blocked) this.#blocked.add(partition);
       for (const each of [source, ...blocked.map(sourceOf)]) errors.failed(each, error, isStopped ? 0 : graceMs);
-      return isStopped ? 'refused' : 'again';
+      return isStopped ? 'refused' : 'retry';
     }
   }
 
@@ -169,7 +169,7 @@ export class Committer {
     if (generation < 0) return 'lost';
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition)]));
     const namesById = new Map(partitions.map(({ topic, topicId }) => [topicId, topic]));
-    let worst: GroupAction = 'fine';
+    let worst: GroupAction = 'none';
     try {
       const topics = groupByTopic(partitions).map(({ topic, partitions: members }) => ({
         name: topic,
@@ -189,19 +189,19 @@ export class Committer {
           if (committed === undefined) continue;
           // Repeated entries for a partition are ignored.
           offsets.delete(partitionName);
-          const action = errorCode === protocolErrorCodes.UNKNOWN_TOPIC_ID ? 'again' : groupActionFor(errorCode);
-          if (action === 'fine') {
+          const action = errorCode === protocolErrorCodes.UNKNOWN_TOPIC_ID ? 'retry' : groupActionFor(errorCode);
+          if (action === 'none') {
             committed.acknowledge();
             continue;
           }
           worst = action;
-          if (action === 'move') coordinator.forget();
+          if (action === 'rediscover') coordinator.forget();
           const error = new SendonceError(groupErrorText(errorCode), { code: 'COMMIT', retriable: true });
           errors.failed(source, error, graceMs);
         }
       }
-      if (worst === 'fine') errors.ended(source);
-      if (worst === 'fine' && this.#unacknowledgedIn !== generation) this.#unacknowledgedIn = null;
+      if (worst === 'none') errors.ended(source);
+      if (worst === 'none' && this.#unacknowledgedIn !== generation) this.#unacknowledgedIn = null;
       // During a rejoin the group may be a generation ahead. Only the join response shows whether
       // the member is still in it.
       const isRebalancing = member.state !== 'stable' || member.generation !== generation;
@@ -209,7 +209,7 @@ export class Committer {
     } catch (error) {
       this.#unacknowledgedIn = generation;
       errors.failed(source, error, graceMs);
-      return 'again';
+      return 'retry';
     }
   }
 }

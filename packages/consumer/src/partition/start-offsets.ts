@@ -53,8 +53,8 @@ export async function committedOffsets(
   const found = new Map<string, GroupOffset>();
   const check = (errorCode: number): void => {
     const action = groupActionFor(errorCode);
-    if (action === 'fine') return;
-    if (action === 'move') coordinator.forget();
+    if (action === 'none') return;
+    if (action === 'rediscover') coordinator.forget();
     throw new SendonceError(`Cannot fetch the group's committed offsets: ${groupErrorText(errorCode)}`, {
       code: 'OFFSETS_UNKNOWN',
       retriable: true,

@@ -114,7 +114,7 @@ export class Worker implements PartitionWorker {
       const error = this.#current === null ? await this.#prepare(batch) : null;
       // The start position cannot be committed once a transaction is open. If that transaction
       // failed, a successor would start at a later log end.
-      if (commits.isInTransactions && commits.committedTo < 0 && (await committer.commit([partition])) !== 'fine') {
+      if (commits.isInTransactions && commits.committedTo < 0 && (await committer.commit([partition])) !== 'none') {
         if (!pass.isCancelled) await partition.wait(commitPauseMs);
         continue;
       }

@@ -134,7 +134,7 @@ export class Connection {
   }
 
   #errorOf(errorCode: number): Error {
-    if (groupActionFor(errorCode) === 'move') this.#coordinator.forget();
+    if (groupActionFor(errorCode) === 'rediscover') this.#coordinator.forget();
     return createErrorFromCode(errorCode);
   }
 }

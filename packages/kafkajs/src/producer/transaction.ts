@@ -34,14 +34,14 @@ export function createTransaction(ports: TransactionPorts): Transaction {
   /** The last one given for each group and partition. */
   const positions = new Map<string, Position>();
   const pendingSends = new Set<Promise<unknown>>();
-  let begun: Promise<BegunTransaction> | null = null;
+  let transaction: Promise<BegunTransaction> | null = null;
   /** `not-committed`: the commit failed and the transaction is aborted, so the usual `abort()` in a `catch` succeeds. */
   let state: 'active' | 'ended' | 'not-committed' = 'active';
 
   // One attempt only: a transaction that failed to begin must not commit the later part of its sends.
   const sink = new OnDemand(() => {
-    begun ??= producer.begin();
-    return begun;
+    transaction ??= producer.begin();
+    return transaction;
   });
 
   function checkActive(): void {
@@ -50,7 +50,7 @@ export function createTransaction(ports: TransactionPorts): Transaction {
 
   async function commit(): Promise<void> {
     await Promise.allSettled(pendingSends);
-    const tx = await begun;
+    const tx = await transaction;
     if (tx === null) return;
     // After a failure, only `commit` can be called; it reports the reason.
     for (const { groupId, topic, partition, offset, metadata } of tx.signal.aborted ? [] : positions.values()) {
@@ -110,7 +110,7 @@ export function createTransaction(ports: TransactionPorts): Transaction {
       try {
         // Calls that wait in their lane must find it aborted, and not begin it afterwards.
         if (pendingSends.size > 0) void sink.get();
-        await (await begun?.catch(() => null))?.abort();
+        await (await transaction?.catch(() => null))?.abort();
       } finally {
         ports.onEnded();
       }

@@ -109,7 +109,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
       {
         file: assignedPartitions,
         find: 'const action = await committer.commit(partitions);',
-        replace: "const action = 'fine';",
+        replace: "const action = 'none';",
       },
     ],
   },
@@ -156,7 +156,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     patches: [
       {
         file: committer,
-        find: "if (action === 'fine') {",
+        find: "if (action === 'none') {",
         replace: 'if (true) {',
       },
     ],
