@@ -42,7 +42,7 @@ export function toKafkajsError(thrown: unknown, context?: ErrorContext): unknown
 
 /** A failure that may have been written says more about the call than one that was not. */
 function firstFailure({ results, cause }: SendBatchError): SendonceError {
-  const uncertain = results.find(({ error }) => error instanceof DeliveryError && error.fate === 'unknown');
+  const uncertain = results.find(({ error }) => error instanceof DeliveryError && error.deliveryStatus === 'unknown');
   return (uncertain?.error ?? cause) as SendonceError;
 }
 

@@ -3,6 +3,8 @@ import type { ProducerRecord, RecordMetadata } from '@sendonce/producer-core';
 /** A producer or a transaction. */
 export interface Sink {
   sendBatch(records: readonly ProducerRecord[]): Promise<RecordMetadata[]>;
+  /** Cheaper than a batch of one, where it is available. */
+  send?(record: ProducerRecord): Promise<RecordMetadata> | undefined;
 }
 
 /** Something that is created on first use, and again after its creation failed or it was taken. */
@@ -43,6 +45,10 @@ export class OnDemand<T> {
   sendBatch(this: OnDemand<Sink>, records: readonly ProducerRecord[]): Promise<RecordMetadata[]> {
     if (this.#created !== null && this.#deferredCalls === 0) return this.#created.sendBatch(records);
     return this.#sendWhenCreated(records);
+  }
+
+  send(this: OnDemand<Sink>, record: ProducerRecord): Promise<RecordMetadata> | undefined {
+    return this.#deferredCalls === 0 ? this.#created?.send?.(record) : undefined;
   }
 
   async #sendWhenCreated(this: OnDemand<Sink>, records: readonly ProducerRecord[]): Promise<RecordMetadata[]> {

@@ -41,6 +41,8 @@ export class TopicLane {
   }
 
   #start(sink: Sink, { acks }: CallOptions, records: MessageRecord[]): Promise<KafkajsMetadata[]> {
+    const one = records.length === 1 && acks !== 0 ? sink.send?.(records[0]!) : undefined;
+    if (one !== undefined) return one.then(this.#onOneStored, this.#onFailed);
     return sink.sendBatch(records).then(acks === 0 ? this.#onWritten : this.#onStored, this.#onFailed);
   }
 
@@ -52,6 +54,11 @@ export class TopicLane {
   readonly #onStored = (stored: readonly RecordMetadata[]): KafkajsMetadata[] => {
     this.#finish();
     return this.#results(stored);
+  };
+
+  readonly #onOneStored = (stored: RecordMetadata): KafkajsMetadata[] => {
+    this.#finish();
+    return [this.#resultOf(stored)];
   };
 
   readonly #onFailed = (error: unknown): never => {
@@ -89,7 +96,6 @@ export class TopicLane {
 
   /** One result per partition, with the offset of the call's first record in it. */
   #results(stored: readonly RecordMetadata[]): KafkajsMetadata[] {
-    if (stored.length === 1) return [this.#resultOf(stored[0]!)];
     const firsts = new Map<number, RecordMetadata>();
     for (const each of stored) if (!firsts.has(each.partition)) firsts.set(each.partition, each);
     return Array.from(firsts.values(), (each) => this.#resultOf(each)).sort((a, b) => a.partition - b.partition);
