@@ -90,6 +90,16 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
       expect(batches).toEqual(['012345', '012345', '45678', '8']);
     });
 
+    test('the handler may be a method of a class', async () => {
+      const { member, send, committed } = await start();
+      await send([0]);
+      class Config {
+        async eachMessage(): Promise<void> {}
+      }
+      await (await member()).run(new Config());
+      await eventually(() => committed()).toBe(1);
+    });
+
     test('reads gzip and a registered codec', async () => {
       const { CompressionCodecs } = library;
       const { member, collect, producer } = await start({
@@ -274,6 +284,27 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
       consumer.on(consumer.events.GROUP_JOIN, () => consumer.seek({ topic: 'one', partition: 0, offset: '1' }));
       const handled = await collect(consumer);
       await eventually(() => handled).toEqual([1, 2]);
+    });
+
+    test('without autoCommit, a seek during a rebalance applies when the partition comes back', async () => {
+      const { member, send } = await start();
+      await send(range(0, 3));
+      const consumer = await member();
+      const other = await member({ library: libraries.kafkajs, topics: ['two'] });
+      const firsts: (string | null)[] = [];
+      await consumer.run({
+        autoCommit: false,
+        eachBatch: async ({ batch, heartbeat }) => {
+          if (firsts.push(batch.firstOffset()) > 1) return;
+          void other.run({ eachMessage: async () => {} }).then(() => other.disconnect());
+          try {
+            for (;;) await heartbeat().then(() => new Promise(setImmediate));
+          } finally {
+            consumer.seek({ topic: 'one', partition: 0, offset: '2' });
+          }
+        },
+      });
+      await eventually(() => firsts.slice(0, 2)).toEqual(['0', '2']);
     });
 
     test('a paused topic stays paused through a rebalance', async () => {

@@ -52,7 +52,7 @@ describe('faults of kafkajs that are gone', () => {
     const { member, collect, send, cluster, logged } = await start();
     const consumer = await member({ topics: ['later'], fromBeginning: false, allowAutoTopicCreation: false });
     const handled = await collect(consumer);
-    await eventually(() => logged.join()).toContain('does not exist');
+    await eventually(() => logged.join('')).toMatch(/^error .*does not exist/m);
     cluster.createTopic('later');
     await send([0, 1], 'later');
     await eventually(() => handled).toEqual([0, 1]);
@@ -193,6 +193,41 @@ describe('faults of kafkajs that are gone', () => {
     });
     await stopped.promise;
     expect([committed(), committed('two')]).toEqual([1, 7]);
+  });
+
+  test('a seek just before stop() is committed', async () => {
+    const { member, collect, send, committed } = await start();
+    await send(range(0, 3));
+    const consumer = await member();
+    await collect(consumer);
+    await eventually(() => committed()).toBe(3);
+    consumer.seek({ topic: 'one', partition: 0, offset: '1' });
+    await consumer.stop();
+    expect(committed()).toBe(1);
+  });
+
+  test('fast batches of a backlog stop soon while their commits fail', async () => {
+    const { member, collect, send, cluster, committed } = await start();
+    for (let first = 0; first < 2_000; first += 50) await send(range(first, first + 50));
+    const times = Number.POSITIVE_INFINITY;
+    const refusal = cluster.faults.injectError(protocolErrorCodes.COORDINATOR_LOAD_IN_PROGRESS, {
+      api: 'offsetCommit',
+      times,
+    });
+    const consumer = await member({ maxBytesPerPartition: 1 });
+    const handled = await collect(consumer, {
+      eachMessage: async ({ message }) => {
+        if (Number(message.offset) % 50 === 0) await new Promise((resolve) => setTimeout(resolve, 5));
+      },
+    });
+    await eventually(() => handled.length).toBeGreaterThan(0);
+    // Time for all 40 batches. No more than 100 ms of them may start.
+    const fetches = eventsOf(consumer, 'FETCH');
+    await eventually(() => fetches.length).toBeGreaterThan(20);
+    expect(handled.length).toBeLessThan(30 * 50);
+    refusal.cancel();
+    await eventually(() => committed()).toBe(2_000);
+    expect(handled).toEqual(range(0, 2_000));
   });
 
   test('a seek to -2 or -1 goes to an end of the log, whatever fromBeginning says', async () => {

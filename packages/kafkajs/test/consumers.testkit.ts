@@ -1,6 +1,6 @@
 import type { MemoryClusterOptions } from '@sendonce/transport-memory';
 import kafkajs from 'kafkajs';
-import original, { type Consumer, type ConsumerConfig, type ConsumerRunConfig } from 'kafkajs-original';
+import original, { type Consumer, type ConsumerConfig, type ConsumerRunConfig, type LogEntry } from 'kafkajs-original';
 import { onTestFinished } from 'vitest';
 import { Kafka } from '../src/index.ts';
 import { type Library, startCluster } from './cluster.testkit.ts';
@@ -29,7 +29,10 @@ export async function startGroup(library: Library, options: MemoryClusterOptions
   const producer = await started.connect();
   /** Warnings and errors. */
   const logged: string[] = [];
-  const logCreator = () => (entry: { log: object }) => void logged.push(JSON.stringify(entry.log));
+  const logCreator =
+    () =>
+    ({ label, log }: LogEntry) =>
+      void logged.push(`${label.toLowerCase()} ${JSON.stringify(log)}\n`);
 
   async function member(given: MemberOptions = {}): Promise<Consumer> {
     const { library: own = library, topics = ['one'], fromBeginning = true, ...config } = given;

@@ -4,7 +4,7 @@ import { consumingFigures } from './figures.ts';
 const stored = (value: string, storedAtMs: number, partition = 0) => ({ value, storedAtMs, partition });
 const handled = (value: string, atMs: number) => ({ value, atMs });
 
-test('counts what nobody got, and what came again', () => {
+test('counts lost and repeated messages', () => {
   const all = [stored('a', 0), stored('b', 0), stored('c', 0)];
   const got = [handled('a', 1), handled('b', 1), handled('a', 2), handled('a', 3)];
   expect(consumingFigures(all, got, 10)).toMatchObject({ stored: 3, neverHandled: 1, repeated: 1, repeats: 2 });

@@ -2,6 +2,7 @@
 
 import { isRegExp } from 'node:util/types';
 import type {
+  ConsumerRunConfig,
   ConsumerSubscribeTopic,
   ConsumerSubscribeTopics,
   TopicPartitionOffset,
@@ -23,10 +24,17 @@ export const logEnds: ReadonlyMap<number, 'earliest' | 'latest'> = new Map([
 ]);
 
 const checkSubscribe = unknownOptionCheck('subscribe()', ['topic', 'topics', 'fromBeginning']);
-export const checkRun = unknownOptionCheck('run()', [
+const runOptions = [
   ...['autoCommit', 'autoCommitInterval', 'autoCommitThreshold', 'eachBatchAutoResolve'],
   ...['partitionsConsumedConcurrently', 'eachBatch', 'eachMessage'],
-]);
+];
+const checkRun = unknownOptionCheck('run()', runOptions);
+
+/** A copy that includes inherited options, such as the methods of a class. */
+export function readRunConfig(given: ConsumerRunConfig): ConsumerRunConfig {
+  checkRun(given);
+  return Object.fromEntries(runOptions.map((name) => [name, Reflect.get(given, name)]));
+}
 
 export function readSubscription(
   given: ConsumerSubscribeTopic | ConsumerSubscribeTopics,

@@ -61,7 +61,7 @@ export class Connection {
       if (typeof each === 'string') topics.push(each);
       else topics.push(...(await this.retrying(clientRetry, () => matchingTopics(this.transport, [each]))));
     }
-    for (let attempt = 0; topics.length > 0; attempt++) {
+    for (let attempt = 0; topics.length > 0 && !this.#isClosed; attempt++) {
       const metadata = await this.retrying(clientRetry, () => this.transport.metadata(topics));
       const codes = metadata.topics.map(({ errorCode }) => errorCode);
       const refusal = codes.find((code) => code === INVALID_TOPIC_EXCEPTION || code === TOPIC_AUTHORIZATION_FAILED);

@@ -2,7 +2,7 @@ import type { Consumer, ConsumerRunConfig, Logger } from 'kafkajs-original';
 import { nonRetriable } from '../errors.ts';
 import { Instrumentation } from '../events.ts';
 import { type CommittedOffsets, errors, consumerEvents as events } from '../original.ts';
-import { checkRun, checkSelections, readCommit, readSeek, readSubscription } from './arguments.ts';
+import { checkSelections, readCommit, readRunConfig, readSeek, readSubscription } from './arguments.ts';
 import type { ConsumerSettings } from './config.ts';
 import { Connection } from './connection.ts';
 import { asNonRetriable, type Crash, isRestartable } from './failures.ts';
@@ -112,8 +112,7 @@ export function createKafkajsConsumer(
     stop,
 
     async run(config = {}) {
-      checkRun(config);
-      await start(config);
+      await start(readRunConfig(config));
     },
 
     async commitOffsets(offsets = []) {

@@ -86,6 +86,7 @@ export class PartitionWorker implements Progress {
     }
     this.#noteStart();
     if (!run.autoCommit) return;
+    if (this.#maySeek) await this.#seek();
     // Without a commit, the next owner would start at a later log end and miss what is sent meanwhile.
     if (!feed.hadCommit && !run.topics.get(this.topic)) run.offsets.setCommitted(this, undefined);
     await run.offsets.autoCommit();
@@ -111,6 +112,11 @@ export class PartitionWorker implements Progress {
   get #isStale(): boolean {
     const { seeks } = this.#run;
     return seeks.size > 0 && seeks.has(this.feed.name);
+  }
+
+  /** During a revocation only a commit can preserve a seek. Without one, it stays pending for the next assignment. */
+  get #maySeek(): boolean {
+    return this.#isStale && (!this.isRevoked || (this.#run.autoCommit && this.feed.state === 'ending'));
   }
 
   get #mayDeliver(): boolean {
@@ -192,7 +198,7 @@ export class PartitionWorker implements Progress {
     const retryCount = this.#retryCount;
     const isFast = failure === null && outrunsCommits(batch, Date.now() - startMs);
     // A seek comes before the commit, which would otherwise pass a message that the handler wants again.
-    if (this.#isStale && feed.state !== 'gone') await this.#seek();
+    if (this.#maySeek) await this.#seek();
     else if (run.autoCommit) await (isFast ? run.offsets.autoCommitInBackground() : run.offsets.autoCommit());
     run.group.reportHeartbeat();
     // A handler that seeks back or resolves nothing may run for ever without any I/O.

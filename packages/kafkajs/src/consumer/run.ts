@@ -55,7 +55,7 @@ export class Run implements RunParts {
 
   constructor({ settings, config, topics, connection, committed, emitter, logger, onCrash }: RunArguments) {
     this.settings = settings;
-    this.config = { ...config };
+    this.config = config;
     this.topics = new Map(topics);
     this.connection = connection;
     this.emitter = emitter;
@@ -89,12 +89,17 @@ export class Run implements RunParts {
       if (await connection.connect()) this.emitter.emit(events.CONNECT);
       if (!this.#isRunning) return;
       this.group.watchFetches(connection.transport);
+      const details = { groupId: settings.groupId };
       const options = {
         ...settings.consumer,
         transport: connection.transport,
         groupId: settings.groupId,
         hooks: { onEvent: (event: ConsumerEvent) => this.#onEvent(event) },
-        logger: { info: (line: string) => logger.info(line), warn: (line: string) => logger.warn(line) },
+        // Errors, since kafkajs crashes on most of these.
+        logger: {
+          info: (line: string) => logger.info(line, details),
+          warn: (line: string) => logger.error(line, details),
+        },
       };
       this.#consumer = startDriven(options, [...this.topics.keys()], this.#driver());
     } catch (error) {
