@@ -54,6 +54,7 @@ it.each(['version 1', 'version 2', 'an upgrade during the transaction'])(
           (name) => add(numbers(3).map((n) => `${name}.${n}`)),
           (name) => inTransaction(pool, (other) => outbox.add(other, record(name))).then(() => others.push(name)),
           () => client.query(immediate),
+          () => client.query('RESET ALL'),
           () => client.query(`SELECT nextval(pg_get_serial_sequence('${table}', 'id')) FROM generate_series(1, 600)`),
           () => client.query(`DELETE FROM ${table} WHERE value = $1`, [Buffer.from(own.shift() ?? '')]),
           async () => {
@@ -68,7 +69,7 @@ it.each(['version 1', 'version 2', 'an upgrade during the transaction'])(
         await client.query('SAVEPOINT one');
         for (const name of numbers(24)) {
           if (name === '12' && schema.includes('upgrade')) await outbox.ensureSchema();
-          await steps[below(2) === 0 ? below(4) : below(steps.length)]!(name);
+          await steps[below(2) === 0 ? below(5) : below(steps.length)]!(name);
         }
       });
       expect([round, await numberedValues(table)]).toEqual([round, [...others, ...own]]);

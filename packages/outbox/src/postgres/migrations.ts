@@ -105,6 +105,7 @@ export function assignIdFunction({ rows, ids, assignId }: TableNames): string {
   const setting = `'sendonce.outbox_' || TG_RELID`;
   // An assignment is cheaper than PERFORM.
   const setPending = (text: string): string => `ignored := set_config(${setting}, ${text}, true);`;
+  const mayReadIndex = "current_setting('transaction_isolation') <> 'serializable'";
   const inRange = 'id BETWEEN pending[1] AND pending[2]';
   return `CREATE OR REPLACE FUNCTION ${assignId}() RETURNS trigger LANGUAGE plpgsql
 SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET enable_seqscan = off AS $function$
@@ -112,18 +113,22 @@ DECLARE
   pending bigint[] := nullif(current_setting(${setting}, true), '');
   ignored text;
 BEGIN
+  IF TG_OP = 'UPDATE' AND (pending IS NULL OR NEW.id < pending[1]) AND ${mayReadIndex} THEN
+    -- RESET ALL has erased the range, so all later rows of the transaction count.
+    pending := ARRAY[NEW.id, -1];
+  END IF;
   IF TG_OP = 'INSERT' AND NEW.id - pending[2] BETWEEN 1 AND 1000 THEN
     ${setPending('ARRAY[pending[1], NEW.id]::text')}
   ELSIF TG_OP = 'INSERT' OR NEW.created_at <> statement_timestamp() THEN
     SET CONSTRAINTS ${assignId} DEFERRED;
     ${updateRow(rows, 'created_at = statement_timestamp()')}
-    IF FOUND AND pending IS NULL AND TG_OP = 'INSERT' AND current_setting('transaction_isolation') <> 'serializable' THEN
+    IF FOUND AND pending[1] IS NULL AND TG_OP = 'INSERT' AND ${mayReadIndex} THEN
       ${setPending('ARRAY[NEW.id, NEW.id]::text')}
     ELSIF NOT FOUND AND pending[1] = NEW.id THEN
       -- The transaction has deleted the first row, so the next one takes over.
       UPDATE ${rows} SET created_at = statement_timestamp() WHERE id = (SELECT min(id) FROM ${rows} WHERE ${inRange})
         RETURNING ARRAY[id, pending[2]] INTO pending;
-      ${setPending("coalesce(pending::text, '')")}
+      ${setPending("coalesce(pending::text, '{}')")}
     END IF;
   ELSE
     IF pending[1] = NEW.id AND pending[2] > NEW.id THEN
@@ -132,7 +137,7 @@ BEGIN
     ELSE
       ${updateRow(rows, `id = nextval('${ids}'), created_at = clock_timestamp()`)}
     END IF;
-    IF pending[1] = NEW.id THEN ${setPending("''")} END IF;
+    IF pending[1] = NEW.id THEN ${setPending("'{}'")} END IF;
   END IF;
   RETURN NULL;
 END $function$;`;
