@@ -225,11 +225,8 @@ class StoreDeduplicator<S extends DedupStore, M extends ConsumedMessage> impleme
     return this.#settings.commitOffsets;
   }
 
-  async offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]> {
-    const ids = topics.map((each) =>
-      typeof each === 'string' ? ([each, undefined] as const) : ([each.topic, each.topicId] as const),
-    );
-    return this.#lifecycle.offsets(new Map(ids));
+  offsets(topics: readonly (string | TopicWithId)[]): Promise<readonly StoredOffset[]> {
+    return this.#lifecycle.offsets(topics);
   }
 
   watchGroup(groupId: string, topics: readonly string[], closesLate = false): GroupWatch | null {

@@ -112,23 +112,14 @@ export interface DeduplicatorOptions<S extends DedupStore, M extends ConsumedMes
   readonly logger?: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
 }
 
-export interface Settings {
-  readonly namespace: string;
-  readonly key: KeySource;
+type Options = DeduplicatorOptions<DedupStore>;
+type Combined = 'store' | 'scope' | 'tenant' | 'originalTopics' | 'onInProgress' | 'logger';
+
+/** The options with their defaults. `onInProgress: 'report'` is a `waitMs` of 0. */
+export type Settings = { readonly [Name in Exclude<keyof Options, Combined>]: NonNullable<Options[Name]> } & {
   readonly scope: KeyScopeOptions;
-  readonly legacyKeys: boolean | 'auto';
-  readonly fingerprint: FingerprintSource;
-  readonly retentionMs: number;
-  readonly onMissingKey: 'fail' | 'use-position';
-  readonly waitMs: number;
-  readonly keepResult: boolean;
-  readonly storeTimeoutMs: number;
-  readonly leaseMs: number;
-  readonly commitOffsets: boolean;
-  readonly allowSharedNamespace: boolean;
-  readonly hooks: DedupHooks;
-  readonly logger: DedupLogger | ((entry: DedupLogEntry) => void) | undefined;
-}
+  readonly logger: Options['logger'];
+};
 
 const dayMs = 86_400_000;
 const maxNamespaceBytes = 100;
@@ -137,7 +128,7 @@ const maxTimerMs = 2 ** 31 - 1;
 /** A century: far above any use, and far below where milliseconds stop being exact. */
 const maxRetentionMs = 36_500 * dayMs;
 
-const known: readonly (keyof DeduplicatorOptions<DedupStore>)[] = [
+const known: readonly (keyof Options)[] = [
   'store',
   'namespace',
   'key',

@@ -1,3 +1,4 @@
+import { platformRuntime, within } from '@sendonce/kafka-protocol/common';
 import { reasonOf, warn } from '../model/logger.ts';
 import type { DedupStore, LegacyKeysAnswer } from '../model/store.ts';
 import type { Settings } from '../options.ts';
@@ -53,12 +54,8 @@ export class LegacyMode {
     if (this.#searching !== null) await this.#briefly(this.#searching);
   }
 
-  async #briefly(searching: Promise<void>): Promise<void> {
-    const waitMs = Math.min(searchWaitMs, this.#settings.storeTimeoutMs);
-    await new Promise<void>((resolve) => {
-      const timer = setTimeout(resolve, waitMs);
-      void searching.then(resolve).then(() => clearTimeout(timer));
-    });
+  #briefly(searching: Promise<void>): Promise<boolean> {
+    return within(Math.min(searchWaitMs, this.#settings.storeTimeoutMs), searching, platformRuntime);
   }
 
   #search(): Promise<void> {

@@ -13,6 +13,7 @@ import { readSource } from './message-reader.ts';
 import type { Processor } from './processor.ts';
 import { failureReasonOf, RollBack, type TransactionRunner } from './transaction-runner.ts';
 
+type Work<M> = (shared: SharedTransaction<M, TransactionContext<unknown>>) => Promise<void>;
 type AnyHandler<M> = Handler<M, TransactionContext<unknown>, unknown>;
 
 /**
@@ -26,7 +27,7 @@ export class TransactionSharing<M extends ConsumedMessage> {
   readonly #entries: Entry<M>[] = [];
   /** Of the messages that ran, in order. They count once the transaction has committed. */
   readonly #outcomes: Outcome[] = [];
-  readonly #notes: { readonly key: Buffer; readonly note: string }[] = [];
+  readonly #noted: { readonly key: Buffer; readonly note: string }[] = [];
   #started = 0;
   #state: 'claiming' | 'running' | 'ending' | 'committed' = 'claiming';
   #failure: { readonly reason: FailureReason; readonly error: unknown } | null = null;
@@ -38,17 +39,12 @@ export class TransactionSharing<M extends ConsumedMessage> {
       if (!isEntry(read)) break;
       this.#entries.push(read);
     }
-    this.#at = withExpectedOffset(
-      at,
-      this.#entries.map(({ source }) => source),
-    );
+    const sources = this.#entries.map(({ source }) => source);
+    this.#at = withExpectedOffset(at, sources);
   }
 
   /** Never rejects. */
-  async run(
-    runner: TransactionRunner<unknown>,
-    work: (shared: SharedTransaction<M, TransactionContext<unknown>>) => Promise<void>,
-  ): Promise<readonly Outcome[]> {
+  async run(runner: TransactionRunner<unknown>, work: Work<M>): Promise<readonly Outcome[]> {
     const { lifecycle } = this.#processor;
     const groups = groupByKey(this.#entries, 'by-key');
     if (groups.length === 0) return [];
@@ -68,11 +64,7 @@ export class TransactionSharing<M extends ConsumedMessage> {
       .map((entry) => ({ status: 'failed', key: entry.businessKey, ...this.#failure! }));
   }
 
-  async #share(
-    keys: ClaimedKeys<M, unknown, unknown>,
-    groups: readonly KeyGroup<M>[],
-    work: (shared: SharedTransaction<M, TransactionContext<unknown>>) => Promise<void>,
-  ): Promise<void> {
+  async #share(keys: ClaimedKeys<M, unknown, unknown>, groups: readonly KeyGroup<M>[], work: Work<M>): Promise<void> {
     if (this.#state !== 'claiming') {
       this.#failure ??= { reason: 'store', error: notCommitted() };
       throw new RollBack();
@@ -106,7 +98,7 @@ export class TransactionSharing<M extends ConsumedMessage> {
     if (this.#failure !== null || this.#started === 0) throw new RollBack();
     const unhandled = fresh.filter(({ index }) => index >= this.#started);
     if (unhandled.length > 0) await keys.forget(unhandled);
-    if (this.#notes.length > 0) await keys.transaction.keepNotes?.(this.#notes);
+    if (this.#noted.length > 0) await keys.transaction.keepNotes?.(this.#noted);
     if (!this.#processor.settings.commitOffsets) return;
     const sources = this.#entries.slice(0, this.#started).map(({ source }) => source);
     await keys.transaction.storeOffsets(nextOffsets(sources, this.#outcomes, this.#at), true);
@@ -123,13 +115,16 @@ export class TransactionSharing<M extends ConsumedMessage> {
     const startMs = performance.now();
     const watches = watchMessages(processor.settings.hooks, [message], () => source);
     const watch = watches?.[0];
+    // A watch exists only once its message runs, which is after the claim.
+    const own = noteOf(watch);
+    const note = own === null ? entry.note : joinNotes(own, entry.note);
     const restore = this.#at?.isCopied ? null : snapshotOf(message);
     const invoke = async (_: unknown, context: TransactionContext<unknown>) => [await handler(message, context)];
     try {
       if (this.#failure === null && !keys.found.has(group)) {
+        if (own !== null) this.#noted.push(Object.assign(group, { note: note! }));
         const failure = await runWatched(watch, () => keys.invoke({ invoke, isBatch: false }, [group], 'shared'));
-        if (failure === null) this.#keepNote(keys, group, noteOf(watch));
-        else this.#failure = { reason: 'handler', error: failure.cause };
+        if (failure !== null) this.#failure = { reason: 'handler', error: failure.cause };
       }
       if (this.#failure === null) {
         const { outcome, record } = keys.found.get(group)!;
@@ -141,8 +136,7 @@ export class TransactionSharing<M extends ConsumedMessage> {
     const finish = async (at: TopicPartition | null): Promise<Outcome> => {
       if (this.#state !== 'committed' && at !== null) {
         restore?.();
-        const own = noteOf(watch);
-        const entries = [{ ...entry, index: 0, note: own === null ? entry.note : joinNotes(own, entry.note) }];
+        const entries = [{ ...entry, index: 0, note }];
         const alone = { messages: [message], at, isolate: 'batch', isBatch: false, watches, entries, invoke } as const;
         return (await processor.process(alone))[0]!;
       }
@@ -154,15 +148,6 @@ export class TransactionSharing<M extends ConsumedMessage> {
       return outcome;
     };
     return { hasFailed: this.#failure !== null, finish };
-  }
-
-  /** A watch exists only once its message runs, which is after the claim. */
-  #keepNote({ found }: ClaimedKeys<M, unknown, unknown>, group: KeyGroup<M>, own: string | null): void {
-    if (own === null) return;
-    const { outcome, record } = found.get(group)!;
-    const note = joinNotes(own, group.note);
-    found.set(group, { outcome, record: { ...record!, note } });
-    this.#notes.push({ key: group.key, note });
   }
 }
 

@@ -55,11 +55,15 @@ export class StoreLifecycle {
     void this.track(observed(this.#settings, store.name, 'maintain', 0, async () => store.maintain()));
   }
 
-  /** `topics` maps names to their current IDs, where known. */
-  async offsets(topics: ReadonlyMap<string, string | undefined>): Promise<readonly StoredOffset[]> {
+  async offsets(
+    wanted: readonly (string | { topic: string; topicId?: string | undefined })[],
+  ): Promise<readonly StoredOffset[]> {
     if (this.#store.kind === 'lease' || !this.#settings.commitOffsets)
       fail('commitOffsets', 'is off, so no offsets are stored; turn it on');
     await this.ready();
+    const topics = new Map(
+      wanted.map((each) => (typeof each === 'string' ? [each, null] : [each.topic, each.topicId])),
+    );
     const stored = await this.#store.offsets(this.#settings.namespace, [...topics.keys()]);
     // A store written against the first release has neither topic ids nor readers.
     return stored
@@ -103,8 +107,7 @@ export class StoreLifecycle {
 
   /** For a store that does not check the expected offset in its transaction. */
   async #checkOffset(at: TopicPartition): Promise<void> {
-    const reading = this.offsets(new Map([[at.topic, at.topicId]]));
-    const stored = await withTimeout(reading, this.#settings.storeTimeoutMs, 'reading the stored offsets');
+    const stored = await withTimeout(this.offsets([at]), this.#settings.storeTimeoutMs, 'reading the stored offsets');
     checkExpectedOffset(at, stored.find(({ partition }) => partition === at.partition)?.nextOffset ?? 0n);
   }
 }

@@ -1,5 +1,13 @@
 import { StoreUnavailableError } from '../model/errors.ts';
-import { setTimeoutAfterIo } from './timeout-after-io.ts';
+
+/**
+ * A timeout that lets pending I/O run first. After a blocked event loop, Node runs timers before it
+ * reads sockets, so a response that has already arrived would seem late. `callback` may still run
+ * just after `clearTimeout`.
+ */
+export function setTimeoutAfterIo(delayMs: number, callback: () => void): NodeJS.Timeout {
+  return setTimeout(() => setImmediate(callback), delayMs);
+}
 
 /** Rejects with {@link StoreUnavailableError} when `request` has not settled after `timeoutMs`; its own result is then dropped. */
 export function withTimeout<T>(request: Promise<T>, timeoutMs: number, what: string): Promise<T> {
