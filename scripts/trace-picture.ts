@@ -30,7 +30,7 @@ try {
   const browser = await chromium.launch({ executablePath, args: chromiumArguments });
   const page = await browser.newPage({ viewport: { width: 1400, height: 560 }, deviceScaleFactor: 1 });
   await page.goto(link);
-  // The producer's part alone, and the attempt whose answer was lost with what is known of it.
+  // The producer's part alone, and the attempt whose response was lost with what is known of it.
   await page.getByText('produce payments').first().click();
   await page.getByText('Focus on selected span').click();
   await page.getByText('attempt payments').nth(1).click();

@@ -156,7 +156,7 @@ await using memory = await startProgram();
 const count = (figure: number): string => Math.round(figure).toLocaleString('en');
 const goals: [goal: string, holds: boolean][] = [['first record within 300 ms of the start', program.ms <= 300]];
 const rows: string[] = [];
-/** A row of the table, told as soon as it is known. */
+/** A row of the table, reported as soon as it is known. */
 const tell = (row: string): void => {
   rows.push(row);
   console.log(row);

@@ -11,7 +11,7 @@ export const clientNames: readonly string[] = [...Object.keys(subjects), franzGo
 
 /**
  * How to start a client as a member of the group, in a process of its own. It prints what its best half second of so many seconds was, and ends; with 0
- * seconds it goes on, and prints the value of each message. franz-go is built for that, and needs Go.
+ * seconds it keeps running, and prints the value of each message. franz-go is built for that, and needs Go.
  */
 export async function memberCommand(
   name: string,

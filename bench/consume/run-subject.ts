@@ -1,6 +1,6 @@
 /**
  * One client in a process: `run-subject.ts CLIENT SETUP_AS_JSON SECONDS`. Prints what its best half second was, as JSON, and ends. With 0 seconds it
- * goes on until it is killed, and prints the value of each message, a line each.
+ * runs until it is killed, and prints the value of each message, a line each.
  */
 import { type ConsumeSetup, subjects } from './subjects.ts';
 

@@ -3,8 +3,8 @@ import { monitorEventLoopDelay } from 'node:perf_hooks';
 import { createProducer, type Producer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { serveTurns } from '../side-by-side/turns.ts';
-import { answeringTransport } from './answering-transport.ts';
 import { type BenchCase, benchCases, type Figures } from './cases.ts';
+import { respondingTransport } from './responding-transport.ts';
 
 const topic = 'bench';
 /** Until the buffers that the case fills were all filled once: memory that is touched for the first time costs page faults. */
@@ -12,7 +12,7 @@ const warmUpMs = 3_000;
 const measuredMs = 2_000;
 
 async function start({ broker, partitions, options }: BenchCase): Promise<Producer> {
-  if (broker === 'none') return await createProducer({ transport: answeringTransport(partitions), ...options });
+  if (broker === 'none') return await createProducer({ transport: respondingTransport(partitions), ...options });
   const cluster = createMemoryCluster({
     brokers: 1,
     profile: 'kafka-4',

@@ -1,5 +1,5 @@
 /**
- * Answers as a broker would, and throws the records away, so that nothing but the client limits: `discard-broker.ts`. Prints its
+ * Responds as a broker would, and throws the records away, so that nothing but the client limits: `discard-broker.ts`. Prints its
  * `HOST:PORT`. One topic of any name, one partition. Speaks old versions only (Produce 7, Metadata 4, InitProducerId 1).
  */
 import { type AddressInfo, createServer, type Socket } from 'node:net';
@@ -33,7 +33,7 @@ const int64 = (value: number) => {
 };
 const text = (value: Buffer) => Buffer.concat([int16(value.length), value]);
 
-function answerApiVersions(version: number): Buffer {
+function apiVersionsResponse(version: number): Buffer {
   const isFlexible = version >= 3;
   const entries = supported.map(([apiKey, min, max]) =>
     Buffer.concat([int16(apiKey), int16(min), int16(max), ...(isFlexible ? [int8(0)] : [])]),
@@ -42,7 +42,7 @@ function answerApiVersions(version: number): Buffer {
   return Buffer.concat([int16(0), int8(entries.length + 1), ...entries, int32(0), int8(0)]);
 }
 
-function answerMetadata(body: Buffer, port: number): Buffer {
+function metadataResponse(body: Buffer, port: number): Buffer {
   const nameBytes = body.readInt32BE(0) > 0 ? body.readInt16BE(4) : 0;
   const name = body.subarray(6, 6 + nameBytes);
   const broker = [int32(1), text(Buffer.from('127.0.0.1')), int32(port), int16(-1)];
@@ -54,7 +54,7 @@ function answerMetadata(body: Buffer, port: number): Buffer {
 let nextOffset = 0;
 
 /** Transactional id, acks, timeout, one topic with one partition; then the records. */
-function answerProduce(body: Buffer): Buffer {
+function produceResponse(body: Buffer): Buffer {
   const topicAt = 2 + 2 + 4 + 4;
   const topicEnd = topicAt + 2 + body.readInt16BE(topicAt);
   const name = body.subarray(topicAt + 2, topicEnd);
@@ -65,13 +65,13 @@ function answerProduce(body: Buffer): Buffer {
   return Buffer.concat([int32(1), text(name), int32(1), ...partition, int32(0)]);
 }
 
-function answer(frame: Buffer, port: number): Buffer {
+function response(frame: Buffer, port: number): Buffer {
   const [apiKey, version] = [frame.readInt16BE(4), frame.readInt16BE(6)];
   const body = frame.subarray(14 + Math.max(0, frame.readInt16BE(12)));
-  if (apiKey === apiKeys.apiVersions) return answerApiVersions(version);
-  if (apiKey === apiKeys.metadata) return answerMetadata(body, port);
+  if (apiKey === apiKeys.apiVersions) return apiVersionsResponse(version);
+  if (apiKey === apiKeys.metadata) return metadataResponse(body, port);
   if (apiKey === apiKeys.initProducerId) return Buffer.concat([int32(0), int16(0), int64(1), int16(0)]);
-  return answerProduce(body);
+  return produceResponse(body);
 }
 
 /** Keeps the head of each frame and counts the rest. */
@@ -94,7 +94,7 @@ function serve(socket: Socket, port: number): void {
       at += taken;
       left -= taken;
       if (left > 0) continue;
-      const body = answer(head, port);
+      const body = response(head, port);
       socket.write(Buffer.concat([int32(4 + body.length), head.subarray(8, 12), body]));
       head = Buffer.alloc(0);
       left = -1;

@@ -1,4 +1,4 @@
-/** sendonce's turns, one after the other: see `work.ts` for what it is told and prints. */
+/** sendonce's turns, one after the other: see `work.ts` for its arguments and output. */
 import { createProducer, type ProducerRecord } from '@sendonce/producer-core';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 

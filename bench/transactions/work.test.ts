@@ -8,6 +8,6 @@ test('a line of a client becomes its median, its slowest hundredth and its recor
   ]);
 });
 
-test('in as many rounds as there are clients, each has every place once', () => {
+test('in as many rounds as there are clients, each has every position once', () => {
   expect([0, 1, 2, 3].map((round) => inTurn(['a', 'b', 'c'], round).join(''))).toEqual(['abc', 'bca', 'cab', 'abc']);
 });

@@ -1,4 +1,4 @@
-/** What every client is told: `BOOTSTRAP TOPIC PARTITIONS VALUE_BYTES SECONDS SIZE,SIZE`. */
+/** What every client is given: `BOOTSTRAP TOPIC PARTITIONS VALUE_BYTES SECONDS SIZE,SIZE`. */
 export interface PriceSetup {
   readonly bootstrap: readonly string[];
   readonly topic: string;

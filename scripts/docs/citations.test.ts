@@ -9,7 +9,7 @@ it('a number that the page of rules explains may be cited, and what only looks l
   expect(citationProblems(rulesPage, [tested, source])).toEqual([]);
 });
 
-it('a number that leads nowhere is named with its place', () => {
+it('a number that leads nowhere is named with its location', () => {
   const source = { path: 'docs/a.md', text: 'Words.\nSee C1 to C3.' };
   expect(citationProblems(rulesPage, [tested, source])).toEqual([
     'docs/a.md:2: cites C3, which docs/rules.md does not explain',

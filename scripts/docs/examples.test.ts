@@ -93,7 +93,7 @@ it('a heading is linked to by the name that GitHub gives it', () => {
   );
 });
 
-it('a link from the name of a function to its file tells both', () => {
+it('a link from the name of a function to its file names both', () => {
   const markdown =
     '[`Sender.#drain()`](../a/sender.ts), [`sender.ts`](../a/sender.ts), [words](b.ts), [`send`](page.md)';
   expect(namedPlacesOf(markdown)).toEqual([{ name: '#drain', target: '../a/sender.ts' }]);

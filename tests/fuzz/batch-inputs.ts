@@ -58,7 +58,7 @@ export function compressedNow(bytes: Buffer, codec: CompressionCodec): Buffer {
   return Buffer.from(compressed);
 }
 
-/** Length and CRC as they should be, so that the decoder goes on to what is wrong inside. */
+/** Length and CRC as they should be, so that the decoder reaches what is wrong inside. */
 function sealed(batch: Buffer): Buffer {
   if (batch.length < batchHeaderBytes) return batch;
   batch.writeInt32BE(batch.length - 12, headerAt.batchLength);

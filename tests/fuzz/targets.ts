@@ -140,7 +140,7 @@ const snapshotTarget: FuzzTarget = {
   },
 };
 
-/** Version, CRC, body: most of the time with a CRC that fits, so that the decoder goes on. */
+/** Version, CRC, body: most of the time with a CRC that fits, so that the decoder continues. */
 function mutatedSnapshot(snapshot: Buffer, random: RandomInput): Buffer {
   if (random.chance(0.2)) return mutated(snapshot, random);
   const body = mutated(snapshot.subarray(5), random);

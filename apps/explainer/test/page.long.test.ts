@@ -166,7 +166,7 @@ describe('a visitor', () => {
     await desk.hasBroken('lose-reply=1', 'kill-broker=1');
   });
 
-  it('is asked “once or twice?” by a chapter, too, also after an answer elsewhere', async () => {
+  it('is asked “once or twice?” by a chapter, too, also after a guess elsewhere', async () => {
     const { page } = desk;
     await desk.goTo('#restart');
     for (const [guess, answer] of [

@@ -66,7 +66,7 @@ describe('the demo', () => {
     [['--scene', '99'], /--scene takes a whole number from 1 to 12/],
     [['--sede', '1'], /--sede/],
     [['--kafka', 'nowhere'], /--kafka takes HOST:PORT/],
-  ])('answers %j with what to write, on stderr, and status 2', async (args, message) => {
+  ])('responds to %j with what to write, on stderr, and status 2', async (args, message) => {
     const { status, stdout, stderr } = await run(...args);
     expect(stderr).toMatch(message);
     expect(stderr).toContain('Usage: npm run demo');
@@ -79,7 +79,7 @@ describe('the demo', () => {
     expect(status).toBe(0);
   });
 
-  it('says in a sentence that a broker does not answer, and ends with status 1', async () => {
+  it('says in a sentence that a broker does not respond, and ends with status 1', async () => {
     const unused = `127.0.0.1:${await pickPorts(1)}`;
     const { status, stderr } = await run('--kafka', unused);
     expect(stderr).toMatch(new RegExp(`could not go on: .*${unused}.* --kafka start starts a broker\\.$`, 'ms'));

@@ -49,7 +49,7 @@ describe('a walkthrough', () => {
     expect(asked).toEqual(['Second', 'First']);
   });
 
-  it('shows what a scene tells while it still plays', async () => {
+  it('shows what a scene reports while it still plays', async () => {
     const isRead = Promise.withResolvers<void>();
     const slow: Scene = {
       title: 'Slow',

@@ -24,7 +24,7 @@ async function createDatabase(name: string) {
   return { url, pool };
 }
 
-const patience = { timeout: 30_000 };
+const pollOptions = { timeout: 30_000 };
 
 test('a failed outbox row is diagnosed and released without SQL', async () => {
   const { url, pool } = await createDatabase('shop');
@@ -48,7 +48,7 @@ test('a failed outbox row is diagnosed and released without SQL', async () => {
   await using producer = await createProducer({ transport: cluster.transport(), logger });
   await using _relay = outbox.startRelay({ producer, logger });
   const status = async () => JSON.parse((await sendonce('outbox status --json', environment)).out);
-  await expect.poll(status, patience).toMatchObject({ backlog: 3, failed: [{ id: '1', key, heldBackRows: 2 }] });
+  await expect.poll(status, pollOptions).toMatchObject({ backlog: 3, failed: [{ id: '1', key, heldBackRows: 2 }] });
 
   const { out } = await sendonce('outbox status', environment);
   expect(out).toMatch(/^sendonce.sendonce_outbox: 3 rows waiting, the oldest for \d+s; 1 failed/);
@@ -57,13 +57,13 @@ test('a failed outbox row is diagnosed and released without SQL', async () => {
 
   expect(await sendonce('outbox retry --topic invoices', environment)).toMatchObject({ code: 1 });
   expect(await sendonce('outbox retry --json', environment)).toMatchObject({ code: 0, out: '{"retried":1}\n' });
-  await expect.poll(status, patience).toMatchObject({ failedRows: 1 });
+  await expect.poll(status, pollOptions).toMatchObject({ failedRows: 1 });
   expect(await sendonce('outbox discard 2', environment)).toMatchObject({
     code: 1,
     out: expect.stringContaining('--force'),
   });
   expect(await sendonce('outbox discard 1', environment)).toMatchObject({ code: 0, out: 'Discarded 1 row.\n' });
-  await expect.poll(status, patience).toMatchObject({ backlog: 0 });
+  await expect.poll(status, pollOptions).toMatchObject({ backlog: 0 });
   expect(cluster.records('orders').map(({ value }) => String(value))).toEqual(['second', 'third']);
 });
 

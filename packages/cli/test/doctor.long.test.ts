@@ -15,7 +15,7 @@ import { Pool } from 'pg';
 import { afterAll, beforeAll, describe, expect, onTestFinished, test } from 'vitest';
 import { churn, doctor, logger, sendonce } from './command.testkit.ts';
 
-const patience = { timeout: 60_000, interval: 500 };
+const pollOptions = { timeout: 60_000, interval: 500 };
 
 describe('on three Kafka brokers', () => {
   const password = 'correct-horse-battery';
@@ -104,7 +104,7 @@ describe('on three Kafka brokers', () => {
           request,
         )
       ).body;
-    await expect.poll(init, patience).toMatchObject({ errorCode: 0 });
+    await expect.poll(init, pollOptions).toMatchObject({ errorCode: 0 });
     const { producerId, producerEpoch: epoch } = await init();
     const writer = new RecordBatchWriter(Buffer.alloc(200), Date.now());
     writer.tryAppend(null, 'late', undefined, Date.now(), 200);
@@ -134,7 +134,7 @@ describe('on three Kafka brokers', () => {
     expect(hidden).toMatchObject({ code: 3, statuses: { 'kafka.replication-factor': 'unknown orders' } });
     await withAdmin(kafka.bootstrap, (admin) => admin.createAcls({ acl: [acl] }));
     await expect
-      .poll(() => doctor('--key-retention 7d', securedAs('guest')), patience)
+      .poll(() => doctor('--key-retention 7d', securedAs('guest')), pollOptions)
       .toMatchObject({
         code: 3,
         statuses: {
@@ -191,14 +191,14 @@ test('doctor finds fsync off and an asynchronous replica, if its role may see th
   });
   const statuses = async (url = postgres.url) => (await doctor(`--postgres ${url}`)).statuses;
   await expect
-    .poll(() => statuses(), patience)
+    .poll(() => statuses(), pollOptions)
     .toMatchObject({ 'postgres.fsync': 'failed', 'postgres.replicas': 'warning standby' });
   expect(await statuses(postgres.url.replace('postgres@', 'guest@'))).toMatchObject({
     'postgres.replicas': 'unknown standby',
   });
   await pool.query("ALTER SYSTEM SET synchronous_standby_names = 'standby'");
   await pool.query('SELECT pg_reload_conf()');
-  await expect.poll(() => statuses(), patience).toMatchObject({ 'postgres.replicas': 'ok' });
+  await expect.poll(() => statuses(), pollOptions).toMatchObject({ 'postgres.replicas': 'ok' });
 });
 
 test('doctor checks every node of a Redis cluster', async () => {

@@ -4,7 +4,7 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { expect, onTestFinished, test, vi } from 'vitest';
-import { type ConsumerEvent, createConsumer, retryThenPark } from '../src/index.ts';
+import { type ConsumerEvent, createConsumer, retryThenDeadLetter } from '../src/index.ts';
 import { type RegistryState, startRegistry } from './schema-registry.testkit.ts';
 
 // The recipe of docs/typed-values.md, with the real registry client.
@@ -24,7 +24,7 @@ const schemas = {
   2: { ...readerSchema, fields: [...fields, { name: 'currency', type: 'string', default: 'EUR' }] },
 };
 const logger = { info: () => {}, warn: () => {} };
-const patience = { timeout: 60_000, interval: 10 };
+const pollOptions = { timeout: 60_000, interval: 10 };
 
 async function setUp() {
   const mock = await startRegistry(schemas);
@@ -58,7 +58,7 @@ async function setUp() {
         bytes && registry.decode(bytes, { [SchemaType.AVRO]: { readerSchema } }),
       dedup: createDeduplicator({ store, namespace: 'ledger', key: { jsonPointer: '/id' } }),
       handle: ({ value }) => handled.push({ ...value! }),
-      onFailure: retryThenPark({ producer, topic: 'payments.dlq', attempts: 1 }),
+      onFailure: retryThenDeadLetter({ producer, topic: 'payments.dlq', attempts: 1 }),
       hooks: { onEvent: (event) => events.push(event) },
       logger,
     });
@@ -84,7 +84,7 @@ test('the same event under a new schema id is a duplicate, and another amount is
   await send(await encode(2, { id: 'a', amount: 5 }));
   await send(await encode(2, { id: 'a', amount: 6 }));
   await using _consumer = await consume();
-  await vi.waitFor(() => expect(eventsOf('message-parked')).toHaveLength(1), patience);
+  await vi.waitFor(() => expect(eventsOf('message-parked')).toHaveLength(1), pollOptions);
   expect(handled).toEqual([{ id: 'a', amount: 5 }]);
   expect(eventsOf('message-duplicate')).toMatchObject([{ offset: 1n }]);
   expect(eventsOf('message-parked')).toMatchObject([{ offset: 2n, error: { code: 'CONFLICT' } }]);
@@ -99,7 +99,7 @@ test('a key that was stored without a decoded value, as by earlier releases, sti
   await send(old);
   await send(recent);
   const consumer = await consume();
-  await vi.waitFor(() => expect(handled).toEqual([{ id: 'b', amount: 5 }]), patience);
+  await vi.waitFor(() => expect(handled).toEqual([{ id: 'b', amount: 5 }]), pollOptions);
   await consumer.close();
   expect(eventsOf('message-duplicate')).toMatchObject([{ offset: 0n }]);
   expect(await processUndecoded('b', recent)).toMatchObject({ status: 'duplicate' });
@@ -116,7 +116,7 @@ test('a truncated value, an unknown schema id and a value without a frame are de
   ])
     await send(invalid);
   await using _consumer = await consume();
-  await vi.waitFor(() => expect(eventsOf('message-parked')).toHaveLength(4), patience);
+  await vi.waitFor(() => expect(eventsOf('message-parked')).toHaveLength(4), pollOptions);
   expect(eventsOf('message-parked')).toMatchObject(Array(4).fill({ error: { code: 'INVALID_VALUE' } }));
 });
 
@@ -127,10 +127,10 @@ test.for<RegistryState>(['reset', 'cut', 'wrong-path', 503, 401, 404, 302, 200])
     await send(await encode(1, { id: 'a', amount: 5 }));
     mock.state = state;
     await using consumer = await consume();
-    await vi.waitFor(() => expect(eventsOf('message-failed').length).toBeGreaterThan(1), patience);
+    await vi.waitFor(() => expect(eventsOf('message-failed').length).toBeGreaterThan(1), pollOptions);
     expect(consumer.health().blocked[0]!.reason).toContain('schema registry');
     mock.state = 'up';
-    await vi.waitFor(() => expect(handled).toHaveLength(1), patience);
+    await vi.waitFor(() => expect(handled).toHaveLength(1), pollOptions);
     expect(eventsOf('message-parked')).toEqual([]);
   },
 );

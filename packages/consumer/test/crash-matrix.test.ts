@@ -13,11 +13,11 @@ import { expect, test } from 'vitest';
 import { applyPayment, createApplied, optionsFor, paymentsFor } from './crash-consumer.ts';
 
 /** A dozen processes are started one after the other. */
-const patience = { timeout: 400_000 };
+const pollOptions = { timeout: 400_000 };
 
 test.for([1, 50])(
   'D3, H1: killed at every step from a message’s claim to the commit of its offset, a consumer applies each payment once (messagesPerTransaction %i)',
-  patience,
+  pollOptions,
   async (messagesPerTransaction) => {
     const sent = paymentsFor(messagesPerTransaction);
     await using service = await startPostgres();

@@ -27,7 +27,7 @@ const [brokers, connectionString, topic, shared, step] = process.argv.slice(2) a
 const messagesPerTransaction = Number(shared);
 const sent = paymentsFor(messagesPerTransaction);
 let stepsLeft = Number(step);
-let hasBegun = false;
+let hasStarted = false;
 
 function standStill(where: string): void {
   writeSync(1, `${where}\n`);
@@ -35,7 +35,7 @@ function standStill(where: string): void {
 }
 
 function happened(what: string): void {
-  if (hasBegun && --stepsLeft === 0) standStill(what);
+  if (hasStarted && --stepsLeft === 0) standStill(what);
 }
 
 /** A statement that was sent is executed, whatever becomes of the process: where its response arrives makes no other point. */
@@ -62,7 +62,7 @@ transport.request = async (brokerId, api, body, options) => {
 
 const store = postgresStore({ pool: new pg.Pool({ connectionString, Client: WatchedClient }) });
 const onMessage = (): undefined => {
-  hasBegun = true;
+  hasStarted = true;
 };
 // A shared transaction claims its keys before `onMessage`, and after `decode`.
 const decode = messagesPerTransaction > 1 ? (value: Buffer | null) => onMessage() ?? value : undefined;

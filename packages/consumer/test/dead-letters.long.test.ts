@@ -6,7 +6,7 @@ import { startKafka } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { expect, test } from 'vitest';
 import { z } from 'zod';
-import { createConsumer, retryThenPark } from '../src/index.ts';
+import { createConsumer, retryThenDeadLetter } from '../src/index.ts';
 
 test('on a real Kafka, invalid values up to the size limit are dead-lettered, listed and replayed', async () => {
   await using kafka = await startKafka({ brokers: 1 });
@@ -23,7 +23,7 @@ test('on a real Kafka, invalid values up to the size limit are dead-lettered, li
     topics: ['payments'],
     decode: z.object({ id: z.string() }),
     handle: () => handled.resolve(),
-    onFailure: retryThenPark({ producer, topic: 'dlq' }),
+    onFailure: retryThenDeadLetter({ producer, topic: 'dlq' }),
     logger: { info: () => {}, warn: () => {} },
   });
   await handled.promise;

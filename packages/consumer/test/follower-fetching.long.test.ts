@@ -8,7 +8,7 @@ import { fetchLog } from '../src/testkit/tap-fetches.testkit.ts';
 const topic = 'payments';
 const partitions = [0, 1, 2];
 const logger = { info: () => {}, warn: () => {} };
-const patience = { timeout: 180_000, interval: 100 };
+const pollOptions = { timeout: 180_000, interval: 100 };
 
 test('with a rack, a real cluster serves records from the replica there, and from the leaders while it is down', async () => {
   await using kafka = await startKafka({
@@ -36,7 +36,7 @@ test('with a rack, a real cluster serves records from the replica there, and fro
     const value = String(sent.length);
     sent.push(value);
     await Promise.all(partitions.map((partition) => producer.send({ topic, partition, value })));
-    await vi.waitFor(() => expect(handled).toEqual(partitions.map(() => sent)), patience);
+    await vi.waitFor(() => expect(handled).toEqual(partitions.map(() => sent)), pollOptions);
     return [...new Set(log.flatMap(({ brokerId, recordBytes }) => (recordBytes > 0 ? [brokerId] : [])))];
   };
   // A leader recommends only a follower that has caught up.

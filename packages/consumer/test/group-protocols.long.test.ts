@@ -6,7 +6,7 @@ import { expect, onTestFinished, test, vi } from 'vitest';
 import { createConsumer } from '../src/index.ts';
 
 const topic = 'payments';
-const patience = { timeout: 60_000, interval: 20 };
+const pollOptions = { timeout: 60_000, interval: 20 };
 
 test.each([
   ['3.9.1', 'classic'],
@@ -22,7 +22,7 @@ test.each([
     const handled: string[] = [];
     const whoGets = async (): Promise<string[]> => {
       for (const partition of [0, 1]) await producer.send({ topic, partition, value: '20.00' });
-      await vi.waitFor(() => expect(handled).toHaveLength(2), patience);
+      await vi.waitFor(() => expect(handled).toHaveLength(2), pollOptions);
       return handled.splice(0).toSorted();
     };
 
@@ -41,14 +41,14 @@ test.each([
     // When kafkajs comes into a classic group, what is not committed is handled again.
     await vi.waitFor(
       async () => expect(await ours.committed()).toMatchObject([{ committed: 1n }, { committed: 1n }]),
-      patience,
+      pollOptions,
     );
     const client = new Kafka({ brokers: [...kafka.bootstrap], logLevel: logLevel.NOTHING });
     const theirs = client.consumer({ groupId: 'ledger', maxWaitTimeInMs: 20, heartbeatInterval: 200 });
     onTestFinished(() => theirs.disconnect());
     await theirs.subscribe({ topic, fromBeginning: true });
     await theirs.run({ eachMessage: async () => void handled.push('theirs') });
-    await vi.waitFor(() => expect(ours.assignment).toHaveLength(1), patience);
+    await vi.waitFor(() => expect(ours.assignment).toHaveLength(1), pollOptions);
     expect(await whoGets()).toEqual(['ours', 'theirs']);
     await ours.close();
     expect(await whoGets()).toEqual(['theirs', 'theirs']);

@@ -10,7 +10,7 @@ import { expect, test, vi } from 'vitest';
 
 const topic = 'payments';
 const partitions = [0, 1, 2, 3];
-const patience = { timeout: 60_000, interval: 20 };
+const pollOptions = { timeout: 60_000, interval: 20 };
 
 test('H5: a group of Java’s client is taken over with its offsets, while both are in it and when Java has gone', async () => {
   const cluster = createMemoryCluster({ topics: { [topic]: { partitions: partitions.length } } });
@@ -23,7 +23,7 @@ test('H5: a group of Java’s client is taken over with its offsets, while both 
   const whoGot = (value: string): string[] =>
     handled.filter((each) => each.includes(value)).map((each) => each.split(' ')[0]!);
   const areHandled = (value: string) =>
-    vi.waitFor(() => expect(whoGot(value)).toHaveLength(partitions.length), patience);
+    vi.waitFor(() => expect(whoGot(value)).toHaveLength(partitions.length), pollOptions);
 
   const tool = [...(await kafkaToolArgs()), 'org.apache.kafka.tools.consumer.ConsoleConsumer'];
   const group = ['--topic', topic, '--group', 'ledger', '--from-beginning'];
@@ -40,7 +40,7 @@ test('H5: a group of Java’s client is taken over with its offsets, while both 
     heartbeatIntervalMs: 100,
     handle: ({ value }) => void handled.push(`ours ${value}`),
   });
-  await vi.waitFor(() => expect(ours.assignment).toHaveLength(2), patience);
+  await vi.waitFor(() => expect(ours.assignment).toHaveLength(2), pollOptions);
   await sendToEach('together');
   await areHandled('together');
   expect(whoGot('together').toSorted()).toEqual(['java', 'java', 'ours', 'ours']);

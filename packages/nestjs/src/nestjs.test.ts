@@ -24,7 +24,7 @@ import {
   ServerTCP,
   Transport,
 } from '@nestjs/microservices';
-import { delayThenPark, retryThenPark, UnprocessableError } from '@sendonce/consumer';
+import { retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { pgliteStore } from '@sendonce/consumer-dedup/postgres';
 import { createProducer, Producer } from '@sendonce/producer-core';
@@ -50,7 +50,7 @@ async function start(
     transport: cluster.transport(),
     groupId: 'shop',
     commitIntervalMs: 1,
-    onFailure: retryThenPark({ producer, topic: 'shop.dlq', attempts: 3, retryBackoffMs: 1 }),
+    onFailure: retryThenDeadLetter({ producer, topic: 'shop.dlq', attempts: 3, retryBackoffMs: 1 }),
     ...optionsOf(producer),
   });
   const app = await serve({ imports, controllers }, strategy);
@@ -238,7 +238,11 @@ describe('SendonceStrategy', () => {
     const { deliver } = await start(
       [controller(handler('one')), controller(handler('two'), [onEvent(/^ref/g)])],
       (producer) => ({
-        onFailure: delayThenPark({ producer, topic: 'shop.dlq', delays: [{ topic: 'shop.retry', afterMs: 1 }] }),
+        onFailure: retryTopicsThenDeadLetter({
+          producer,
+          topic: 'shop.dlq',
+          delays: [{ topic: 'shop.retry', afterMs: 1 }],
+        }),
       }),
     );
     expect(await deliver({ timestamp: 7 }, { topic: 'refunds', partition: 1, timestamp: 8 })).toEqual([]);
@@ -384,7 +388,7 @@ describe('SendonceModule', () => {
       abortOnError: false,
       inject: [Producer],
       useFactory: (producer: Producer) => {
-        const onFailure = retryThenPark({ producer, topic: 'dlq' });
+        const onFailure = retryThenDeadLetter({ producer, topic: 'dlq' });
         return {
           strategy: new SendonceStrategy({
             transport: cluster.transport(),

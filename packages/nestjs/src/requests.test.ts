@@ -2,7 +2,7 @@ import { PGlite } from '@electric-sql/pglite';
 import { BadRequestException, Logger, UseFilters } from '@nestjs/common';
 import { ClientKafka, KafkaRetriableException, MessagePattern, RpcException } from '@nestjs/microservices';
 import { createClient, type Publish } from '@sendonce/client';
-import { delayThenPark, retryThenPark, UnprocessableError } from '@sendonce/consumer';
+import { retryThenDeadLetter, retryTopicsThenDeadLetter, UnprocessableError } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, Producer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
@@ -41,7 +41,7 @@ async function start(handle: Handler, optionsOf: OptionsOf = () => ({}), decorat
     groupId: 'shop',
     commitIntervalMs: 1,
     producer,
-    onFailure: retryThenPark({ producer, topic: 'dlq', attempts: 3, retryBackoffMs: 1 }),
+    onFailure: retryThenDeadLetter({ producer, topic: 'dlq', attempts: 3, retryBackoffMs: 1 }),
     ...(await optionsOf(producer, cluster)),
   });
   const app = await serve({ controllers: [controller(handle, decorators)] }, strategy);
@@ -148,7 +148,7 @@ describe('replies to ClientKafka', () => {
       'through retry topics',
       (producer) => {
         const delays = [1, 2].map((afterMs) => ({ topic: `retry${afterMs}`, afterMs }));
-        return { onFailure: delayThenPark({ producer, topic: 'dlq', delays }) };
+        return { onFailure: retryTopicsThenDeadLetter({ producer, topic: 'dlq', delays }) };
       },
     ],
   ])('retries a KafkaRetriableException %s, and replies with an error once it is dead-lettered', async (_, options) => {

@@ -74,7 +74,7 @@ describe('telemetry that fails', () => {
 });
 
 describe('telemetry that is switched off and on', () => {
-  test('disable ends what is open and stops counting; producers go on', async () => {
+  test('disable ends what is open and stops counting; producers continue', async () => {
     const { producer, runtime, tracerProvider, telemetry, registry, cluster, spans, collect } = await bench();
     cluster.faults.loseReply();
     const sent = watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));

@@ -7,10 +7,10 @@ import {
   type ConsumerMessage,
   type ConsumerOptions,
   createConsumer,
-  delayThenPark,
   type FailurePolicy,
   type OffsetTransaction,
-  returnParked,
+  replayDeadLetters,
+  retryTopicsThenDeadLetter,
 } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createTelemetry } from '@sendonce/otel';
@@ -92,7 +92,7 @@ test.for<[string, Form]>([
       if (message.headers.get('returned-times') === undefined) throw new RangeError('no such account');
       handled.resolve();
     };
-    const moving = delayThenPark({ producer, delays: [{ topic: 'retry', afterMs: 1 }], topic: 'failed' });
+    const moving = retryTopicsThenDeadLetter({ producer, delays: [{ topic: 'retry', afterMs: 1 }], topic: 'failed' });
     const retryOnce: FailurePolicy = (failure) =>
       failure.attempt === 1
         ? { outcome: 'retry', afterMs: 1 }
@@ -117,7 +117,7 @@ test.for<[string, Form]>([
       return created;
     });
     await deadLettered.promise;
-    await returnParked({ ...connected(), producer: replaying, topic: 'failed' });
+    await replayDeadLetters({ ...connected(), producer: replaying, topic: 'failed' });
     await handled.promise;
     await consumer.close();
 

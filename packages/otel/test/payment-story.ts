@@ -51,7 +51,7 @@ export async function playPaymentStory(exporter: SpanExporter, serviceName: stri
     return { traceId: request.spanContext().traceId, stored: stored.finally(() => request.end()) };
   };
 
-  cluster.faults.answerWith(notLeaderOrFollower);
+  cluster.faults.injectError(notLeaderOrFollower);
   cluster.faults.loseReply({ nth: 2 });
   const first = pay('payment-17');
   const metadata = await first.stored;

@@ -43,7 +43,7 @@ describe.each(codecs)('a kafkajs consumer, $name', (codec) => {
     expect(records.map((record) => record.value)).toEqual([value]);
   });
 
-  test('refuses one beyond it, with an error after which kafkajs goes on trying', async () => {
+  test('refuses one beyond it, with an error after which kafkajs continues trying', async () => {
     const batch = await batchOf(Buffer.alloc(2 * maxDecompressedBytes), codec);
     expect(batch.length).toBeLessThan(maxDecompressedBytes);
     await expect(readWithKafkajs(batch)).rejects.toMatchObject({ code: 'DECOMPRESSED_TOO_LARGE', retriable: true });

@@ -74,7 +74,7 @@ describe('authorization', () => {
       await expect(refused).rejects.toMatchObject({
         name: 'AuthorizationError',
         code: 'AUTHORIZATION',
-        fate: 'not-stored',
+        deliveryStatus: 'not-stored',
         topic: 'read-only',
         message: expect.stringContaining('Grant it WRITE'),
       });
@@ -89,7 +89,7 @@ describe('authorization', () => {
     await expect(refused).rejects.toMatchObject({
       name: 'AuthorizationError',
       code: 'AUTHORIZATION',
-      fate: 'not-stored',
+      deliveryStatus: 'not-stored',
       attempts: 0,
       topic: 'hidden',
     });

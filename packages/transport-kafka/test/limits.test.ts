@@ -56,7 +56,12 @@ describe('max.message.bytes, lower than the producer’s maxRequestSize', () => 
       'fulfilled',
     ]);
     const refusal = (outcomes[2] as PromiseRejectedResult).reason as Error;
-    expect(refusal).toMatchObject({ name: 'RecordTooLargeError', code: 'RECORD_TOO_LARGE', fate: 'not-stored', topic });
+    expect(refusal).toMatchObject({
+      name: 'RecordTooLargeError',
+      code: 'RECORD_TOO_LARGE',
+      deliveryStatus: 'not-stored',
+      topic,
+    });
     expect(refusal.message).toContain('max.message.bytes');
     await producer.send({ topic, value: small('e') });
     expect(await valuesOf(topic)).toEqual(['a', 'b', 'c', 'd', 'e'].map(small));
@@ -142,7 +147,7 @@ describe('a wall clock that jumps', () => {
     jumpMs = 2 * 86_400_000;
     await expect(producer.send({ topic, value: 'from the future' })).rejects.toMatchObject({
       name: 'DeliveryError',
-      fate: 'not-stored',
+      deliveryStatus: 'not-stored',
       message: expect.stringContaining('INVALID_TIMESTAMP'),
     });
     jumpMs = 0;

@@ -21,8 +21,8 @@ function storedBatches(): { hooks: ProducerHooks; batches: DumpedBatch[]; events
   const batches: DumpedBatch[] = [];
   const events: ProducerEvent[] = [];
   const hooks: ProducerHooks = {
-    onBatchSettled: ({ recordCount, producerId, epoch, baseSequence }, { fate, baseOffset }) => {
-      if (fate !== 'stored') return;
+    onBatchSettled: ({ recordCount, producerId, epoch, baseSequence }, { deliveryStatus, baseOffset }) => {
+      if (deliveryStatus !== 'stored') return;
       batches.push({
         baseOffset,
         count: recordCount,
@@ -56,7 +56,7 @@ describe('the log, as kafka.tools.DumpLogSegments shows it', () => {
     // Refused for good after it had its numbers: the partition takes its next epoch (C9).
     await expect(producer.send({ topic, value: Buffer.alloc(30_000) })).rejects.toMatchObject({
       code: 'RECORD_TOO_LARGE',
-      fate: 'not-stored',
+      deliveryStatus: 'not-stored',
     });
     await send(10, 14);
     const lostAgain = cluster.proxy.faults.order('lose-reply', { times: 1 });

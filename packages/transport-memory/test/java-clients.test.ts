@@ -21,7 +21,7 @@ it("Java's console tools and the performance tool for consumers work as with Kaf
   // Java waits for thirty seconds before it gives up on a reply; a connection that breaks instead makes it retry at once.
   const lost = cluster.faults.resetConnection({ topic: 'payments' }, 'after');
   await run('ConsoleProducer', [], 'one\ntwo\nthree\n');
-  expect(lost.strikes).toBe(1);
+  expect(lost.timesTriggered).toBe(1);
   expect(cluster.eventCounts['batch-recognised']).toBe(1);
   const output = await run('consumer.ConsoleConsumer', [
     '--from-beginning',

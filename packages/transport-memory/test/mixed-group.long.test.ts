@@ -8,7 +8,7 @@ import { expect, it, vi } from 'vitest';
 import { createMemoryCluster } from '../src/index.ts';
 
 const partitions = 6;
-const patience = { timeout: 60_000, interval: 100 };
+const pollOptions = { timeout: 60_000, interval: 100 };
 
 /** One member speaks the classic protocol, one that of KIP-848 over the wire, and one lives in this process. */
 it("kafkajs, Java's consumer with the new protocol, and one in this process share a group through a rebalance", async () => {
@@ -65,20 +65,20 @@ it("kafkajs, Java's consumer with the new protocol, and one in this process shar
 
   await vi.waitFor(
     async () => expect(await assignedPartitions()).toEqual({ state: 'Stable', counts: [2, 2, 2] }),
-    patience,
+    pollOptions,
   );
   await sendToEach('first');
-  await vi.waitFor(() => expect(whoGot('first')).toHaveLength(partitions), patience);
+  await vi.waitFor(() => expect(whoGot('first')).toHaveLength(partitions), pollOptions);
   expect(whoGot('first').toSorted()).toEqual(['java', 'java', 'kafkajs', 'kafkajs', 'ours', 'ours']);
 
   java.kill('SIGTERM');
   await once(java, 'exit');
   await vi.waitFor(
     async () => expect(await assignedPartitions()).toEqual({ state: 'Stable', counts: [3, 3] }),
-    patience,
+    pollOptions,
   );
   await sendToEach('second');
-  await vi.waitFor(() => expect(whoGot('second')).toHaveLength(partitions), patience);
+  await vi.waitFor(() => expect(whoGot('second')).toHaveLength(partitions), pollOptions);
   expect(whoGot('second')).not.toContain('java');
   await kafkajs.disconnect();
   await inProcess.close();

@@ -6,7 +6,7 @@ import { once } from 'node:events';
 import { createServer } from 'node:http';
 import type { AddressInfo } from 'node:net';
 import { text } from 'node:stream/consumers';
-import { createConsumer, type MessageDeduplicator, retryThenPark } from '@sendonce/consumer';
+import { createConsumer, type MessageDeduplicator, retryThenDeadLetter } from '@sendonce/consumer';
 import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 
@@ -43,7 +43,7 @@ export async function startService<Claim>({
     topics: ['payments'],
     dedup,
     handle: (message, claim) => apply(JSON.parse(String(message.value)) as Payment, claim),
-    onFailure: retryThenPark({ producer, topic: 'payments.failed' }),
+    onFailure: retryThenDeadLetter({ producer, topic: 'payments.failed' }),
   });
 
   const server = createServer(async (request, response) => {

@@ -1,4 +1,4 @@
-/** What became of a promise, for tests that go on without waiting for it. */
+/** What became of a promise, for tests that continue without waiting for it. */
 export interface Outcome<T> {
   value?: T;
   error?: unknown;

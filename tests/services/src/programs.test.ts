@@ -84,7 +84,7 @@ describe('programs that tests start', () => {
     expect(missingPrograms()).not.toContain(programs.python);
   });
 
-  it('a Docker engine takes the place of Kafka’s and Postgres’s programs', () => {
+  it('a Docker engine replaces Kafka’s and Postgres’s programs', () => {
     expect(missingPrograms()).toContain(programs.maven);
     add('docker');
     expect(missingPrograms()).not.toContain(programs.maven);

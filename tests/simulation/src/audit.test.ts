@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
-import { audit, type FoundRecord, type ToldRecord } from './audit.ts';
+import { audit, type FoundRecord, type ReportedRecord } from './audit.ts';
 
-const acknowledged = (id: string, offset: number, partition = 0): ToldRecord => ({
+const acknowledged = (id: string, offset: number, partition = 0): ReportedRecord => ({
   id,
   outcome: 'acknowledged',
   partition,
@@ -54,8 +54,8 @@ describe('the audit', () => {
     expect(result.outOfOrder).toEqual(['a']);
   });
 
-  it('names a record reported as not stored that is stored; one of unknown fate may be', () => {
-    const sent: ToldRecord[] = [
+  it('names a record reported as not stored that is stored; one of unknown delivery status may be', () => {
+    const sent: ReportedRecord[] = [
       { id: 'a', outcome: 'not-stored' },
       { id: 'b', outcome: 'unknown' },
     ];

@@ -1,10 +1,10 @@
-/** A record that was handed to a producer, and what its sender was told. */
-export interface ToldRecord {
+/** A record that was handed to a producer, and what its sender received. */
+export interface ReportedRecord {
   readonly id: string;
   readonly outcome: 'acknowledged' | 'not-stored' | 'unknown' | 'pending';
   /** Where the producer said it is stored; absent when it was not acknowledged, or the client does not say. */
   readonly partition?: number;
-  /** -1n: stored, but no answer said where. */
+  /** -1n: stored, but no response said where. */
   readonly offset?: bigint;
 }
 
@@ -37,10 +37,10 @@ export interface Audit {
 }
 
 /**
- * Compares what the senders of a producer were told with what the log holds. `told` is in the order of the calls. Shares no code
+ * Compares what the senders of a producer received with what the log holds. `reported` is in the order of the calls. Shares no code
  * with any producer or broker.
  */
-export function audit(told: readonly ToldRecord[], found: readonly FoundRecord[]): Audit {
+export function audit(reported: readonly ReportedRecord[], found: readonly FoundRecord[]): Audit {
   const stored = new Set<string>();
   const idAt = new Map<string, string>();
   const duplicates: string[] = [];
@@ -50,7 +50,7 @@ export function audit(told: readonly ToldRecord[], found: readonly FoundRecord[]
     idAt.set(`${partition}:${offset}`, id);
   }
 
-  const acknowledged = told.filter(({ outcome }) => outcome === 'acknowledged');
+  const acknowledged = reported.filter(({ outcome }) => outcome === 'acknowledged');
   const callOf = new Map(acknowledged.map(({ id }, call) => [id, call]));
   const logs = Map.groupBy(
     found.filter(({ id }) => callOf.has(id)),
@@ -59,12 +59,12 @@ export function audit(told: readonly ToldRecord[], found: readonly FoundRecord[]
   const outOfOrder = [...logs.values()].flatMap((log) =>
     misordered(log.toSorted(byOffset), ({ id }) => callOf.get(id)!).map(({ record }) => record.id),
   );
-  const pending = told.filter(({ outcome }) => outcome === 'pending').length;
-  const sentIds = new Set(told.map(({ id }) => id));
+  const pending = reported.filter(({ outcome }) => outcome === 'pending').length;
+  const sentIds = new Set(reported.map(({ id }) => id));
   return {
-    sent: told.length,
+    sent: reported.length,
     acknowledged: acknowledged.length,
-    failed: told.length - acknowledged.length - pending,
+    failed: reported.length - acknowledged.length - pending,
     pending,
     stored: found.length,
     duplicates,
@@ -76,14 +76,14 @@ export function audit(told: readonly ToldRecord[], found: readonly FoundRecord[]
       ),
     ),
     outOfOrder,
-    falselyFailed: idsOf(told.filter(({ id, outcome }) => outcome === 'not-stored' && stored.has(id))),
+    falselyFailed: idsOf(reported.filter(({ id, outcome }) => outcome === 'not-stored' && stored.has(id))),
     strangers: [...stored].filter((id) => !sentIds.has(id)),
   };
 }
 
 /**
  * The records of one log that lie behind one that was sent later, each with that one. `log` is in the log's order, and `callOf`
- * counts the calls. Of a record that is there several times only the first counts: the copies are told elsewhere.
+ * counts the calls. Of a record that is there several times only the first counts: the copies are reported elsewhere.
  */
 export function misordered<T>(log: readonly T[], callOf: (record: T) => number): { record: T; behind: T }[] {
   const seen = new Set<number>();
@@ -103,6 +103,6 @@ function byOffset(one: FoundRecord, other: FoundRecord): number {
   return one.offset < other.offset ? -1 : 1;
 }
 
-function idsOf(records: readonly ToldRecord[]): string[] {
+function idsOf(records: readonly ReportedRecord[]): string[] {
   return records.map(({ id }) => id);
 }

@@ -104,7 +104,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'a batch of unknown fate is numbered anew without asking',
+    name: 'a batch of unknown delivery status is numbered anew without asking',
     rule: 'C9',
     seedsMax: 300,
     seedsOnWireMax: 300,
@@ -187,7 +187,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'numbers are taken back from a batch whose answer is still out',
+    name: 'numbers are taken back from a batch whose response is still out',
     rule: 'C8',
     focus: {
       faultGapsMs: { loseRequest: 100, resetBefore: 40, kill: 500 },
@@ -251,7 +251,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     patches: [{ file: sender, find: 'lane.inFlight < maxInFlight &&', replace: 'lane.inFlight <= maxInFlight &&' }],
   },
   {
-    name: 'the first answer "out of order" is taken for "not stored"',
+    name: 'the first response "out of order" is taken for "not stored"',
     rule: 'C9',
     focus: { profile: 'kafka-4', faultGapsMs: { refuseAfter: 60, restart: 150 } },
     seedsMax: 2000,
@@ -265,7 +265,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'the newest batch is not asked about when its callers were told already',
+    name: 'the newest batch is not asked about when its callers have their outcomes already',
     rule: 'C9',
     focus: { profile: 'kafka-4', faultGapsMs: { refuseAfter: 60, restart: 150 } },
     seedsMax: 2000,
@@ -426,14 +426,14 @@ export const brokenProducers: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'a topic that was made again is taken for the one that was deleted',
+    name: 'a topic that was recreated is taken for the one that was deleted',
     rule: 'C11',
     seedsMax: 300,
     seedsOnWireMax: 100,
     patches: [{ file: directory, find: 'if (!isAnother) return;', replace: 'return;' }],
   },
   {
-    name: 'an answer of a topic that was deleted opens the gate to the one in its place',
+    name: 'a response of a topic that was deleted opens the gate to the one in its place',
     rule: 'C7',
     focus: {
       profile: 'kafka-4',
@@ -453,7 +453,7 @@ export const brokenProducers: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'a record for a partition that was added overtakes those that wait to hear of it',
+    name: 'a record for a partition that was added overtakes those that wait to learn of it',
     rule: 'C14',
     focus: {
       faultGapsMs: { addPartitions: 500, loseRequest: 100 },

@@ -14,13 +14,13 @@ const matchedByArrival = {
 /** The producer is as it ships. What these transports do wrong shows in what is promised, or in what arrives at the brokers. */
 export const brokenTransports: readonly BrokenProducer[] = [
   {
-    name: 'answers are matched by their arrival, not by their number',
+    name: 'responses are matched by their arrival, not by their number',
     rule: 'T4',
     seedsMax: 200,
     patches: [matchedByArrival],
   },
   {
-    name: 'a connection is kept after a timeout, and its late answer taken for the next one',
+    name: 'a connection is kept after a timeout, and its late response taken for the next one',
     rule: 'T4',
     seedsMax: 200,
     patches: [
@@ -75,7 +75,7 @@ export const brokenTransports: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'a connection that is given up is closed, and what was written to it goes on arriving',
+    name: 'a connection that is given up is closed, and what was written to it continues arriving',
     rule: 'T4',
     seedsMax: 200,
     patches: [

@@ -29,7 +29,11 @@ function entry(id: number, outcome: Outcome | null, over: Partial<LedgerEntry> =
 }
 
 const acknowledged = (offset: number): Outcome => ({ kind: 'acknowledged', partition: 0, offset });
-const failed = (fate: 'not-stored' | 'unknown'): Outcome => ({ kind: 'failed', fate, code: 'TEST' });
+const failed = (deliveryStatus: 'not-stored' | 'unknown'): Outcome => ({
+  kind: 'failed',
+  deliveryStatus,
+  code: 'TEST',
+});
 
 function batch(baseOffset: number, baseSequence: number, ids: readonly number[]): LoggedBatch {
   return {
@@ -123,9 +127,9 @@ describe('the checker', () => {
     expect(properties(lied)).toEqual(['failed as not stored means absent']);
   });
 
-  test('finds an offset that is not the one of the answer, and order that is not the order of the calls', () => {
+  test('finds an offset that is not the one of the response, and order that is not the order of the calls', () => {
     const found = properties(evidence(good, [batch(0, 0, [1, 0])]));
-    expect(found).toContain('acknowledged means stored at the offset of the answer');
+    expect(found).toContain('acknowledged means stored at the offset of the response');
     expect(found).toContain('acknowledged records are stored in send order');
   });
 
@@ -180,11 +184,11 @@ describe('the checker', () => {
   });
 });
 
-describe('the checker, of a topic that was deleted and made again', () => {
-  const heardOf = (life: number, nextEntryId: number): Partial<Session> => ({
+describe('the checker, of a topic that was deleted and recreated', () => {
+  const learnedOf = (life: number, nextEntryId: number): Partial<Session> => ({
     recreations: new Map([['t', [{ life, nextEntryId }]]]),
   });
-  const recreated = heardOf(2, 1);
+  const recreated = learnedOf(2, 1);
   const made = { life: 2, createdAtMs: 200 };
   const former = (batches: readonly LoggedBatch[]): FormerLife => ({
     topic: 't',
@@ -208,7 +212,7 @@ describe('the checker, of a topic that was deleted and made again', () => {
     expect(properties(lives([]))).toEqual(['acknowledged means stored']);
   });
 
-  test('lets a record be stored once in each when no answer came from the first, and finds one that was sent again although it had', () => {
+  test('lets a record be stored once in each when no response came from the first, and finds one that was sent again although it had', () => {
     const unheard = entry(0, acknowledged(0), { settledAtMs: 310 });
     const both = (entries: readonly LedgerEntry[]) =>
       evidence(entries, [batch(0, 0, [0])], {
@@ -217,7 +221,7 @@ describe('the checker, of a topic that was deleted and made again', () => {
         formerLives: [former([batch(0, 0, [0])])],
       });
     expect(properties(both([unheard]))).toEqual([]);
-    expect(properties(both([before]))).toEqual(['what was acknowledged is not sent to the topic made again']);
+    expect(properties(both([before]))).toEqual(['what was acknowledged is not sent to the recreated topic']);
   });
 
   test('finds order that is not the order of the calls in either log', () => {
@@ -228,12 +232,12 @@ describe('the checker, of a topic that was deleted and made again', () => {
     ]);
   });
 
-  test('finds a producer that went on without a word', () => {
+  test('finds a producer that continued without a word', () => {
     const silent = evidence([before, after], [batch(0, 0, [1])], {
       partition: made,
       formerLives: [former([batch(0, 0, [0])])],
     });
-    expect(properties(silent)).toEqual(['a producer that goes on in a topic made again says so']);
+    expect(properties(silent)).toEqual(['a producer that continues in a recreated topic says so']);
   });
 
   test('finds a record in the log that is gone although it failed as not stored, where the producer could know', () => {
@@ -247,25 +251,25 @@ describe('the checker, of a topic that was deleted and made again', () => {
     expect(properties(lied(false))).toEqual([]);
   });
 
-  test('by name: what was sent before the producer heard of it may be out of order, and what was sent after may not', () => {
-    // All of it in one instant: what was sent before is told by the order of the calls.
-    const swapped = (heard: Partial<Session>) =>
+  test('by name: what was sent before the producer learned of it may be out of order, and what was sent after may not', () => {
+    // All of it in one instant: what was sent before is known by the order of the calls.
+    const swapped = (learned: Partial<Session>) =>
       evidence([entry(0, acknowledged(1)), entry(1, acknowledged(0))], [batch(0, 0, [1]), batch(1, 1, [0])], {
         mode: 'by-name',
         topicIds: false,
-        session: heard,
+        session: learned,
         partition: made,
       });
-    expect(properties(swapped(heardOf(2, 2)))).toEqual([]);
-    expect(properties(swapped(heardOf(2, 0)))).toEqual(['acknowledged records are stored in send order']);
+    expect(properties(swapped(learnedOf(2, 2)))).toEqual([]);
+    expect(properties(swapped(learnedOf(2, 0)))).toEqual(['acknowledged records are stored in send order']);
   });
 
-  test('by name: hearing of one life says nothing of the one after it, which came while the answer was on its way', () => {
+  test('by name: learning of one life says nothing of the one after it, which came while the response was on its way', () => {
     const twice = (life: number) =>
       evidence([entry(0, acknowledged(0))], [batch(0, 0, [0]), batch(1, 1, [0])], {
         mode: 'by-name',
         topicIds: false,
-        session: heardOf(life, 0),
+        session: learnedOf(life, 0),
         partition: { life: 3, createdAtMs: 200 },
       });
     expect(properties(twice(2))).toEqual([]);

@@ -13,7 +13,7 @@ interface Place {
 }
 
 /**
- * Holds what callers were told against what the logs hold. Shares no code with producer or broker: it knows values, offsets and
+ * Holds what callers received against what the logs hold. Shares no code with producer or broker: it knows values, offsets and
  * what a Kafka log looks like, and nothing of how the promise is kept.
  */
 export function checkEvidence(evidence: Evidence): Violation[] {
@@ -79,7 +79,7 @@ function checkSettled({ sessions }: Evidence, entry: LedgerEntry, violations: Vi
       entryId: entry.id,
     });
   }
-  // Whether or not anything answers. A process that was frozen has all its time before it again: its timers can only have begun late.
+  // Whether or not anything responds. A process that was frozen has all its time before it again: its timers can only have begun late.
   const dueAtMs = Math.max(frozenUntilMs, entry.sentAtMs) + settleWithinMs;
   if (entry.settledAtMs > dueAtMs) {
     violations.push({
@@ -102,7 +102,7 @@ function checkStored(evidence: Evidence, entry: LedgerEntry, places: readonly Pl
   if (outcome === null) return;
   if (outcome.kind === 'failed') {
     const isThere = (place: Place): boolean => !mayBeForgotten(evidence, entry, place);
-    if (outcome.fate === 'not-stored' && places.some(isThere)) {
+    if (outcome.deliveryStatus === 'not-stored' && places.some(isThere)) {
       report('failed as not stored means absent', `failed as not stored (${outcome.code})`);
     }
     return;
@@ -115,13 +115,13 @@ function checkStored(evidence: Evidence, entry: LedgerEntry, places: readonly Pl
   }
   const cameBack = places.some(({ createdAtMs }) => createdAtMs > entry.settledAtMs);
   if (evidence.topicIds && cameBack) {
-    report('what was acknowledged is not sent to the topic made again', `was acknowledged at ${entry.settledAtMs} ms`);
+    report('what was acknowledged is not sent to the recreated topic', `was acknowledged at ${entry.settledAtMs} ms`);
   }
   if (outcome.offset < 0) return;
   const isThere = places.some(({ partition, offset }) => partition === outcome.partition && offset === outcome.offset);
   if (!isThere && evidence.mode !== 'unclean') {
     report(
-      'acknowledged means stored at the offset of the answer',
+      'acknowledged means stored at the offset of the response',
       `was acknowledged at ${outcome.partition}:${outcome.offset}`,
     );
   }
@@ -164,15 +164,15 @@ function checkOrder(
 
 /**
  * Where requests name topics, what is on its way when one is deleted gets into the next one, in any order and perhaps twice. That ends
- * when the producer hears of it.
+ * when the producer learns of it.
  */
 function isUnguarded({ mode, sessions }: Evidence, { id, session, topic }: LedgerEntry, { life }: Place): boolean {
   if (mode !== 'by-name' || life === 1) return false;
-  const heard = sessions[session]!.recreations.get(topic) ?? [];
-  return !heard.some((recreation) => life <= recreation.life && recreation.nextEntryId <= id);
+  const learned = sessions[session]!.recreations.get(topic) ?? [];
+  return !learned.some((recreation) => life <= recreation.life && recreation.nextEntryId <= id);
 }
 
-/** A producer whose records were acknowledged in two lives of a topic has said that it was made again. */
+/** A producer whose records were acknowledged in two lives of a topic has said that it was recreated. */
 function checkRecreations(
   { entries, sessions }: Evidence,
   places: readonly (readonly Place[] | undefined)[],
@@ -187,16 +187,16 @@ function checkRecreations(
   }
   for (const [key, { size }] of lives) {
     const [session, topic] = key.split(' ') as [string, string];
-    const told = sessions[Number(session)]!.recreations.get(topic)?.length ?? 0;
-    if (told >= size - 1) continue;
+    const reported = sessions[Number(session)]!.recreations.get(topic)?.length ?? 0;
+    if (reported >= size - 1) continue;
     violations.push({
-      property: 'a producer that goes on in a topic made again says so',
-      message: `session ${session} had records acknowledged in ${size} lives of ${topic}, and said ${told} times that it was made again`,
+      property: 'a producer that continues in a recreated topic says so',
+      message: `session ${session} had records acknowledged in ${size} lives of ${topic}, and said ${reported} times that it was recreated`,
     });
   }
 }
 
-/** A producer that hears a lower offset for a later record can know that the log was cut. Only in a pause may it forget the earlier one. */
+/** A producer that receives a lower offset for a later record can know that the log was cut. Only in a pause may it forget the earlier one. */
 function checkCutLogs({ entries, sessions }: Evidence, violations: Violation[]): void {
   const latest = new Map<string, { readonly offset: number; readonly settledAtMs: number }>();
   for (const entry of entries) {

@@ -49,7 +49,7 @@ export class CommittedLog {
       upTo = lastOffset + 1;
     }
     this.handle.deleteRecordsBefore(upTo);
-    // Only what is gone: a leader that has not heard of its election yet deletes nothing.
+    // Only what is gone: a leader that has not learned of its election yet deletes nothing.
     const startOffset = this.handle.logStartOffset;
     this.#deleted.push(...batches.filter(({ lastOffset }) => lastOffset < startOffset && !this.#isKept(lastOffset)));
   }

@@ -24,7 +24,7 @@ export interface ReplicaEvidence {
   readonly notebook: readonly NotebookEntry[];
 }
 
-/** A partition of a topic that may be deleted and made again. */
+/** A partition of a topic that may be deleted and recreated. */
 export interface PartitionLife {
   readonly topic: string;
   readonly partition: number;

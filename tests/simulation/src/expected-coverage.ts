@@ -17,7 +17,7 @@ const ofTransactions = [
 /** Time limits are the transport's there. */
 const wireCoverage = ['wire: a path stood still', 'wire: bytes arrived cut', 'wire: connection refused'];
 
-/** What a long run has to reach: every fault, every answer that rule C11 has a row for, every state and every outcome. */
+/** What a long run has to reach: every fault, every response that rule C11 has a row for, every state and every outcome. */
 export function expectedCoverage(mode: RunMode): string[] {
   if (mode === 'transactions') return ofTransactions;
   return [
@@ -27,9 +27,9 @@ export function expectedCoverage(mode: RunMode): string[] {
       .filter((errorCode) => mode !== 'by-name' || errorCode !== protocolErrorCodes.UNKNOWN_PRODUCER_ID)
       // On the wire topics have ids, and an unknown one has another error.
       .filter((errorCode) => mode !== 'wire' || errorCode !== protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION)
-      .map((errorCode) => `answer: ${protocolErrorName(errorCode)}`),
-    'answer: none, sent maybe',
-    'answer: none, sent no',
+      .map((errorCode) => `response: ${protocolErrorName(errorCode)}`),
+    'response: none, sent maybe',
+    'response: none, sent no',
     'event: resolving (delivery-timeout)',
     'event: resolving (refused)',
     'event: resolving (out-of-order)',

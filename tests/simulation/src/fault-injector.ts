@@ -11,8 +11,8 @@ export const replyDelayMaxMs = 3000;
 /** Topics don't grow beyond that: what a fault does shows with a few. */
 const partitionsMax = 6;
 
-/** What a broker may answer for a batch that it did not append. */
-const answersBefore: readonly number[] = Object.values<number>(code)
+/** What a broker may return for a batch that it did not append. */
+const errorCodesBefore: readonly number[] = Object.values<number>(code)
   .filter((errorCode) => {
     switch (errorCode) {
       case code.NONE:
@@ -30,8 +30,8 @@ const answersBefore: readonly number[] = Object.values<number>(code)
   })
   .concat(9999);
 
-/** What a broker may also answer for a batch that it did append. */
-const answersAfter = [
+/** What a broker may also return for a batch that it did append. */
+const errorCodesAfter = [
   code.NOT_LEADER_OR_FOLLOWER,
   code.LEADER_NOT_AVAILABLE,
   code.REQUEST_TIMED_OUT,
@@ -44,9 +44,9 @@ const answersAfter = [
   9999,
 ];
 
-export const fatalAnswers = [code.INVALID_PRODUCER_EPOCH, code.PRODUCER_FENCED];
+export const fatalErrorCodes = [code.INVALID_PRODUCER_EPOCH, code.PRODUCER_FENCED];
 
-const answersToInitProducerId = [
+const initProducerIdErrorCodes = [
   code.COORDINATOR_LOAD_IN_PROGRESS,
   code.COORDINATOR_NOT_AVAILABLE,
   code.NOT_COORDINATOR,
@@ -54,7 +54,7 @@ const answersToInitProducerId = [
   code.REQUEST_TIMED_OUT,
 ];
 
-/** Lets faults strike at random until it is told to stop. */
+/** Injects faults at random until it is stopped. */
 export class FaultInjector {
   readonly #world: World;
   readonly #brokerIds: readonly number[];
@@ -73,7 +73,7 @@ export class FaultInjector {
   start(): void {
     for (const kind of faultKinds) {
       const gapMs = this.#world.plan.faultGapsMs[kind];
-      if (gapMs !== undefined) void this.#strikeAgainAndAgain(kind, gapMs);
+      if (gapMs !== undefined) void this.#injectRepeatedly(kind, gapMs);
     }
   }
 
@@ -90,7 +90,7 @@ export class FaultInjector {
     for (const brokerId of this.#brokerIds) this.#bringUp(brokerId);
   }
 
-  async #strikeAgainAndAgain(kind: FaultKind, gapMs: number): Promise<void> {
+  async #injectRepeatedly(kind: FaultKind, gapMs: number): Promise<void> {
     const stream = this.#world.runtime.fork(`fault ${kind}`);
     const dice = new Dice(() => stream.random());
     for (;;) {
@@ -98,11 +98,11 @@ export class FaultInjector {
       if (this.#isOver) return;
       this.#world.coverage.add(`fault: ${kind}`);
       this.#world.trace.note('fault', () => kind);
-      await this.#strike(kind, dice);
+      await this.#inject(kind, dice);
     }
   }
 
-  #strike(kind: FaultKind, dice: Dice): void | Promise<void> {
+  #inject(kind: FaultKind, dice: Dice): void | Promise<void> {
     const { cluster, plan, runtime } = this.#world;
     const { faults } = cluster;
     switch (kind) {
@@ -137,7 +137,7 @@ export class FaultInjector {
         this.#refuse(dice);
         return;
       case 'refuseAfter':
-        faults.answerWith(dice.pick(answersAfter), this.#match(dice, 'produce'), { when: 'after' });
+        faults.injectError(dice.pick(errorCodesAfter), this.#match(dice, 'produce'), { when: 'after' });
         return;
       case 'kill':
         return this.#takeDown(dice, (brokerId) => cluster.broker(brokerId).kill());
@@ -206,10 +206,10 @@ export class FaultInjector {
   #refuse(dice: Dice): void {
     const { faults } = this.#world.cluster;
     if (dice.chance(0.1)) {
-      faults.answerWith(dice.pick(answersToInitProducerId), this.#match(dice, 'initProducerId'));
+      faults.injectError(dice.pick(initProducerIdErrorCodes), this.#match(dice, 'initProducerId'));
     } else {
-      const answers = dice.chance(0.02) ? fatalAnswers : answersBefore;
-      faults.answerWith(dice.pick(answers), this.#match(dice, 'produce'));
+      const responses = dice.chance(0.02) ? fatalErrorCodes : errorCodesBefore;
+      faults.injectError(dice.pick(responses), this.#match(dice, 'produce'));
     }
   }
 
@@ -290,7 +290,7 @@ export class FaultInjector {
     if (topics.partitionsOf(doomed) > 0) topics.delete(doomed);
   }
 
-  /** Cuts a follower off, lets the others go on and die, and makes the follower lead with what it has. */
+  /** Cuts a follower off, lets the others continue and die, and makes the follower lead with what it has. */
   async #electUnclean(dice: Dice): Promise<void> {
     const { cluster, coverage } = this.#world;
     const handle = this.#log(dice)?.handle;

@@ -23,7 +23,7 @@ test('P12: two of three brokers frozen for 45 s, again and again, with a deliver
   await runtime.advance(1_000);
   const producer = await creating;
 
-  const outcomes: (bigint | DeliveryError['fate'])[] = [];
+  const outcomes: (bigint | DeliveryError['deliveryStatus'])[] = [];
   let sent = 0;
   const sendForAWhile = async (ms: number): Promise<void> => {
     for (let elapsed = 0; elapsed < ms; elapsed += 500) {
@@ -33,7 +33,7 @@ test('P12: two of three brokers frozen for 45 s, again and again, with a deliver
           outcomes[index] = offset;
         },
         (error: DeliveryError) => {
-          outcomes[index] = error.fate;
+          outcomes[index] = error.deliveryStatus;
         },
       );
       await runtime.advance(500);

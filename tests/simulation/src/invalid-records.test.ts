@@ -32,7 +32,7 @@ test('C11: one invalid record costs one more request, and no epoch', async () =>
         .toSpliced(20, 0, 'REFUSED'),
     );
     await expect(sent[20]).rejects.toMatchObject({
-      fate: 'not-stored',
+      deliveryStatus: 'not-stored',
       message: expect.stringContaining('without key'),
     });
     expect(await outcomeOf(producer.send(record(50, true)))).toBe(49);
@@ -83,7 +83,7 @@ test('an injected INVALID_RECORD fails the whole batch', async () => {
   const scene = new SmallCluster({ topics });
   await scene.play(async () => {
     await using producer = await createProducer(scene.producerOptions());
-    scene.cluster.faults.answerWith(87, { api: 'produce', times: 1 });
+    scene.cluster.faults.injectError(87, { api: 'produce', times: 1 });
     const sent = indexes(2).map((index) => outcomeOf(producer.send(record(index, true))));
     expect(await Promise.all(sent)).toEqual(['REFUSED', 'REFUSED']);
   });
@@ -95,7 +95,8 @@ test('C9: a batch that may have been written is not split', async () => {
     await using producer = await createProducer(scene.producerOptions());
     scene.cluster.faults.loseReply({ api: 'produce', times: 1 });
     const sent = [producer.send(record(0, true)), producer.send(record(1, false))];
-    for (const each of await Promise.allSettled(sent)) expect(each).toMatchObject({ reason: { fate: 'unknown' } });
+    for (const each of await Promise.allSettled(sent))
+      expect(each).toMatchObject({ reason: { deliveryStatus: 'unknown' } });
   });
 });
 

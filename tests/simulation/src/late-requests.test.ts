@@ -3,7 +3,7 @@ import { decodeRecordBatch } from '@sendonce/producer-core/record-batch';
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import { describe, expect, test } from 'vitest';
-import { type Audit, audit, type ToldRecord } from './audit.ts';
+import { type Audit, audit, type ReportedRecord } from './audit.ts';
 
 interface Stage {
   readonly runtime: SimulatedRuntime;
@@ -39,16 +39,16 @@ async function play(
       hooks: { onEvent: ({ type }) => type === 'epoch-bumped' && onBump?.(cluster) },
     }),
   );
-  const told: ToldRecord[] = [];
+  const reported: ReportedRecord[] = [];
   const send = (): void => {
-    const id = String(told.length);
-    told.push({ id, outcome: 'pending' });
+    const id = String(reported.length);
+    reported.push({ id, outcome: 'pending' });
     producer.send({ topic: 'payments', value: id }).then(
       ({ partition, offset }) => {
-        told[Number(id)] = { id, outcome: 'acknowledged', partition, offset };
+        reported[Number(id)] = { id, outcome: 'acknowledged', partition, offset };
       },
-      ({ fate }: DeliveryError) => {
-        told[Number(id)] = { id, outcome: fate };
+      ({ deliveryStatus }: DeliveryError) => {
+        reported[Number(id)] = { id, outcome: deliveryStatus };
       },
     );
   };
@@ -64,7 +64,7 @@ async function play(
     .batches()
     .flatMap((batch) => decodeRecordBatch(batch).records)
     .map(({ offset, value }) => ({ id: String(value), partition: 0, offset }));
-  return audit(told, found);
+  return audit(reported, found);
 }
 
 const nothingBroken = { pending: 0, duplicates: [], lost: [], misplaced: [], outOfOrder: [], falselyFailed: [] };

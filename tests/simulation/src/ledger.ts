@@ -1,7 +1,7 @@
-/** What a caller was told of one record. */
+/** What a caller received of one record. */
 export type Outcome =
   | { readonly kind: 'acknowledged'; readonly partition: number; readonly offset: number }
-  | { readonly kind: 'failed'; readonly fate: 'not-stored' | 'unknown'; readonly code: string };
+  | { readonly kind: 'failed'; readonly deliveryStatus: 'not-stored' | 'unknown'; readonly code: string };
 
 /** One record that a workload tried to send. */
 export interface LedgerEntry {
@@ -13,15 +13,15 @@ export interface LedgerEntry {
   readonly value: string;
   readonly sentAtMs: number;
   settledAtMs: number;
-  /** How often its caller heard of it. */
+  /** How often its caller learned of it. */
   settles: number;
-  /** The first thing that its caller heard; null while there was nothing. */
+  /** The first thing that its caller received; null while there was nothing. */
   outcome: Outcome | null;
 }
 
-/** A producer heard that a topic was made again. */
+/** A producer learned that a topic was recreated. */
 export interface Recreation {
-  /** The life of the topic that it heard of. */
+  /** The life of the topic that it learned of. */
   readonly life: number;
   /** The first entry that was sent after that: many things happen in one instant, so no clock tells. */
   readonly nextEntryId: number;
@@ -35,15 +35,15 @@ export interface Session {
   readonly settleWithinMs: number;
   /** When the process runs again after its last freeze. */
   frozenUntilMs: number;
-  /** Its process died: what it had pending nobody will hear of. */
+  /** Its process died: what it had pending nobody will learn of. */
   crashed: boolean;
-  /** What its producer said of topics that were made again, by topic, oldest first. */
+  /** What its producer said of topics that were recreated, by topic, oldest first. */
   readonly recreations: Map<string, Recreation[]>;
   /** Topics of which its producer suspected a loss. */
   readonly suspected: Set<string>;
 }
 
-/** What was asked of the producers and what they answered: kept by the callers, as an application would see it. */
+/** What was asked of the producers and what they returned: kept by the callers, as an application would see it. */
 export class Ledger {
   readonly entries: LedgerEntry[] = [];
   readonly sessions: Session[] = [];

@@ -16,7 +16,7 @@ function sourceOf({ file }: Patch): string {
   return readFileSync(path, 'utf8');
 }
 
-// Whether the simulation notices each of them is seen by `npm run test:long`; whoever changes a line they patch hears of it here.
+// Whether the simulation notices each of them is seen by `npm run test:long`; whoever changes a line they patch learns of it here.
 test.each([...brokenProducers, ...brokenTransports, ...brokenTransactions, ...brokenConsumers, ...brokenPaths])(
   'the patches fit of: $name',
   ({ name, patches, ...more }) => {

@@ -4,7 +4,7 @@ import { Dice } from './dice.ts';
 /**
  * - `clean`: faults that Kafka survives without losing what it acknowledged. Every promise holds.
  * - `unclean`: replicas that were not in sync may be elected. Acknowledged records may be lost, and must be reported as lost.
- * - `by-name`: topics are deleted and made again, and requests name them, as before Kafka 4.1: what is on its way to the former one gets
+ * - `by-name`: topics are deleted and recreated, and requests name them, as before Kafka 4.1: what is on its way to the former one gets
  *   into the new one.
  * - `wire`: as `clean`, and the transport that ships speaks Kafka's protocol with the brokers, over connections in the process.
  */
@@ -124,10 +124,10 @@ export interface WirePlan {
   /** How long brokers let a session live (KIP-368); 0 for ever. */
   readonly sessionLifetimeMs: number;
   /** Requests may wait so long that the transport has to find out by itself which connections are dead. */
-  readonly isPatient: boolean;
+  readonly hasLongTimeouts: boolean;
 }
 
-const patientProducer: Partial<ProducerPlan> = { requestTimeoutMs: 12_000, deliveryTimeoutMs: 20_000 };
+const longTimeoutProducer: Partial<ProducerPlan> = { requestTimeoutMs: 12_000, deliveryTimeoutMs: 20_000 };
 
 export interface Plan {
   readonly seed: number;
@@ -136,7 +136,7 @@ export interface Plan {
   readonly workloads: readonly WorkloadPlan[];
   /** Null: the memory broker's own transport, without bytes between. */
   readonly wire: WirePlan | null;
-  /** How long workloads send and faults strike. */
+  /** How long workloads send and faults are injected. */
   readonly durationMs: number;
   /** Average time between two faults of a kind; a kind that is not here does not happen. */
   readonly faultGapsMs: Readonly<Partial<Record<FaultKind, number>>>;
@@ -168,7 +168,7 @@ export interface Focus {
  */
 export function planOf(seed: number, mode: Mode, given: Focus = {}): Plan {
   const wire = mode === 'wire' ? planWire(seed) : null;
-  const focus = wire?.isPatient ? { ...given, producer: { ...patientProducer, ...given.producer } } : given;
+  const focus = wire?.hasLongTimeouts ? { ...given, producer: { ...longTimeoutProducer, ...given.producer } } : given;
   const stream = new SimulatedRuntime({ seed }).fork('plan');
   const dice = new Dice(() => stream.random());
   const workloads = Array.from({ length: dice.pick([1, 1, 1, 2, 3]) }, () => focusWorkload(planWorkload(dice), focus));
@@ -204,7 +204,7 @@ export function planWire(seed: number): WirePlan {
     cuts: dice.pick([0, 0.1, 0.5]),
     stalls: dice.pick([0, 0.002, 0.01]),
     sessionLifetimeMs: dice.pick([0, 0, dice.scale(300, 10_000)]),
-    isPatient: dice.chance(0.25),
+    hasLongTimeouts: dice.chance(0.25),
   };
 }
 
@@ -267,7 +267,7 @@ function planProducer(dice: Dice): ProducerPlan {
   const batchSize = dice.pick([512, 512, 1024, 4096]);
   const maxRequestSize = dice.pick([batchSize, 4 * batchSize, 1_048_576]);
   const lingerMs = dice.pick([0, 5, 50]);
-  // Longer than the slowest way to connect, ask, replicate and answer: what times out is a fault's doing.
+  // Longer than the slowest way to connect, ask, replicate and respond: what times out is a fault's doing.
   const requestTimeoutMs = dice.scale(250, 1500);
   const retryBackoffMs = dice.scale(2, 100);
   return {
@@ -302,7 +302,7 @@ function planWorkload(dice: Dice): WorkloadPlan {
   };
 }
 
-/** Faults that end much of what goes on: seldom enough that something does. */
+/** Faults that end much of the running work: seldom enough that something does. */
 const chances: Readonly<Partial<Record<FaultKind, number>>> = {
   uncleanElection: 1,
   recreateTopic: 0.15,

@@ -30,7 +30,7 @@ async function finish(world: World, session: ProducerSession): Promise<void> {
 
 /**
  * Once the faults are over, a send to any partition is acknowledged. Not always the first one: a producer that was away long may
- * have to hear of a new leader and to find out that it was forgotten, and have little time to do it in.
+ * have to learn of a new leader and to find out that it was forgotten, and have little time to do it in.
  */
 const probesMax = 3;
 
@@ -102,10 +102,10 @@ async function endsInTime(
   const late = Symbol('late');
   const winner = await Promise.race([end, pause(world, session.settleWithinMs).then(() => late)]);
   if (winner === late)
-    world.report({ property: 'flush and close end in time', message: `${name}: ${what} goes on and on` });
+    world.report({ property: 'flush and close end in time', message: `${name}: ${what} never ends` });
 }
 
-/** Requests whose callers were told already may still wait for their answers. */
+/** Requests whose callers have their outcomes already may still wait for their responses. */
 async function quiesce(world: World, session: ProducerSession): Promise<void> {
   const untilMs = world.runtime.monotonicMs() + 2 * session.plan.requestTimeoutMs + 100;
   while (session.producer.stats().requestsInFlight > 0 && world.runtime.monotonicMs() < untilMs) await pause(world, 20);

@@ -4,7 +4,7 @@ import { type ClusterEvent, createMemoryCluster } from '@sendonce/transport-memo
 import { checkEvidence } from './checker.ts';
 import { Coverage } from './coverage.ts';
 import type { Violation } from './evidence.ts';
-import { FaultInjector, fatalAnswers, replyDelayMaxMs } from './fault-injector.ts';
+import { FaultInjector, fatalErrorCodes, replyDelayMaxMs } from './fault-injector.ts';
 import { Ledger, type Session } from './ledger.ts';
 import { type Focus, type Mode, type Plan, planOf } from './plan.ts';
 import { finishSessions } from './recovery.ts';
@@ -45,7 +45,7 @@ export interface SeedResult {
 /** More than any run needs: who comes here spins. */
 const stepsMax = 150_000;
 
-/** Runs one seed from its plan to the checker's verdict. */
+/** Runs one seed from its plan to the checker's result. */
 export async function runSeed({
   seed,
   mode = 'clean',
@@ -113,7 +113,7 @@ function createWorld(plan: Plan, traced: boolean, watch: SeedWatch | undefined):
         const what =
           outcome!.kind === 'acknowledged'
             ? `acknowledged${outcome!.offset < 0 ? ', offset unknown' : ''}`
-            : `${outcome!.fate} (${outcome!.code})`;
+            : `${outcome!.deliveryStatus} (${outcome!.code})`;
         coverage.add(`outcome: ${what}`);
         trace.note(`session ${session}`, () =>
           outcome!.kind === 'acknowledged'
@@ -177,7 +177,7 @@ async function heal(world: World, injector: FaultInjector, workloads: readonly W
 
 /** What a producer says of itself must be true: nobody fenced it but a broker, and nothing is lost in a clean run. */
 function checkEvents({ plan, testimony, coverage, ledger, topics, report }: World): void {
-  const fatal: readonly number[] = fatalAnswers;
+  const fatal: readonly number[] = fatalErrorCodes;
   const wasFenced = testimony.some((event) => event.type === 'error-injected' && fatal.includes(event.errorCode));
   if (coverage.counts.has('event: fatal') && !wasFenced) {
     report({ property: 'a producer stops only when it was fenced', message: 'the event "fatal" without a cause' });
@@ -186,7 +186,7 @@ function checkEvents({ plan, testimony, coverage, ledger, topics, report }: Worl
     for (const [topic, { length: times }] of recreations) {
       if (times < topics.livesOf(topic)) continue;
       report({
-        property: 'a topic is said to be made again only when it was',
+        property: 'a topic is said to be recreated only when it was',
         message: `session ${id} said so of ${topic} ${times} times`,
       });
     }

@@ -6,7 +6,7 @@ import type { FailedSeed, RangeMessage, RangeResult, SeedRange } from './seed-ra
 /** Small enough that every thread has work to the end, large enough that handing it out costs nothing. */
 const chunkSeeds = 100;
 
-/** Runs the seeds on all cores. `onProgress` hears how many are done. */
+/** Runs the seeds on all cores. `onProgress` is called with how many are done. */
 export async function runRangeInThreads(
   range: SeedRange,
   onProgress: (seeds: number) => void = () => {},

@@ -20,7 +20,7 @@ import { showValue } from './trace.ts';
 import { WireMonitor, type WireObserver } from './wire-monitor.ts';
 import type { World } from './world.ts';
 
-/** One producer in one process, from its creation to its end, and what its callers heard. */
+/** One producer in one process, from its creation to its end, and what its callers received. */
 export class ProducerSession {
   readonly session: Session;
   readonly process: SimulatedProcess;
@@ -139,7 +139,7 @@ export class ProducerSession {
     this.#world.trace.note(this.name, () => 'is closed');
   }
 
-  /** The process dies: its connections end, and nobody hears what became of its records. */
+  /** The process dies: its connections end, and nobody learns what became of its records. */
   crash(): void {
     this.#world.trace.note(this.name, () => 'crashes');
     this.#world.coverage.add('workload: crash');
@@ -153,8 +153,8 @@ export class ProducerSession {
   }
 
   #failed(entry: LedgerEntry, error: unknown): void {
-    const fate = error instanceof DeliveryError ? error.fate : 'not-stored';
-    this.#settle(entry, { kind: 'failed', fate, code: errorCodeOf(error) });
+    const deliveryStatus = error instanceof DeliveryError ? error.deliveryStatus : 'not-stored';
+    this.#settle(entry, { kind: 'failed', deliveryStatus, code: errorCodeOf(error) });
   }
 
   #settle(entry: LedgerEntry, outcome: Outcome): void {
@@ -162,7 +162,7 @@ export class ProducerSession {
   }
 }
 
-/** Waiting for metadata or memory, then for the answer; timers may run a moment late. */
+/** Waiting for metadata or memory, then for the response; timers may run a moment late. */
 function settleWithinMs({ maxBlockMs, deliveryTimeoutMs }: ProducerPlan): number {
   return maxBlockMs + deliveryTimeoutMs + 100;
 }
@@ -174,7 +174,7 @@ function errorCodeOf(error: unknown): string {
   return 'code' in error ? `${error.name} ${String(error.code)}` : error.name;
 }
 
-/** Gzip that answers later, as a codec on another thread does. */
+/** Gzip that responds later, as a codec on another thread does. */
 function slowGzip(runtime: Runtime): CompressionCodec {
   return {
     name: 'gzip',
@@ -224,20 +224,20 @@ function wireObserver({ coverage, trace }: World, name: string): WireObserver {
     `${producerId}/${producerEpoch} sequence ${baseSequence}+${recordCount}`;
   return {
     asked: (request) => trace.note(name, () => `→ ${request}`),
-    answered: (request, answer) => trace.note(name, () => `← ${request}: ${showValue(answer)}`),
+    responded: (request, reply) => trace.note(name, () => `← ${request}: ${showValue(reply)}`),
     attempt: (brokerId, topic, partition, numbers, attempts) => {
       trace.note(name, () => `→ broker ${brokerId}: ${topic}-${partition} ${show(numbers)}, attempt ${attempts}`);
     },
-    answer: (brokerId, { topic, partition, errorCode, baseOffset }, numbers) => {
-      coverage.add(`answer: ${protocolErrorName(errorCode)}`);
+    response: (brokerId, { topic, partition, errorCode, baseOffset }, numbers) => {
+      coverage.add(`response: ${protocolErrorName(errorCode)}`);
       trace.note(name, () => {
-        const answer = errorCode === 0 ? `stored at ${baseOffset}` : protocolErrorName(errorCode);
-        return `← broker ${brokerId}: ${topic}-${partition} ${show(numbers)} ${answer}`;
+        const reply = errorCode === 0 ? `stored at ${baseOffset}` : protocolErrorName(errorCode);
+        return `← broker ${brokerId}: ${topic}-${partition} ${show(numbers)} ${reply}`;
       });
     },
     lost: (brokerId, numbers, error) => {
       const sent = error instanceof Error && 'sent' in error ? String(error.sent) : 'no TransportError';
-      coverage.add(`answer: none, sent ${sent}`);
+      coverage.add(`response: none, sent ${sent}`);
       trace.note(name, () => `✗ broker ${brokerId}: ${show(numbers)} lost (sent: ${sent}): ${String(error)}`);
     },
   };

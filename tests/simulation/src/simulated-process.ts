@@ -1,7 +1,7 @@
 import type { ProtocolTransport, Runtime, TimerHandle, Transport } from '@sendonce/producer-core/transport';
 
 /**
- * A process that can be frozen and killed: timers and answers reach it only while it runs. It stands between one producer and
+ * A process that can be frozen and killed: timers and responses reach it only while it runs. It stands between one producer and
  * the world, as the operating system does.
  */
 export class SimulatedProcess {

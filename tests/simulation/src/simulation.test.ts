@@ -75,7 +75,7 @@ describe('simulation', () => {
     await expectNoFailure('unclean', freshFrom, 15);
   }, 120_000);
 
-  test('where topics are made again and requests name them, what is sent once the producer knows is stored once and in order', async () => {
+  test('where topics are recreated and requests name them, what is sent once the producer knows is stored once and in order', async () => {
     const { coverage } = await expectNoFailure('by-name', 0, 15);
     expect(coverage.counts.get('event: topic-recreated')).toBeGreaterThan(10);
     await expectNoFailure('by-name', freshFrom, 15);

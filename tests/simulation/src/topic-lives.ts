@@ -3,7 +3,7 @@ import type { FormerLife, PartitionEvidence } from './evidence.ts';
 import type { TopicPlan } from './plan.ts';
 import type { Stage } from './stage.ts';
 
-/** What may be different when a topic is made again. */
+/** What may be different when a topic is recreated. */
 export type TopicShape = Pick<TopicPlan, 'partitions' | 'maxMessageBytes'>;
 
 interface TopicLife {

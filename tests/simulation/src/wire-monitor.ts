@@ -16,17 +16,17 @@ interface SentBatch {
   readonly bytes: Buffer;
   attempts: number;
   inFlight: number;
-  /** Whether an answer said that it is stored. */
+  /** Whether a response said that it is stored. */
   stored: boolean;
 }
 
 /** What the monitor tells of each request and each attempt. */
 export interface WireObserver {
   asked(request: string): void;
-  /** The answer, or the error in its place. */
-  answered(request: string, answer: unknown): void;
+  /** The response, or the error in its place. */
+  responded(request: string, response: unknown): void;
   attempt(brokerId: number, topic: string, partition: number, numbers: BatchNumbers, attempts: number): void;
-  answer(brokerId: number, result: PartitionResult, numbers: BatchNumbers): void;
+  response(brokerId: number, result: PartitionResult, numbers: BatchNumbers): void;
   lost(brokerId: number, numbers: BatchNumbers, error: unknown): void;
 }
 
@@ -37,7 +37,7 @@ export interface WireMonitorOptions {
   readonly observer: WireObserver;
 }
 
-const answersAfterAppend: ReadonlySet<number> = new Set([
+const errorCodesAfterAppend: ReadonlySet<number> = new Set([
   protocolErrorCodes.UNKNOWN_SERVER_ERROR,
   protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
   protocolErrorCodes.LEADER_NOT_AVAILABLE,
@@ -59,7 +59,7 @@ export class WireMonitor {
   readonly #options: WireMonitorOptions;
   readonly #requests = new Map<number, number>();
   readonly #sent = new Map<string, SentBatch>();
-  /** By partition: batches that no answer showed to be stored, from first attempt on. */
+  /** By partition: batches that no response showed to be stored, from first attempt on. */
   readonly #open = new Map<string, Set<SentBatch>>();
 
   /** Partitions of which batches were split. */
@@ -83,11 +83,11 @@ export class WireMonitor {
     const { observer } = this.#options;
     observer.asked(request);
     try {
-      const answer = await reply;
-      observer.answered(request, answer);
-      return answer;
+      const response = await reply;
+      observer.responded(request, response);
+      return response;
     } catch (error) {
-      observer.answered(request, error);
+      observer.responded(request, error);
       throw error;
     }
   }
@@ -107,7 +107,7 @@ export class WireMonitor {
       for (const [index, { sent, topic, partition }] of batches.entries()) {
         const result = results[index];
         if (result === undefined) continue;
-        this.#options.observer.answer(brokerId, result, sent.numbers);
+        this.#options.observer.response(brokerId, result, sent.numbers);
         if (isStored(result)) this.#stored(sent, topic, partition);
         else if (!mayBeStored(result)) this.#open.get(`${topic}-${partition}`)?.delete(sent);
         // Its parts are more batches than the one whose place they take: the rule is one of new numbers.
@@ -169,14 +169,14 @@ export class WireMonitor {
       open = new Set();
       this.#open.set(where, open);
     }
-    // A later epoch begins when the fate of everything before it is known; a part of a batch takes the place of the whole.
+    // A later epoch begins when the delivery status of everything before it is known; a part of a batch replaces the whole.
     for (const other of open) {
       if (isOtherEpoch(other.numbers, sent.numbers) || isPartOf(sent.numbers, other.numbers)) open.delete(other);
     }
     if (!sent.stored) open.add(sent);
     if (open.size > spanMax && !this.#split.has(where)) {
       this.#report(
-        'no more than five batches of a partition may be stored without an answer',
+        'no more than five batches of a partition may be stored without a response',
         `${where}: ${[...open].map((each) => show(each.numbers)).join(', ')}`,
       );
     }
@@ -233,7 +233,7 @@ function isTooLarge({ errorCode }: PartitionResult): boolean {
   return errorCode === protocolErrorCodes.MESSAGE_TOO_LARGE || errorCode === protocolErrorCodes.RECORD_LIST_TOO_LARGE;
 }
 
-/** Whether a broker that answers so may have appended the batch. */
+/** Whether a broker with this response may have appended the batch. */
 function mayBeStored({ errorCode }: PartitionResult): boolean {
-  return answersAfterAppend.has(errorCode);
+  return errorCodesAfterAppend.has(errorCode);
 }

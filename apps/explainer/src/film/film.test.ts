@@ -23,7 +23,7 @@ describe.each(scenes)('the film “$title”', ({ story, lines, pace }) => {
     }
   });
 
-  it('answers what it asks with its next sentence, and as it happened', async () => {
+  it('resolves what it asks with its next sentence, and as it happened', async () => {
     const trace = await play(story);
     const written = lines(new FindNews(trace));
     for (const [index, { guess }] of written.entries()) {
@@ -88,7 +88,7 @@ describe('the narrator', () => {
     );
   });
 
-  it('counts on when the second answer is lost, too, and asks only what “once” or “twice” answers', async () => {
+  it('counts on when the second response is lost, too, and asks only what is “once” or “twice”', async () => {
     const accidents = [1, 2].map((nth) => ({ what: 'lose-reply', nth, atMs: 0 }) as const);
     const tell = async (numbers: boolean) => narrate(await play({ ...story, numbers, accidents }), 0);
     const without = await tell(false);

@@ -86,7 +86,7 @@ export function filmOf(trace: Trace, lines: readonly Line[], pace = 1, isBreakab
   let filmMs = 0;
 
   /** Lets the story go on to a time; `lastsMs` says how long that takes, when it knows how long it would. */
-  const goOn = (toMs: number, lastsMs: (naturalMs: number) => number): void => {
+  const advance = (toMs: number, lastsMs: (naturalMs: number) => number): void => {
     const fromMs = knots.at(-1)!.storyMs;
     const stops = [fromMs, ...borders.filter((ms) => ms > fromMs && ms < toMs), Math.max(fromMs, toMs)];
     const parts = stops.slice(1).map((storyMs, index) => {
@@ -101,11 +101,11 @@ export function filmOf(trace: Trace, lines: readonly Line[], pace = 1, isBreakab
   };
 
   for (const [index, { atMs, say, forMs }] of lines.entries()) {
-    if (atMs > knots.at(-1)!.storyMs) goOn(atMs, (naturalMs) => naturalMs);
+    if (atMs > knots.at(-1)!.storyMs) advance(atMs, (naturalMs) => naturalMs);
     startsMs.push(filmMs);
-    goOn(lines[index + 1]?.atMs ?? trace.lengthMs, (naturalMs) => forMs ?? Math.max(naturalMs, readingMs(say)));
+    advance(lines[index + 1]?.atMs ?? trace.lengthMs, (naturalMs) => forMs ?? Math.max(naturalMs, readingMs(say)));
   }
-  if (knots.at(-1)!.storyMs < trace.lengthMs) goOn(trace.lengthMs, (naturalMs) => naturalMs);
+  if (knots.at(-1)!.storyMs < trace.lengthMs) advance(trace.lengthMs, (naturalMs) => naturalMs);
   return { trace, lines, lengthMs: filmMs, knots, startsMs };
 }
 

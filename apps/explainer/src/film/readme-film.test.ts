@@ -5,6 +5,6 @@ import { filmPath, lostReplyFilm } from '../../film.ts';
 /** What can be read in it, thing by thing. Places and times may differ by a hair. */
 const words = (svg: string): string[] => [...svg.matchAll(/<text[^>]*>([^<]*)/g)].map((match) => match[1]!);
 
-it('the film in the README tells what the page tells today (node --conditions=@sendonce/source apps/explainer/film.ts makes it anew)', async () => {
+it('the film in the README shows what the page shows today (node --conditions=@sendonce/source apps/explainer/film.ts makes it anew)', async () => {
   expect(words(await lostReplyFilm())).toEqual(words(readFileSync(filmPath, 'utf8')));
 });

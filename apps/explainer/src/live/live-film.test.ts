@@ -43,7 +43,7 @@ async function startLive(isStill = false) {
       if (error === null) live.took(20);
     });
   const look = (): void => {
-    film.goOn(runtime.monotonicMs());
+    film.advance(runtime.monotonicMs());
     const { trace, storyMs, say } = film;
     const flying = trace.flights.filter(
       ({ leavesMs, arrivesMs, breaksMs }) => leavesMs <= storyMs && storyMs < (breaksMs ?? arrivesMs),
@@ -95,7 +95,7 @@ describe('a stream of ten payments a second', () => {
     frames = await live.watch(12_000, 10);
   });
 
-  it('is told in small messages, however long it runs', () => {
+  it('is sent in small messages, however long it runs', () => {
     expect(Math.max(...live.messageBytes)).toBeLessThan(12_000);
     expect(JSON.stringify(wholeOf(live.state())).length).toBeLessThan(12_000);
   });
@@ -121,7 +121,7 @@ describe('a stream of ten payments a second', () => {
     expect(sentences(frames)).toEqual([calm, crowded]);
   });
 
-  it('shows and tells what happens to one of them', async () => {
+  it('shows and describes what happens to one of them', async () => {
     live.cluster.faults.loseReply({ topic: 'payments' });
     const after = await live.watch(11_000, 10);
     const again = after.flatMap(({ flying }) => flying).find(({ attempt }) => attempt === 2)!;
@@ -151,7 +151,7 @@ describe('a few payments', () => {
     expect(live.film.say).toBe(calm);
   });
 
-  it('are shown also when the system was too busy to tell of them at once', async () => {
+  it('are shown also when the system was too busy to report them at once', async () => {
     const live = await startLive();
     live.pay();
     await live.watch(900, 0, true);
@@ -160,7 +160,7 @@ describe('a few payments', () => {
   });
 });
 
-it('who wants no motion sees nothing fly, and is told what happens', async () => {
+it('who wants no motion sees nothing fly, and can read what happens', async () => {
   const live = await startLive(true);
   live.cluster.faults.loseReply({ topic: 'payments' });
   live.pay();

@@ -19,9 +19,9 @@ const sentenceMs = 7_000;
 // On the story's clock, which is the viewer's where something flies.
 /** What flew is still looked at for as long. */
 const afterglowMs = 500;
-/** From a payment's leaving to its answer, and a look at it. */
+/** From a payment's leaving to its response, and a look at it. */
 const wayMs = 2 * latencyMs + 2 * afterglowMs;
-/** When it would take longer than that to show all payments that were heard of, some are left out … */
+/** When it would take longer than that to show all payments that were reported, some are left out … */
 const unseenMsMax = 10_000;
 /** … until there is so little left. */
 const unseenMsLow = 5_000;
@@ -46,7 +46,7 @@ export class LiveFilm {
   /** What of it is to be seen. */
   #shown: Trace;
   /** When the last message came, and the last frame. */
-  #heardMs: number;
+  #receivedMs: number;
   #frameMs: number;
   #storyMs: number;
   /** Whether a batch is to be seen: decided when it leaves, or when something happens to it. */
@@ -69,7 +69,7 @@ export class LiveFilm {
     this.#state = joined(null, message);
     this.#shown = this.#state.trace;
     this.#storyMs = this.#shown.lengthMs;
-    this.#heardMs = nowMs;
+    this.#receivedMs = nowMs;
     this.#frameMs = nowMs;
   }
 
@@ -94,7 +94,7 @@ export class LiveFilm {
 
   hear(message: LiveMessage, nowMs: number): void {
     this.#state = joined(this.#state, message);
-    this.#heardMs = nowMs;
+    this.#receivedMs = nowMs;
     this.#forget();
     for (const flight of this.#state.trace.flights) if (isTrouble(flight)) this.#isSeen.set(nameOf(flight), true);
     this.#lines = narrate(this.#state.trace, 0);
@@ -102,11 +102,11 @@ export class LiveFilm {
     this.#goBack();
   }
 
-  /** Lets the film go on until now. */
-  goOn(nowMs: number): void {
+  /** Lets the film continue until now. */
+  advance(nowMs: number): void {
     let leftMs = Math.min(frameMsMax, nowMs - this.#frameMs);
     this.#frameMs = nowMs;
-    const liveMs = this.#state.trace.lengthMs + (nowMs - this.#heardMs) * slowMotion;
+    const liveMs = this.#state.trace.lengthMs + (nowMs - this.#receivedMs) * slowMotion;
     if (liveMs - this.#storyMs > behindMsMax * slowMotion) this.#storyMs = liveMs - reserveMs * slowMotion;
     while (leftMs > 0) {
       this.#arrive();
@@ -165,7 +165,7 @@ export class LiveFilm {
     if (leaving.length > 0 && this.#isCrowded) this.#choose();
   }
 
-  /** How long it would take to show everything that was heard of. */
+  /** How long it would take to show everything that was reported. */
   #unseenMs(): number {
     let [sumMs, untilMs] = [0, this.#storyMs];
     for (const { leavesMs } of this.#state.trace.flights) {

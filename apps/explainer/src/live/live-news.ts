@@ -55,8 +55,8 @@ export class LiveNews {
 
   #views(views: Trace['cluster']): TracePiece['cluster'] {
     // A view never changes, and is large.
-    const untold = views.filter((view) => !this.#told.has(view));
-    return untold.map((view) => {
+    const unreported = views.filter((view) => !this.#told.has(view));
+    return unreported.map((view) => {
       this.#told.set(view, '');
       const { leader, brokers } = view.now;
       const changed = brokers.map((each) => (this.#hasChanged(`view ${each.brokerId}`, each) ? each : null));

@@ -33,7 +33,7 @@ async function loseReply(source: Source, ...sentLater: readonly string[]): Promi
 const fromInside: Source = (cluster, runtime) => new LiveTrace({ cluster, brokers: 3, requestTimeoutMs, runtime });
 
 describe('a running system', () => {
-  it('is told as a story is: what was lost, sent again and recognised', async () => {
+  it('is shown as a story is: what was lost, sent again and recognised', async () => {
     const trace = await loseReply(fromInside);
     expect(narrate(trace, 0).map(({ say }) => say)).toEqual([
       'The reply is lost. Was the payment stored? The service can’t know.',
@@ -52,7 +52,7 @@ describe('a running system', () => {
     );
   });
 
-  it('that nobody can look into is told by what its client knows: not whether a repeat was recognised', async () => {
+  it('that nobody can look into is described by what its client knows: not whether a repeat was recognised', async () => {
     const trace = await loseReply((_, runtime) => new OutsideTrace(null, runtime));
     expect(trace.flights.map(({ kind, attempt }) => [kind, attempt])).toEqual([
       ['request', 1],

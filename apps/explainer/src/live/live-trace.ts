@@ -6,7 +6,7 @@ import { Recorder } from '../story/recorder.ts';
 import { latencyMs, real, slowMotion } from '../story/slow-motion.ts';
 import type { Ledger, ServiceView, Since, Trace } from '../story/trace.ts';
 
-/** A page is sent what is new at once. But that a reply went down with its connection is heard of only when nobody waits for it any more. */
+/** A page is sent what is new at once. But that a reply went down with its connection is noticed only when nobody waits for it any more. */
 export const keptMs = 3_000;
 /** More than a stage has room for. */
 export const batchesKept = 8;

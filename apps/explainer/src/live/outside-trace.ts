@@ -24,7 +24,7 @@ export class OutsideTrace implements LiveSource {
   readonly #own: OwnBrokers | null;
   readonly #runtime: Runtime;
   readonly #beganMs: number;
-  /** Batches that have no answer. */
+  /** Batches that have no response. */
   readonly #waiting = new Map<BatchInfo, Waiting>();
   #trace: Trace;
   #sent = 0;

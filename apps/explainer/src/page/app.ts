@@ -19,7 +19,7 @@ const slow = 0.35;
 /** Before an accident, so that one sees it again. */
 const runUpMs = 1_500;
 /** Back to the sentence before, when this one has only begun. */
-const justBegunMs = 700;
+const justStartedMs = 700;
 /** For so long after the end, a press still means the pause that the button offered before. */
 const justEndedMs = 600;
 
@@ -135,14 +135,14 @@ export class App {
     const isStopped = !this.#isPlaying || this.#asking !== null || this.#isStill.matches || this.#contents.isOpen;
     if (this.#isThere && !isStopped) {
       const before = this.#filmMs;
-      this.#goOn(before + passedMs * this.#speed);
+      this.#advance(before + passedMs * this.#speed);
       if (before < this.#filmMs && this.#filmMs === this.#film.lengthMs) this.#endedMs = nowMs;
     }
     requestAnimationFrame(this.#frame);
   };
 
   /** To a later time of the film, or to the question on the way there. */
-  #goOn(toMs: number): void {
+  #advance(toMs: number): void {
     const film = this.#film;
     const fromMs = this.#filmMs;
     this.#asking = null;
@@ -181,13 +181,13 @@ export class App {
     if (isOver && this.#lastFrameMs - this.#endedMs < justEndedMs) return;
     if (this.#isStill.matches) {
       if (isOver) this.#seek(this.#stillsMs()[0]!);
-      else this.#goOn(this.#nextStillMs());
+      else this.#advance(this.#nextStillMs());
       return;
     }
     if (this.#asking !== null) {
-      // Who does not want to guess goes on without.
+      // Who does not want to guess continues without it.
       this.#isPlaying = true;
-      this.#goOn(this.#filmMs);
+      this.#advance(this.#filmMs);
       return;
     }
     if (isOver) this.#filmMs = 0;
@@ -205,7 +205,7 @@ export class App {
     const line = lineAt(film, this.#filmMs);
     const startMs = film.startsMs[line] ?? 0;
     this.#asking = null;
-    this.#filmMs = this.#filmMs - startMs > justBegunMs ? startMs : (film.startsMs[line - 1] ?? 0);
+    this.#filmMs = this.#filmMs - startMs > justStartedMs ? startMs : (film.startsMs[line - 1] ?? 0);
     this.#draw();
   }
 
@@ -271,7 +271,7 @@ export class App {
     this.#answer = { line: this.#asking + 1, word: isRight ? 'Right!' : 'No.' };
     this.#guessed.add(this.#question);
     this.#isPlaying = true;
-    this.#goOn(this.#isStill.matches ? this.#nextStillMs() : this.#filmMs + 2);
+    this.#advance(this.#isStill.matches ? this.#nextStillMs() : this.#filmMs + 2);
   }
 
   // ---- drawing

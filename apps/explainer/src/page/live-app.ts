@@ -33,7 +33,7 @@ export class LiveApp {
   readonly #details = new Sheet($<HTMLDialogElement>('details'));
   readonly #isStill = window.matchMedia('(prefers-reduced-motion: reduce)');
   #film: LiveFilm | null = null;
-  /** What is open, and goes on changing. */
+  /** What is open, and continues changing. */
   #opened: string | null = null;
   /** Why something could not be done. */
   #refusal: string | null = null;
@@ -59,7 +59,7 @@ export class LiveApp {
   }
 
   readonly #frame = (nowMs: number): void => {
-    this.#film?.goOn(nowMs);
+    this.#film?.advance(nowMs);
     this.#draw();
     requestAnimationFrame(this.#frame);
   };

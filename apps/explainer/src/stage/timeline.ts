@@ -25,7 +25,7 @@ export interface Timeline {
   readonly leaders: readonly Since<number>[];
   /** What a broker made of each request, by its number. */
   readonly judged: ReadonlyMap<number, Judged>;
-  /** The slot of the service in which each batch waits for its answer. */
+  /** The slot of the service in which each batch waits for its response. */
   readonly slots: ReadonlyMap<Waiting, number>;
 }
 

@@ -36,7 +36,7 @@ describe('a story', () => {
     expect(await play({ ...breakIt.story, accidents })).toEqual(await play({ ...breakIt.story, accidents }));
   });
 
-  it('has the same past, whatever breaks later: so a click can play it anew and go on from there', async () => {
+  it('has the same past, whatever breaks later: so a click can play it anew and continue from there', async () => {
     await fc.assert(
       fc.asyncProperty(fc.array(accident, { maxLength: 2 }), accident, fc.boolean(), async (earlier, last, numbers) => {
         const story = { ...breakIt.story, numbers, lengthMs };

@@ -68,7 +68,7 @@ class Play {
     await this.#runtime.runUntilSettled(service.start());
     for (const payments of before) {
       service.order(payments);
-      await this.#runtime.run({ until: () => service.hasEveryAnswer });
+      await this.#runtime.run({ until: () => service.hasEveryResponse });
     }
     await this.#runtime.settle();
     this.#begin();

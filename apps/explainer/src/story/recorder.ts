@@ -108,7 +108,7 @@ export class Recorder {
     const isAnswered = outcome.action !== 'lost';
     if (isAnswered) this.#reply(request, nowMs - latencyMs, null);
     else if (request.replyLeavesMs !== null && verdict !== null) {
-      // It went down with its connection: on its way, whenever the service hears of that.
+      // It went down with its connection: on its way, whenever the service learns of that.
       this.#reply(request, request.replyLeavesMs, Math.min(nowMs, request.replyLeavesMs + latencyMs * 0.95));
     }
     if (outcome.errorName === 'REQUEST_TIMEOUT')
@@ -231,7 +231,7 @@ export class Recorder {
     }
   }
 
-  /** What flies to a dead broker breaks; the service may hear of it later. */
+  /** What flies to a dead broker breaks; the service may learn of it later. */
   #brokerDied(brokerId: number, nowMs: number): void {
     for (const { flight } of this.#requests.values()) {
       if (flight.brokerId === brokerId && flight.breaksMs === null && flight.arrivesMs > nowMs) flight.breaksMs = nowMs;

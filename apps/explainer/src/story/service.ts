@@ -8,18 +8,18 @@ import type { Story } from './story.ts';
 import type { ServiceView, Since } from './trace.ts';
 
 const retryBackoffMs = 100;
-const patienceMs = 60_000;
+const waitMaxMs = 60_000;
 
 type Runtime = NonNullable<Parameters<typeof createProducer>[0]['runtime']>;
 
 interface Life {
   readonly transport: ProtocolTransport;
   readonly producer: Producer | TransactionalProducer;
-  /** Ends when the last payment that waits for its turn has its answer. */
+  /** Ends when the last payment that waits for its turn has its response. */
   turns: Promise<void>;
 }
 
-/** The service that takes payments. When it dies it forgets everything but which payments it has no answer for: they are in its database. */
+/** The service that takes payments. When it dies it forgets everything but which payments it has no response for: they are in its database. */
 export class Service {
   readonly views: Since<ServiceView>[] = [];
   /** How many payments customers have made. */
@@ -40,12 +40,12 @@ export class Service {
     this.#nowMs = nowMs;
   }
 
-  get hasEveryAnswer(): boolean {
+  get hasEveryResponse(): boolean {
     return this.#open.size === 0;
   }
 
   async start(): Promise<void> {
-    const { numbers, deliveryTimeoutMs = patienceMs, transactionalId } = this.#story;
+    const { numbers, deliveryTimeoutMs = waitMaxMs, transactionalId } = this.#story;
     const transport = this.#cluster.transport();
     const options = {
       transport,

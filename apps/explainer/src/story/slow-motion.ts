@@ -1,6 +1,6 @@
 /**
  * The story's clock is so much slower than that of producer and brokers. For them all this is an ordinary bad day: a tenth of a second on
- * the way, and an answer that is missed after a third of one.
+ * the way, and a response that is missed after a third of one.
  */
 export const slowMotion = 10;
 

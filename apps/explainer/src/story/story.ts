@@ -11,7 +11,7 @@ export type Accident =
   | { readonly what: 'kill-broker'; readonly brokerId: number; readonly atMs: number; readonly backAfterMs?: number }
   /** No copy is left that has everything, and somebody says: then take one that has not. */
   | { readonly what: 'elect-anyone'; readonly atMs: number }
-  /** The service dies and starts again. It sends again whatever it has no answer for. */
+  /** The service dies and starts again. It sends again whatever it has no response for. */
   | { readonly what: 'restart-service'; readonly atMs: number };
 
 /** Payments that customers make at a time; they leave in one batch. */
@@ -34,7 +34,7 @@ export interface Story {
   readonly lengthMs: number;
   readonly firstOffset?: number;
   readonly firstProducerId?: number;
-  /** A payment leaves only when the one before has its answer: then one accident meets one payment. */
+  /** A payment leaves only when the one before has its response: then one accident meets one payment. */
   readonly oneAtATime?: boolean;
   /** The producer's option. */
   readonly deliveryTimeoutMs?: number;

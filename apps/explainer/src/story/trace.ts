@@ -41,14 +41,14 @@ export type Verdict =
   | { readonly kind: 'recognised'; readonly offset: number }
   | { readonly kind: 'refused'; readonly expects: number | null; readonly reason: string };
 
-/** A batch as the service keeps it until it has an answer. */
+/** A batch as the service keeps it until it has a response. */
 export interface Waiting {
   readonly batch: BatchLabel;
   readonly fromMs: number;
-  /** When the service hears of its fate; null while it waits. */
+  /** When the service learns its outcome; null while it waits. */
   untilMs: number | null;
   fate: 'stored' | 'not-stored' | 'unknown' | null;
-  /** Times at which an attempt began, and when the service stops waiting for its answer. */
+  /** Times at which an attempt began, and when the service stops waiting for its response. */
   readonly attempts: { readonly fromMs: number; readonly untilMs: number }[];
 }
 

@@ -12,7 +12,7 @@ export interface LossyPath extends AsyncDisposable {
 }
 
 /**
- * Puts a proxy in front of every broker of the cluster behind `bootstrap`. The brokers go on advertising their own addresses; the
+ * Puts a proxy in front of every broker of the cluster behind `bootstrap`. The brokers continue advertising their own addresses; the
  * sockets are led to the proxies instead.
  */
 export async function openLossyPath(bootstrap: string): Promise<LossyPath> {

@@ -1,7 +1,7 @@
 import type { MemoryCluster } from '@sendonce/transport-memory';
 import type { SystemEventEmitter } from '../system/events.ts';
 
-/** Counts what senders were told, what brokers recognised, and what the ledger applied. */
+/** Counts what senders received, what brokers recognised, and what the ledger applied. */
 export class AuditBook {
   #accepted = 0;
   #applied = 0;

@@ -73,7 +73,7 @@ it.each([
   [1, 1, '1 payment not accepted, but stored, and applied once: resend asks again.'],
   [2, 0, '2 payments not accepted, none of them stored: resend asks again.'],
   [2, 1, '2 payments not accepted, 1 of them stored, and applied once: resend asks again.'],
-])('%i not accepted, %i of them stored: told, and no difference', async (pending, pendingStored, text) => {
+])('%i not accepted, %i of them stored: reported, and no difference', async (pending, pendingStored, text) => {
   const { verdict } = await lookedAt({ pending, pendingStored });
   expect(verdict).toMatchObject({ verdict: 'balanced', verdictText: expect.stringContaining(text) });
 });
@@ -106,7 +106,7 @@ it('books that can’t be read are not balanced; it looks again', async () => {
   expect(verdicts).toEqual(['The books can’t be read now: the database is down', expect.stringMatching(/^Balanced/)]);
 });
 
-it('the last verdict does not stand while newer books are being read', async () => {
+it('the last result does not stand while newer books are being read', async () => {
   const reading = Promise.withResolvers<void>();
   let looks = 0;
   const reconcile = (): Promise<Reconciliation> => {

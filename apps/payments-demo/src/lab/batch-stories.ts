@@ -17,7 +17,7 @@ export class BatchStories {
     this.#timeline = timeline;
   }
 
-  /** Begins the batch's story, or goes on with it. */
+  /** Begins the batch's story, or continues with it. */
   tell(batch: NamedBatch, part: string): void {
     const story = this.#stories.get(keyOf(batch));
     if (story !== undefined) {
@@ -33,13 +33,13 @@ export class BatchStories {
     }
   }
 
-  /** Goes on with the batch's story, if it has one. */
-  goOn(batch: NamedBatch, part: string): void {
+  /** Continues with the batch's story, if it has one. */
+  extend(batch: NamedBatch, part: string): void {
     this.#stories.get(keyOf(batch))?.add(part);
   }
 
   end(batch: NamedBatch, part: string): void {
-    this.goOn(batch, part);
+    this.extend(batch, part);
     this.#stories.delete(keyOf(batch));
   }
 }

@@ -20,7 +20,7 @@ interface Told {
 }
 
 /** Tells what happens on the way to the brokers, and inside them. Returns how to stop. */
-export function tellClusterStories(cluster: MemoryCluster, events: SystemEventEmitter, told: Told): () => void {
+export function reportClusterStories(cluster: MemoryCluster, events: SystemEventEmitter, told: Told): () => void {
   const stories = new ClusterStories(told);
   const note = (attempt: Attempt): void => stories.attemptStarted(attempt);
   events.on('attempt-started', note);
@@ -84,7 +84,7 @@ class ClusterStories {
     const batch = namedBatch(event);
     const part = partOf(event);
     this.#doneWith.set(placeOf(event.brokerId, event.partition), { batch, part });
-    if (event.type === 'batch-stored') this.#batches.goOn(batch, part);
+    if (event.type === 'batch-stored') this.#batches.extend(batch, part);
     else this.#batches.tell(batch, part);
   }
 

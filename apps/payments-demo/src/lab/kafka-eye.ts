@@ -71,7 +71,7 @@ export class KafkaEye implements ClusterEye {
     const heard = this.#heard[batch.partition];
     if (heard === undefined) return;
     heard.records += batch.recordCount;
-    // Stored, and no answer said where.
+    // Stored, and no response said where.
     if (baseOffset < 0n) return;
     const nextOffset = baseOffset + BigInt(batch.recordCount);
     const { producerId, epoch } = batch;

@@ -3,7 +3,7 @@ import type { SystemEventEmitter } from '../system/events.ts';
 import type { PaymentSystem } from '../system/payment-system.ts';
 import { AuditBook } from './audit-book.ts';
 import { BatchStories } from './batch-stories.ts';
-import { tellClusterStories } from './cluster-stories.ts';
+import { reportClusterStories } from './cluster-stories.ts';
 import { ConsumerBook } from './consumer-book.ts';
 import { SystemStories } from './system-stories.ts';
 import { Timeline } from './timeline.ts';
@@ -21,7 +21,7 @@ export class LabBooks {
     this.audit = new AuditBook(events, cluster);
     const batches = new BatchStories(this.timeline);
     const told = { timeline: this.timeline, batches, consumers: this.consumers };
-    this.#stop = cluster === null ? () => {} : tellClusterStories(cluster, events, told);
+    this.#stop = cluster === null ? () => {} : reportClusterStories(cluster, events, told);
     new SystemStories(events, told);
   }
 

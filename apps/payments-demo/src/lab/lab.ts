@@ -249,7 +249,7 @@ export class Lab {
     return isStreaming || waiting > 0 || isBehind;
   }
 
-  /** From outside, records that were stored without an answer are known only when they are read. */
+  /** From outside, records that were stored without a response are known only when they are read. */
   get #records(): number {
     return Math.max(this.#eye.records, this.#books.consumers.of('ledger').done);
   }

@@ -12,7 +12,7 @@ export interface OutagesOptions {
   readonly onChange: () => void;
 }
 
-/** Takes parts of the system down, and brings them back by itself. Of each kind one at a time: what remains can always go on. */
+/** Takes parts of the system down, and brings them back by itself. Of each kind one at a time: what remains can always continue. */
 export class Outages {
   readonly #options: OutagesOptions;
   readonly #closing = new AbortController();

@@ -10,10 +10,10 @@ const streamEveryMs = 100;
 const apartMs = 60;
 /** Five minutes: a stream that somebody forgot ends by itself. */
 const beatsMax = 3_000;
-/** The stream leaves out a beat while more than this are waiting for their answer. */
+/** The stream leaves out a beat while more than this are waiting for their response. */
 const waitingMax = 300;
-/** Payments whose sender was told “unknown” and that can be asked for again. */
-const unansweredMax = 100;
+/** Payments whose sender got “unknown” and that can be asked for again. */
+const pendingMax = 100;
 
 interface Sent {
   readonly order: PaymentOrder;
@@ -83,7 +83,7 @@ export class PaymentsAtHand {
     this.#stream = null;
   }
 
-  /** Payments without an answer are asked for again, with their keys. When there are none, the last one is stored again. */
+  /** Payments without a response are asked for again, with their keys. When there are none, the last one is stored again. */
   sendAgain(): void {
     const unanswered = this.#unanswered.splice(0);
     for (const sent of unanswered) void this.#pay(sent);
@@ -123,7 +123,7 @@ export class PaymentsAtHand {
   async #pay(sent: Sent): Promise<boolean> {
     this.#last = sent;
     const isAnswered = await this.#answered(this.#system.pay(sent.order, sent.key));
-    if (!isAnswered && this.#unanswered.length < unansweredMax) this.#unanswered.push(sent);
+    if (!isAnswered && this.#unanswered.length < pendingMax) this.#unanswered.push(sent);
     return isAnswered;
   }
 

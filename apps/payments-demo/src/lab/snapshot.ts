@@ -59,7 +59,7 @@ export interface ConsumerView {
 }
 
 export interface AuditView {
-  /** Payments whose sender was told that they are accepted. */
+  /** Payments that were acknowledged to their sender. */
   readonly accepted: number;
   /** Rows that the relay has not published and removed yet. */
   readonly inOutbox: number;

@@ -83,7 +83,7 @@ export class SystemStories {
       this.#batches.end(attempt, 'it had not left: certainly not stored, and its number is free again');
       return;
     }
-    this.#batches.goOn(attempt, `same numbers sent again, to broker ${brokerLetter(attempt.brokerId)}`);
+    this.#batches.extend(attempt, `same numbers sent again, to broker ${brokerLetter(attempt.brokerId)}`);
   }
 
   #unanswered(attempt: SystemEvents['attempt-ended'][0]): void {

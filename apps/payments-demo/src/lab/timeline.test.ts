@@ -8,7 +8,7 @@ it('keeps the newest stories only, and their order', () => {
   expect(timeline.stories.at(-1)).toEqual(['1000']);
 });
 
-it('a story that goes on and on stays short, and keeps its beginning and its end', () => {
+it('a story that keeps growing stays short, and keeps its beginning and its end', () => {
   const timeline = new Timeline();
   const story = timeline.tell('the beginning');
   for (let number = 0; number < 1_000; number += 1) story.add(`part ${number}`);
@@ -18,7 +18,7 @@ it('a story that goes on and on stays short, and keeps its beginning and its end
   expect([parts![0], parts!.at(-1)]).toEqual(['the beginning', 'the end']);
 });
 
-it('what happens again and again is told once', () => {
+it('what happens again and again is shown once', () => {
   const timeline = new Timeline();
   const story = timeline.tell('4–5');
   for (let again = 0; again < 5; again += 1) {

@@ -10,7 +10,7 @@ export class Timeline {
     return this.#stories.map(({ parts }) => parts);
   }
 
-  /** Whether it is the newest story, or the one before: what goes on is told there, and not in a new one. */
+  /** Whether it is the newest story, or the one before: what follows is shown there, and not in a new one. */
   isRecent(story: Story): boolean {
     return this.#stories.slice(-2).includes(story);
   }
@@ -26,11 +26,11 @@ export class Timeline {
 export class Story {
   #parts: readonly string[];
   /** The last two parts as they were told. */
-  #lastTold: readonly [string, string];
+  #lastReported: readonly [string, string];
 
   constructor(part: string) {
     this.#parts = [part];
-    this.#lastTold = ['', part];
+    this.#lastReported = ['', part];
   }
 
   get parts(): readonly string[] {
@@ -39,20 +39,20 @@ export class Story {
 
   /** Adds what happened next. */
   add(part: string): void {
-    const [beforeLast, last] = this.#lastTold;
+    const [beforeLast, last] = this.#lastReported;
     if (part === last) return;
     if (part === beforeLast) {
-      // No answer, sent again, no answer, sent again: told once.
+      // No response, sent again, no response, sent again: told once.
       this.replaceLast(`${last}, and again`);
       return;
     }
-    this.#lastTold = [last, part];
-    // A story that goes on and on keeps its beginning and its newest part.
+    this.#lastReported = [last, part];
+    // A story that keeps growing keeps its beginning and its newest part.
     if (this.#parts.length < partsKept) this.#parts = [...this.#parts, part];
     else this.#parts = [...this.#parts.slice(0, partsKept - 2), '…', part];
   }
 
-  /** The last part was a count of this, and it went on. */
+  /** The last part was a count of this, and it continued. */
   replaceLast(part: string): void {
     this.#parts = [...this.#parts.slice(0, -1), part];
   }

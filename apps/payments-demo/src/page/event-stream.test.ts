@@ -99,7 +99,7 @@ it('one who joins does not keep the news from the others', async () => {
   await first.until('1');
 });
 
-it('a client that reads slowly holds one message, not all of them, and is then told everything', async () => {
+it('a client that reads slowly holds one message, not all of them, and then receives everything', async () => {
   const { port, show, responses } = await startStream();
   const large = (number: number) => `"${number}${'x'.repeat(200_000)}"`;
   const slow = await join(port);
@@ -117,7 +117,7 @@ it('a client that reads slowly holds one message, not all of them, and is then t
 }, 60_000);
 
 it('a client that takes nothing for too long is cut off', async () => {
-  const { port, show, responses } = await startStream({ patienceMs: 20 });
+  const { port, show, responses } = await startStream({ waitMaxMs: 20 });
   const stuck = await join(port);
   await stuck.until('all 0');
   stuck.pause();
@@ -143,7 +143,7 @@ it('takes a limited number of clients, and forgets those that leave', async () =
   expect([another.status, stream!.clients]).toEqual([200, 2]);
 });
 
-it('tells those who wait that it is still there', async () => {
+it('sends heartbeats to idle clients', async () => {
   const { port } = await startStream({ heartbeatMs: 5 });
   const asked = request({ port, host: '127.0.0.1' });
   asked.end();

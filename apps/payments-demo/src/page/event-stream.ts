@@ -12,7 +12,7 @@ export interface EventStreamOptions {
   readonly clientsMax?: number;
   readonly heartbeatMs?: number;
   /** A client that has not taken what it was sent for so long is cut off. */
-  readonly patienceMs?: number;
+  readonly waitMaxMs?: number;
 }
 
 /**
@@ -28,7 +28,7 @@ export class EventStream {
   #sentAtMs = Number.NEGATIVE_INFINITY;
 
   constructor(options: EventStreamOptions) {
-    this.#options = { everyMs: 150, clientsMax: 16, heartbeatMs: 15_000, patienceMs: 30_000, ...options };
+    this.#options = { everyMs: 150, clientsMax: 16, heartbeatMs: 15_000, waitMaxMs: 30_000, ...options };
     this.#stop = options.onChange(() => this.#changed());
   }
 
@@ -41,10 +41,10 @@ export class EventStream {
     if (this.#clients.size >= this.#options.clientsMax) return false;
     response.writeHead(200, { 'content-type': 'text/event-stream', connection: 'keep-alive' });
     response.write('retry: 1000\n\n');
-    const { patienceMs, whole } = this.#options;
+    const { waitMaxMs, whole } = this.#options;
     const client = new Client(
       response,
-      patienceMs,
+      waitMaxMs,
       () => messageOf(whole()),
       () => this.#remove(client),
     );
@@ -94,15 +94,15 @@ const messageOf = (json: string): string => `data: ${json}\n\n`;
 
 class Client {
   readonly #response: ServerResponse;
-  readonly #patienceMs: number;
+  readonly #waitMaxMs: number;
   readonly #whole: () => string;
   #isFull = false;
   #hasMissed = false;
   #impatience: NodeJS.Timeout | null = null;
 
-  constructor(response: ServerResponse, patienceMs: number, whole: () => string, onGone: () => void) {
+  constructor(response: ServerResponse, waitMaxMs: number, whole: () => string, onGone: () => void) {
     this.#response = response;
-    this.#patienceMs = patienceMs;
+    this.#waitMaxMs = waitMaxMs;
     this.#whole = whole;
     response.on('drain', () => this.#drained());
     response.on('close', () => {
@@ -134,7 +134,7 @@ class Client {
   #write(message: string): void {
     if (this.#response.write(message)) return;
     this.#isFull = true;
-    this.#impatience = setTimeout(() => this.#response.destroy(), this.#patienceMs);
+    this.#impatience = setTimeout(() => this.#response.destroy(), this.#waitMaxMs);
   }
 
   #drained(): void {

@@ -11,12 +11,12 @@ export function livePage(
   live: LiveSource,
   options: Omit<LabOptions, 'system'>,
 ): FastifyPluginAsync {
-  tellOfLedger(system.events, live);
+  reportLedger(system.events, live);
   return pagePlugin(new Lab({ system, ...options }), live);
 }
 
 /** The stage shows what the ledger took, and not how it comes that this is right. */
-function tellOfLedger(events: SystemEventEmitter, live: LiveSource): void {
+function reportLedger(events: SystemEventEmitter, live: LiveSource): void {
   events.on('payment-applied', ({ amountMinor }) => live.took(amountMinor / 100));
   events.on('consumer-crashed', () => live.tell('The ledger dies, just after it took the money.'));
   events.on('message-outcome', ({ consumer, status, offset, firstOffset }) => {

@@ -4,7 +4,7 @@ import { KafkaEye } from '../lab/kafka-eye.ts';
 import { createSystemEvents } from '../system/events.ts';
 import { liveState } from './live-state.ts';
 
-it('a Kafka that somebody else runs is one thing on the stage, and has something to tell before the first payment', () => {
+it('a Kafka that somebody else runs is one thing on the stage, and has something to show before the first payment', () => {
   const events = createSystemEvents();
   const eye = new KafkaEye({ events, partitions: 1, ownBrokers: null });
   const live = new OutsideTrace();

@@ -60,7 +60,7 @@ export async function playScene(
   return stage.script;
 }
 
-/** Plays a scene, and hands out what it tells while it goes on: so a reader has something to read meanwhile. */
+/** Plays a scene, and hands out what it tells while it runs: so a reader has something to read meanwhile. */
 export function tellScene(scene: Scene, seed: number): ReadableStream<ScriptItem> {
   return new ReadableStream({
     start: (reader) => {

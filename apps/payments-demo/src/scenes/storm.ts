@@ -1,6 +1,6 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, type Producer } from '@sendonce/producer-core';
-import type { ToldRecord } from '@sendonce/simulation/audit';
+import type { ReportedRecord } from '@sendonce/simulation/audit';
 import { type ConsumedRecord, createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
 import { sendPayments } from '../storm/send-payments.ts';
 import { auditTable, brokenPromises, type StoredInSession, stormReport } from '../storm/storm-report.ts';
@@ -35,7 +35,7 @@ export const storm: Scene = {
     const weather = startOutages(stage, cluster);
 
     const half = paymentCount / 2;
-    const sent = new Map<string, ToldRecord[]>();
+    const sent = new Map<string, ReportedRecord[]>();
     sent.set('first run', await runService(stage, cluster, 'first run', 0, half));
     sent.set('after restart', await runService(stage, cluster, 'after restart', half - resent, paymentCount));
     weather.stop();
@@ -76,7 +76,7 @@ async function runService(
   session: string,
   from: number,
   to: number,
-): Promise<ToldRecord[]> {
+): Promise<ReportedRecord[]> {
   const producer: Producer = await createProducer({
     transport: cluster.transport(),
     runtime: stage.runtime,

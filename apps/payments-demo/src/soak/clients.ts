@@ -17,7 +17,7 @@ const openMax = 1_000;
 const accountsCount = 100;
 /** Every so many, an application sends an accepted payment to Kafka once more, as one does that was restarted and does not know. */
 const resendEvery = 25;
-/** Every so many, a client asks again after it was told, as one does that lost the answer. */
+/** Every so many, a client asks again after it was told, as one does that lost the response. */
 const askAgainEvery = 10;
 
 /** Clients that pay at a steady rate, and that send the same again, with the same key, until they are told that it is accepted. */
@@ -80,7 +80,7 @@ export class Clients {
       currency: 'EUR',
     };
     const body = JSON.stringify(order);
-    const paymentId = await this.#askUntilTold(payment, body);
+    const paymentId = await this.#retryUntilResponse(payment, body);
     payment.paymentId = paymentId;
     const nowMs = performance.now();
     this.#longestGapMs = Math.max(this.#longestGapMs, nowMs - this.#lastAcceptedMs);
@@ -90,13 +90,13 @@ export class Clients {
       if (stored !== null) this.resent++;
     }
     if (number % askAgainEvery !== 0) return;
-    const again = await this.#askUntilTold(payment, body);
+    const again = await this.#retryUntilResponse(payment, body);
     if (again !== paymentId) {
       this.complaints.push(`${payment.key} was ${paymentId} first, and ${again} when asked again`);
     }
   }
 
-  async #askUntilTold(payment: ClientPayment, body: string): Promise<string> {
+  async #retryUntilResponse(payment: ClientPayment, body: string): Promise<string> {
     for (;;) {
       payment.requests++;
       const paymentId = await this.#ask(payment.key, body);
@@ -119,7 +119,7 @@ export class Clients {
       if (response.status === 201 && answer.paymentId !== undefined) return answer.paymentId;
       if (response.status !== 503) this.complaints.push(`${key}: ${response.status} ${JSON.stringify(answer)}`);
     } catch {
-      // The connection broke, or no answer came: nobody knows whether it is accepted.
+      // The connection broke, or no response came: nobody knows whether it is accepted.
     }
     return null;
   }

@@ -6,15 +6,15 @@ import { clientOf } from '../system/client-key.ts';
 import { paymentRecord } from '../system/payment.ts';
 import { type ComparedBooks, compareBooks } from './books.ts';
 import { Clients } from './clients.ts';
+import { troublesOf } from './faults.ts';
 import { openScene, type Scene } from './scene.ts';
 import type { Measure, ServiceProcess } from './service-process.ts';
-import { troublesOf } from './troubles.ts';
 
 /** Idle again: connections to three brokers, a full pool to Postgres, Redis, what clients keep alive. */
 export const handlesMax = 100;
 
 export interface SoakOptions {
-  /** How long payments and trouble go on, at least one round of it; starting and reconciling come on top. */
+  /** How long payments and faults continue, at least one round of it; starting and reconciling come on top. */
   readonly durationMs: number;
   readonly paymentsPerSecond: number;
   readonly say: (line: string) => void;
@@ -27,7 +27,7 @@ export class SoakStoppedError extends Error {
   override readonly name = 'SoakStoppedError';
 }
 
-export interface TroubleReport {
+export interface FaultReport {
   readonly name: string;
   readonly tookMs: number;
   /** The longest time in which nothing was accepted. */
@@ -49,13 +49,13 @@ export interface SoakReport extends ComparedBooks {
   /** Accepted payments that another application stored a second time. */
   readonly resent: number;
   readonly complaints: readonly string[];
-  readonly troubles: readonly TroubleReport[];
+  readonly troubles: readonly FaultReport[];
   readonly measures: readonly ProcessMeasures[];
 }
 
 const calmMs = 2_000;
 /** No trouble is begun that would not be over in time. */
-const longestTroubleMs = 15_000;
+const longestFaultMs = 15_000;
 const restMaxMs = 20_000;
 const restPollMs = 500;
 /** The turn after which both processes have been killed. */
@@ -75,7 +75,7 @@ export async function soak(options: SoakOptions): Promise<SoakReport> {
     other.send(paymentRecord(payment, { client: clientOf(payment), key })),
   );
   const paying = clients.begin(paymentsPerSecond);
-  const { troubles, before } = await causeTroubles(scene, clients, options);
+  const { troubles, before } = await injectFaults(scene, clients, options);
   say('calm: waiting for the last answers');
   await Promise.all([clients.finish(), paying]);
   say('everybody was told: comparing the books');
@@ -119,19 +119,19 @@ async function measureAtRest(process: ServiceProcess): Promise<Measure> {
   }
 }
 
-async function causeTroubles(
+async function injectFaults(
   scene: Scene,
   clients: Clients,
   { durationMs, say, signal }: SoakOptions,
-): Promise<{ troubles: TroubleReport[]; before: Map<ServiceProcess, Measure> }> {
+): Promise<{ troubles: FaultReport[]; before: Map<ServiceProcess, Measure> }> {
   const processes = [scene.api, scene.consumers];
   const pause = pauseUnlessStopped(signal);
   const inTurn = troublesOf(scene, pause);
-  const troubles: TroubleReport[] = [];
+  const troubles: FaultReport[] = [];
   const before = new Map<ServiceProcess, Measure>();
   const endMs = performance.now() + durationMs;
   const isTimeFor = (turn: number): boolean =>
-    turn < inTurn.length || endMs - performance.now() > calmMs + longestTroubleMs;
+    turn < inTurn.length || endMs - performance.now() > calmMs + longestFaultMs;
   for (let turn = 0; isTimeFor(turn); turn++) {
     await pause(calmMs);
     if (signal?.aborted) break;

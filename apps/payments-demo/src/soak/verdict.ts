@@ -9,7 +9,7 @@ export interface Check {
 /** A process that leaks under this load grows by more in two minutes. */
 const heapGrowthMaxBytes = 32 * 1024 * 1024;
 /** In hand when a process or Redis dies: one record of each partition. */
-const windowPerTrouble = 3;
+const windowPerFault = 3;
 
 /** What a soak must show. */
 export function verdictOf({
@@ -23,7 +23,7 @@ export function verdictOf({
 }: SoakReport): Check[] {
   const twice = books.differences.filter(({ kind }) => kind === 'notified-twice');
   const others = books.differences.filter(({ kind }) => kind !== 'notified-twice');
-  const windows = troubles.filter(({ name }) => /consumers|Redis|Postgres/.test(name)).length * windowPerTrouble;
+  const windows = troubles.filter(({ name }) => /consumers|Redis|Postgres/.test(name)).length * windowPerFault;
   const names = (list: readonly string[]): string => (list.length === 0 ? 'none' : list.slice(0, 10).join(', '));
   const check = (claim: string, held: boolean, found: string): Check => ({ claim, held, found });
   return [

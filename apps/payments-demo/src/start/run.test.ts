@@ -14,7 +14,7 @@ function errorOf(work: () => unknown): unknown {
   return null;
 }
 
-describe('a command that can’t go on says why, and what to do', () => {
+describe('a command that can’t continue says why, and what to do', () => {
   it.each([
     [
       'a port that is taken',

@@ -1,5 +1,5 @@
 import { DeliveryError, type ProducerRecord, type RecordMetadata, type SendonceError } from '@sendonce/producer-core';
-import type { ToldRecord } from '@sendonce/simulation/audit';
+import type { ReportedRecord } from '@sendonce/simulation/audit';
 
 /** One run of the payment service, from its start to its end: what the broker takes for one producer. */
 export interface ServiceSession {
@@ -21,8 +21,8 @@ const accounts = 500;
 export async function sendPayments(
   { session, send }: ServiceSession,
   { topic, numbers, afterEach }: PaymentStream,
-): Promise<ToldRecord[]> {
-  const sending: Promise<ToldRecord>[] = [];
+): Promise<ReportedRecord[]> {
+  const sending: Promise<ReportedRecord>[] = [];
   for (const number of numbers) {
     const paymentId = `payment-${number}`;
     const record = {
@@ -42,11 +42,11 @@ export async function sendPayments(
   return Promise.all(sending);
 }
 
-function acknowledged(id: string, { partition, offset }: RecordMetadata): ToldRecord {
+function acknowledged(id: string, { partition, offset }: RecordMetadata): ReportedRecord {
   return { id, outcome: 'acknowledged', partition, offset };
 }
 
 /** Errors that are no `DeliveryError` come before anything was kept of the record. */
-function failed(id: string, error: SendonceError): ToldRecord {
+function failed(id: string, error: SendonceError): ReportedRecord {
   return { id, outcome: error instanceof DeliveryError ? error.deliveryStatus : 'not-stored' };
 }

@@ -1,8 +1,8 @@
-import type { ToldRecord } from '@sendonce/simulation/audit';
+import type { ReportedRecord } from '@sendonce/simulation/audit';
 import { describe, expect, it } from 'vitest';
 import { auditTable, brokenPromises, type StoredInSession, stormReport } from './storm-report.ts';
 
-const sent = (id: string, offset: number): ToldRecord => ({
+const sent = (id: string, offset: number): ReportedRecord => ({
   id,
   outcome: 'acknowledged',
   partition: 0,

@@ -1,4 +1,4 @@
-import { type Audit, audit, type FoundRecord, type ToldRecord } from '@sendonce/simulation/audit';
+import { type Audit, audit, type FoundRecord, type ReportedRecord } from '@sendonce/simulation/audit';
 import type { Table } from '../narration/script.ts';
 
 /** A record of the log, with the session of the service that sent it. */
@@ -14,7 +14,7 @@ export interface StormReport {
 }
 
 export function stormReport(
-  sent: ReadonlyMap<string, readonly ToldRecord[]>,
+  sent: ReadonlyMap<string, readonly ReportedRecord[]>,
   stored: readonly StoredInSession[],
 ): StormReport {
   const sessions = new Map(

@@ -8,7 +8,7 @@ export type ConsumerName = 'ledger' | 'notifications';
 export interface Place {
   readonly topic: string;
   readonly partition: number;
-  /** -1n: stored, but no answer said where. */
+  /** -1n: stored, but no response said where. */
   readonly offset: bigint;
 }
 
@@ -39,7 +39,7 @@ interface OfPayment {
 
 /** What happens in the system, as it happens. One argument each, and plain data. */
 export interface SystemEvents {
-  /** The client was told that its payment is accepted. `replayed`: it had been told before, and got the same answer. */
+  /** The client was told that its payment is accepted. `replayed`: it had been told before, and got the same response. */
   'payment-accepted': [OfPayment & { readonly replayed: boolean }];
   /** The broker acknowledged a record of the payment; again for each time it is sent. */
   'payment-stored': [OfPayment & Place];

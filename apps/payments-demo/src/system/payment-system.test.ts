@@ -14,7 +14,7 @@ beforeAll(async () => {
 
 afterAll(() => system.close());
 
-it('a payment is accepted, stored, applied to two accounts, and told, once each', async () => {
+it('a payment is accepted, stored, applied to two accounts, and announced, once each', async () => {
   const { status, headers, body } = await post(system, order, { 'idempotency-key': 'first' });
   expect(status).toBe(201);
   expect(body).toEqual({ ...order, paymentId: expect.any(String), status: 'accepted' });
@@ -41,7 +41,7 @@ it('a payment is accepted, stored, applied to two accounts, and told, once each'
   ]);
 });
 
-it('a repeat gets the same answer and sends nothing', async () => {
+it('a repeat gets the same response and sends nothing', async () => {
   const before = await system.reconcile();
   const first = await post(system, order, { 'idempotency-key': 'first' });
   expect(first.status).toBe(201);
@@ -51,7 +51,7 @@ it('a repeat gets the same answer and sends nothing', async () => {
   expect((await system.reconcile()).recordsInLog).toBe(before.recordsInLog);
 });
 
-it('repeats that come at the same time are sent once and told the same', async () => {
+it('repeats that come at the same time are sent once and get the same response', async () => {
   const { recordsInLog } = await system.reconcile();
   const answers = await Promise.all(
     Array.from({ length: 10 }, () => post(system, order, { 'idempotency-key': 'ten' })),
@@ -147,7 +147,7 @@ it('while Kafka does not respond payments are accepted, and they are applied whe
   expect(books.applied).toBe(books.accepted);
 });
 
-it('a record that is no payment is put aside with its reason, and what follows goes on', async () => {
+it('a record that is no payment is put aside with its reason, and what follows continues', async () => {
   const refused: unknown[] = [];
   system.events.on('payment-refused', (event) => refused.push(event.reason));
   const { applied } = await settledBooks(system);

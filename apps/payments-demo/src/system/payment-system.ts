@@ -49,7 +49,7 @@ export interface PaymentSystem {
   close(): Promise<void>;
 }
 
-/** Clients get this long to read their answers when the system closes. */
+/** Clients get this long to read their responses when the system closes. */
 const closeGraceMs = 15_000;
 
 /** Puts the system together and starts it. Rejects, with everything closed again, when a part can't be reached or the port is taken. */

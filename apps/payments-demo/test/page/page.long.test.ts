@@ -231,7 +231,7 @@ describe('the live stage', () => {
 
   it('shows what others wrote as text, whatever it is', async () => {
     const page = await opened();
-    // What is open goes on changing.
+    // What is open continues changing.
     await page.getByRole('button', { name: 'Open the service' }).click();
     const hostile = '<img src=x onerror="document.title=1">';
     await using stranger = await createProducer({ transport: shown.cluster.transport() });

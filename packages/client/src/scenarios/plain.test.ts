@@ -108,9 +108,9 @@ describe('ensureTopics', () => {
 
   it('waits for brokers, and names the option when it gives up', async () => {
     const kafka = createMemoryCluster({ brokers: 1 });
-    const [patient, hasty] = [await start({ kafka }), await start({ kafka, waitForBrokersMs: 1 })];
+    const [pollOptions, hasty] = [await start({ kafka }), await start({ kafka, waitForBrokersMs: 1 })];
     kafka.broker(1).kill();
-    const creating = patient.sendonce.ensureTopics({ refunds: {} });
+    const creating = pollOptions.sendonce.ensureTopics({ refunds: {} });
     await expect(hasty.sendonce.ensureTopics({ refunds: {} })).rejects.toThrow('Gave up after waitForBrokersMs');
     kafka.broker(1).restart();
     await creating;
@@ -119,7 +119,7 @@ describe('ensureTopics', () => {
 
   it('retries when the controller has moved', async () => {
     const { sendonce, kafka } = await start();
-    kafka.faults.answerWith(protocolErrorCodes.NOT_CONTROLLER, { api: 'createTopics' });
+    kafka.faults.injectError(protocolErrorCodes.NOT_CONTROLLER, { api: 'createTopics' });
     await sendonce.ensureTopics({ refunds: {} });
     expect(kafka.records('refunds')).toEqual([]);
   });

@@ -159,10 +159,10 @@ it('heartbeats continue during a slow message, up to the processing limit', asyn
   vi.useFakeTimers({ toFake: ['setInterval', 'clearInterval', 'performance'] });
   onTestFinished(() => void vi.useRealTimers());
   const { dedup } = deduplicator();
-  const begun = Promise.withResolvers<void>();
+  const started = Promise.withResolvers<void>();
   const end = Promise.withResolvers<void>();
   const eachMessage = dedup.eachMessage(() => {
-    begun.resolve();
+    started.resolve();
     return end.promise;
   });
   let heartbeats = 0;
@@ -171,7 +171,7 @@ it('heartbeats continue during a slow message, up to the processing limit', asyn
     throw new Error('The group is rebalancing');
   };
   const processed = eachMessage({ ...messagePayload(kafkaMessage(5, 'a')), heartbeat });
-  await begun.promise;
+  await started.promise;
   vi.advanceTimersByTime(20_000);
   expect(heartbeats).toBe(20);
   vi.advanceTimersByTime(3_600_000);

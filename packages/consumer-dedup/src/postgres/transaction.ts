@@ -271,7 +271,7 @@ export class PostgresTransaction<Client> implements DedupTransaction<Client> {
     await this.#command('SAVEPOINT sendonce');
     try {
       const result = await work();
-      // Fails if the handler caught the error of a statement and went on.
+      // Fails if the handler caught the error of a statement and continued.
       await this.#command('RELEASE SAVEPOINT sendonce');
       return result;
     } catch (caught) {

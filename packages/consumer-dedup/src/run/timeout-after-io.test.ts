@@ -5,8 +5,8 @@ import type { Claim } from './lease-calls.ts';
 import { LeaseKeeper, type LeaseParts } from './lease-keeper.ts';
 import { withTimeout } from './timeout.ts';
 
-/** Resolves in the very turn in which an answer has come to lie in the socket, with what resolves when it is read. */
-async function answerInSocket(): Promise<{ readonly read: Promise<unknown> }> {
+/** Resolves in the very turn in which a response has come to lie in the socket, with what resolves when it is read. */
+async function responseInSocket(): Promise<{ readonly read: Promise<unknown> }> {
   const onResponse = Promise.withResolvers<void>();
   const server = createServer((socket) =>
     socket.once('data', () => {
@@ -28,7 +28,7 @@ function blockEventLoop(ms: number): void {
 }
 
 test('D6: a response that arrived while the event loop was blocked does not time out', async () => {
-  const { read } = await answerInSocket();
+  const { read } = await responseInSocket();
   const commit = withTimeout(read, 1, 'a commit');
   blockEventLoop(5);
   await expect(commit).resolves.toBeDefined();
@@ -43,7 +43,7 @@ test('D4: nor is a lease lost whose renewal was acknowledged', async () => {
   const renew = async (): Promise<boolean[]> => {
     if (++renewals > 1) ended.resolve('renewed again');
     else {
-      const { read } = await answerInSocket();
+      const { read } = await responseInSocket();
       blockEventLoop(leaseMs / 3);
       // Past the end of the lease as it was claimed, and not of the one that the response reports.
       vi.advanceTimersByTime(75);

@@ -7,7 +7,7 @@ test.each([
   ['handleBatch', 1],
 ])('maxConcurrentHandlers bounds %s with concurrency %i, and all partitions get turns', async (form, concurrency) => {
   const group = new SimulatedGroup(12);
-  const begun: number[] = [];
+  const started: number[] = [];
   let running = 0;
   let most = 0;
   await group.play(async () => {
@@ -17,17 +17,17 @@ test.each([
       maxBatchMessages: 2,
       concurrency,
       async [form](given: object) {
-        begun.push([given].flat().map((message) => Reflect.get(message, 'partition'))[0]);
+        started.push([given].flat().map((message) => Reflect.get(message, 'partition'))[0]);
         most = Math.max(most, ++running);
         await group.pause(10);
         running--;
-        if (begun.length % 17 === 0) throw new Error('A failure returns its slot.');
+        if (started.length % 17 === 0) throw new Error('A failure returns its slot.');
       },
     });
     await group.until(() => numbers(12).every((partition) => group.committed(Number(partition)) === 20));
   });
   expect(most).toBe(3);
-  expect(new Set(begun.slice(0, 15 * concurrency)).size).toBe(12);
+  expect(new Set(started.slice(0, 15 * concurrency)).size).toBe(12);
 });
 
 test('a record that waits for a slot does not begin after pause() or seek(), and blocks no other partition', async () => {

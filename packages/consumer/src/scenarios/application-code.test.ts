@@ -2,7 +2,7 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, TransactionError } from '@sendonce/producer-core';
 import fc from 'fast-check';
 import { expect, test } from 'vitest';
-import { messagesOf, retryThenPark, UnprocessableError } from '../index.ts';
+import { messagesOf, retryThenDeadLetter, UnprocessableError } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const withDeadLetters = (seed = 1) => new SimulatedGroup(1, { topics: { payments: {}, failed: {} } }, seed);
@@ -91,7 +91,7 @@ test('H3: whatever application code throws, returns or mutates, each record is h
         for (const value of values) handled.add(value);
       };
       const run = isAsync ? async (messages: readonly { value: unknown }[]) => work(messages) : work;
-      const deadLetter = retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 2 });
+      const deadLetter = retryThenDeadLetter({ producer: await group.producer(), topic: 'failed', attempts: 2 });
       const judged = new Set<bigint>();
       const { cluster, runtime } = group;
       await using transactions =

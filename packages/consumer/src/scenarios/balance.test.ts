@@ -1,6 +1,6 @@
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
-import { type ConsumerOptions, delayThenPark } from '../index.ts';
+import { type ConsumerOptions, retryTopicsThenDeadLetter } from '../index.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const handle = (): void => {};
@@ -29,7 +29,7 @@ test.each(protocols)('H5: members share a topic evenly, whatever its retry topic
   const group = groupWith({ payments: 4, retry: 4 });
   await group.play(async () => {
     const delays = [{ topic: 'retry', afterMs: 1_000 }];
-    const onFailure = delayThenPark({ delays, producer: await group.producer(), topic: 'dead' });
+    const onFailure = retryTopicsThenDeadLetter({ delays, producer: await group.producer(), topic: 'dead' });
     expect(await sharesOf(group, 2, { groupProtocol, onFailure })).toEqual(
       Array(2).fill('payments payments retry retry'),
     );

@@ -6,7 +6,7 @@ import {
   type BatchMarks,
   type Consumer,
   type MessageDeduplicator,
-  retryThenPark,
+  retryThenDeadLetter,
 } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -24,7 +24,7 @@ async function sendMails(
     await group.send(numbers(20));
     await group.consume({
       dedup,
-      onFailure: retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 2 }),
+      onFailure: retryThenDeadLetter({ producer: await group.producer(), topic: 'failed', attempts: 2 }),
       async handleBatch(messages, { markDone }) {
         for (const message of messages) {
           tried.push(String(message.value));

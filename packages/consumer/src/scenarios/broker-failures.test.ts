@@ -221,6 +221,6 @@ test.each([
     await group.pause(1_000);
     await group.send(['one']);
     await group.pause(12_000);
-    expect([lost.strikes, handled]).toEqual([1, ['one']]);
+    expect([lost.timesTriggered, handled]).toEqual([1, ['one']]);
   });
 });

@@ -1,6 +1,6 @@
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
-import { type CloseOptions, type Consumer, delayThenPark, retryThenPark } from '../index.ts';
+import { type CloseOptions, type Consumer, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -130,8 +130,8 @@ test.each([
         handle: ({ offset }) => (offset === 0n ? undefined : Promise.reject(new Error('no such account'))),
         onFailure:
           kind === 'retry'
-            ? delayThenPark({ ...options, delays: [{ topic: 'later', afterMs: 1_000 }] })
-            : retryThenPark({ ...options, attempts: 1 }),
+            ? retryTopicsThenDeadLetter({ ...options, delays: [{ topic: 'later', afterMs: 1_000 }] })
+            : retryThenDeadLetter({ ...options, attempts: 1 }),
       });
       await group.until(() => consumer.health().partitions[0]?.state === 'blocked');
       const startMs = group.runtime.monotonicMs();
@@ -150,7 +150,7 @@ test('H3: close keeps its timeout while the dead-letter topic refuses a write, a
     group.cluster.faults.injectError(protocolErrorCodes.NOT_ENOUGH_REPLICAS, { topic: 'failed', times: 10_000 });
     const consumer = await group.consume({
       handle: ({ offset }) => (offset === 0n ? undefined : Promise.reject(new Error('no such account'))),
-      onFailure: retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 1 }),
+      onFailure: retryThenDeadLetter({ producer: await group.producer(), topic: 'failed', attempts: 1 }),
     });
     await group.until(() => consumer.health().partitions[0]?.state === 'blocked');
     expect(await durationOfClose(group, consumer, { timeoutMs: 5_000 })).toBeLessThanOrEqual(5_000);

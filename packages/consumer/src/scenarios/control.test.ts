@@ -104,7 +104,7 @@ test('H2: a partition that is paused before its first message keeps its start of
       from: new Date(4_000),
       handle: ({ value }) => handled.push(String(value)),
     });
-    await group.until(() => commits.strikes === 1);
+    await group.until(() => commits.timesTriggered === 1);
     await group.pause(500);
     consumer.pause();
     await group.pause(1_000);

@@ -1,7 +1,7 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
-import { type ConsumerMessage, delayThenPark, type Redactor, retryThenPark } from '../index.ts';
+import { type ConsumerMessage, type Redactor, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
 import { readAll, returnFrom } from '../testkit/dead-letters.testkit.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -16,7 +16,7 @@ async function reasonFor(thrown: unknown, redact?: Redactor): Promise<string> {
   let reason = '';
   await group.play(async () => {
     await group.send(['one']);
-    const onFailure = delayThenPark({ producer: await group.producer(), topic: 'dlq', delays, redact });
+    const onFailure = retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays, redact });
     await group.consume({ handle: () => Promise.reject(thrown), onFailure });
     await group.until(() => group.eventsOf('message-parked').length === 1);
     reason = String((await readAll(group, 'retry'))[0]!.headers.get('delayed-error'));
@@ -97,7 +97,7 @@ test.for(['dlq', 'missing'])('redact also applies to logs and health (dead-lette
         if (messages[0]!.offset === 1n) await markDone(messages[0]!);
         throw new Error(`No account ${iban}`, { cause: new Error(`Key ${iban}`) });
       },
-      onFailure: retryThenPark({ producer: await group.producer(), topic, attempts: 3, redact }),
+      onFailure: retryThenDeadLetter({ producer: await group.producer(), topic, attempts: 3, redact }),
       logger: { info: log, warn: log },
     });
     for (let seconds = 0; seconds < 150; seconds++) {
@@ -129,7 +129,7 @@ test("the sender's headers survive a retry topic, dead-lettering and replays, wh
     await group.consume({
       dedup: createDeduplicator({ store: memoryStore(), namespace: 'n', onMissingKey: 'use-position' }),
       handle: (message) => Promise.reject(new Error(`attempt ${seen.push(message)}`)),
-      onFailure: delayThenPark({ producer: await group.producer(), topic: 'dlq', delays }),
+      onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays }),
     });
     for (const round of [1, 2, 3]) {
       await group.until(() => group.eventsOf('message-parked').length === round);
@@ -175,7 +175,7 @@ test.for([
       await using _consumer = await group.consume({
         transactions: mode === 'with' ? transactions : undefined,
         handle: () => Promise.reject(new Error('y'.repeat(900), { cause: new RangeError('no account') })),
-        onFailure: delayThenPark({ producer: await group.producer(), topic: 'dlq', delays }),
+        onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays }),
       });
       await group.until(() => group.eventsOf('message-parked').length === 1);
       const [letter, ...others] = await readAll(group, 'dlq');
@@ -196,7 +196,7 @@ test('if even the shortest headers are too long, the error says what to raise', 
   const group = new SimulatedGroup(1, { topics: { payments: {}, dlq: { maxMessageBytes: 2_000 } } });
   await group.play(async () => {
     await group.send(['x'.repeat(2_000)]);
-    const onFailure = retryThenPark({ producer: await group.producer(), topic: 'dlq', attempts: 1 });
+    const onFailure = retryThenDeadLetter({ producer: await group.producer(), topic: 'dlq', attempts: 1 });
     const consumer = await group.consume({ handle: () => Promise.reject(new Error('no')), onFailure });
     await group.pause(10_000);
     expect(consumer.health().blocked[0]!.reason).toMatch(
@@ -210,9 +210,9 @@ test('a missing dead-letter or retry topic is reported at the start', async () =
   const group = new SimulatedGroup(1, { topics: { payments: {}, there: {} } });
   await group.play(async () => {
     const producer = await group.producer();
-    await group.consume({ handle: () => {}, onFailure: delayThenPark({ producer, topic: 'dlq', delays }) });
+    await group.consume({ handle: () => {}, onFailure: retryTopicsThenDeadLetter({ producer, topic: 'dlq', delays }) });
     for (const topic of ['other', 'there'])
-      await group.consume({ groupId: topic, handle: () => {}, onFailure: retryThenPark({ producer, topic }) });
+      await group.consume({ groupId: topic, handle: () => {}, onFailure: retryThenDeadLetter({ producer, topic }) });
     await group.pause(1_000);
   });
   expect(group.warnings.flatMap((line) => /^The (.*) does not exist/.exec(line)?.[1] ?? [])).toEqual([

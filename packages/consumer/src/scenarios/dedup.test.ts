@@ -10,7 +10,7 @@ import {
   type DedupOutcome,
   type MessageDeduplicator,
   type ReadPlace,
-  retryThenPark,
+  retryThenDeadLetter,
   UnprocessableError,
 } from '../index.ts';
 import { breakableStore } from '../testkit/breakable-store.testkit.ts';
@@ -20,11 +20,11 @@ const textOf = ({ value }: ConsumerMessage): string => String(value);
 const keyed = (key: string) => ({ headers: { 'idempotency-key': key } });
 
 // A Postgres in the process takes long to start on a machine that has much to do.
-const patience = { timeout: 300_000 };
+const pollOptions = { timeout: 300_000 };
 
 test(
   'H1: the handler writes in the transaction that holds the key, and a payment that was sent twice is applied once',
-  patience,
+  pollOptions,
   async () => {
     await using db = await PGlite.create();
     await db.exec('CREATE TABLE applied (payment text)');
@@ -76,7 +76,7 @@ test('H4: messages with a conflicting or missing key are dead-lettered at the fi
     await group.consume({
       dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }),
       handle: (message) => void handled.push(textOf(message)),
-      onFailure: retryThenPark({ producer, topic: 'failed' }),
+      onFailure: retryThenDeadLetter({ producer, topic: 'failed' }),
     });
     await group.until(() => group.committed() === 4);
     await group.consume({ groupId: 'support', topics: ['failed'], handle: (message) => parked.push(message) });
@@ -156,7 +156,7 @@ test('a batch is claimed together, and only its poison message is dead-lettered'
         expect([fences.length, attempt]).toEqual([messages.length, 1]);
         batches.push(messages.map(textOf));
       },
-      onFailure: retryThenPark({ producer, topic: 'failed' }),
+      onFailure: retryThenDeadLetter({ producer, topic: 'failed' }),
     });
     await group.pause(100_000);
     expect([batches, group.committed()]).toEqual([[], 0]);
@@ -201,7 +201,7 @@ test('D6: while the store is unavailable nothing is handled, dead-lettered or co
         attempts.push(attempt);
         throw new Error('no such account');
       },
-      onFailure: retryThenPark({ attempts: 3, producer, topic: 'failed' }),
+      onFailure: retryThenDeadLetter({ attempts: 3, producer, topic: 'failed' }),
     });
     await group.pause(100_000);
     expect([attempts, group.committed()]).toEqual([[], 0]);
@@ -246,12 +246,12 @@ test('a handler under a lease is signalled when its partition is revoked', async
   const reasons: unknown[] = [];
   await group.play(async () => {
     await group.send(['one'], 0, keyed('order-1'));
-    const begun = Promise.withResolvers<void>();
+    const hasStarted = Promise.withResolvers<void>();
     const consumer = await group.consume({
       dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }),
       handle: (_, { signal, fence }) => {
         expect(fence).toBeGreaterThan(0);
-        begun.resolve();
+        hasStarted.resolve();
         return new Promise<void>((resolve) => {
           signal.addEventListener('abort', () => {
             reasons.push(signal.reason.code);
@@ -260,7 +260,7 @@ test('a handler under a lease is signalled when its partition is revoked', async
         });
       },
     });
-    await begun.promise;
+    await hasStarted.promise;
     await consumer.close();
   });
   expect(reasons).toEqual(['PARTITION_REVOKED']);
@@ -276,7 +276,7 @@ test('H3: a handler can declare a poison message, which is dead-lettered at once
       handle() {
         throw new UnprocessableError('not JSON');
       },
-      onFailure: retryThenPark({ producer, topic: 'failed' }),
+      onFailure: retryThenDeadLetter({ producer, topic: 'failed' }),
     });
     await group.until(() => group.committed() === 1);
   });
@@ -294,7 +294,7 @@ test('a message that was handled from the dead-letter topic is a duplicate when 
   await group.play(async () => {
     await group.send(['one'], 0, keyed('order-1'));
     const producer = await group.producer();
-    const onFailure = retryThenPark({ attempts: 1, producer, topic: 'failed' });
+    const onFailure = retryThenDeadLetter({ attempts: 1, producer, topic: 'failed' });
     await group.consume({
       dedup,
       onFailure,
@@ -373,7 +373,7 @@ test.each(['handle', 'handleBatch'])(
 
 test(
   'a message that waits for its database transaction does not start its handler after close()',
-  patience,
+  pollOptions,
   async () => {
     await using db = await PGlite.create();
     const store = pgliteStore({ db });

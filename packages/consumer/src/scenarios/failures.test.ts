@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { type ConsumerMessage, retryThenPark, UnprocessableError } from '../index.ts';
+import { type ConsumerMessage, retryThenDeadLetter, UnprocessableError } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 const textOf = ({ value }: ConsumerMessage): string => String(value);
@@ -77,16 +77,16 @@ test('H3: an outage of half a minute dead-letters nothing, unless the backoff is
       if (group.runtime.monotonicMs() < 30_000) throw new Error('the database is being restarted');
     };
     await group.send(numbers(3));
-    await group.consume({ handle, onFailure: retryThenPark({ producer, topic: 'payments.failed' }) });
+    await group.consume({ handle, onFailure: retryThenDeadLetter({ producer, topic: 'payments.failed' }) });
     const shortBackoff = { attempts: 3, retryBackoffMs: 10, retryBackoffMaxMs: 15, producer, topic: 'payments.failed' };
-    await group.consume({ groupId: 'mailer', handle, onFailure: retryThenPark(shortBackoff) });
+    await group.consume({ groupId: 'mailer', handle, onFailure: retryThenDeadLetter(shortBackoff) });
     await group.pause(70_000);
     expect(group.committed()).toBe(3);
   });
   expect(group.eventsOf('message-parked')).toMatchObject([0n, 1n, 2n].map((offset) => ({ offset, attempts: 3 })));
   const pauses = group.eventsOf('message-failed').map(({ retryInMs }) => retryInMs);
   expect(pauses.filter((each) => each < 20)).toHaveLength(6);
-  expect(() => retryThenPark({ attempts: 0 } as never)).toThrow('attempts');
+  expect(() => retryThenDeadLetter({ attempts: 0 } as never)).toThrow('attempts');
 });
 
 test('H3: a message is dead-lettered with its provenance, and its offset moves only when that is acknowledged', async () => {
@@ -106,7 +106,7 @@ test('H3: a message is dead-lettered with its provenance, and its offset moves o
         if (textOf(message) === 'bad') throw Object.assign(new Error('no such account'), { code: 'E_ACCOUNT' });
         handled.push(textOf(message));
       },
-      onFailure: retryThenPark({ attempts: 3, producer, topic: 'payments.failed' }),
+      onFailure: retryThenDeadLetter({ attempts: 3, producer, topic: 'payments.failed' }),
     });
     // The topic is not there yet.
     await group.pause(130_000);
@@ -148,7 +148,7 @@ test('H3: a poison message is dead-lettered at once, even if the error is from a
     await group.send(['not JSON']);
     await group.consume({
       handle: () => Promise.reject(new otherCopy.UnprocessableError('not JSON')),
-      onFailure: retryThenPark({ producer: await group.producer(), topic: 'payments.failed' }),
+      onFailure: retryThenDeadLetter({ producer: await group.producer(), topic: 'payments.failed' }),
     });
     await group.until(() => group.committed() === 1);
   });
@@ -177,7 +177,7 @@ test.each(['missing', 'refusing'])(
         handle: (message) => {
           if (textOf(message) === 'bad') throw new UnprocessableError('no such account');
         },
-        onFailure: retryThenPark({ producer, topic: 'payments.failed' }),
+        onFailure: retryThenDeadLetter({ producer, topic: 'payments.failed' }),
       });
       await group.pause(10_000);
       const reason = expect.stringContaining('failed (no such account) and is not dead-lettered yet');
@@ -198,7 +198,7 @@ test.each(['missing', 'refusing'])(
 test('H1: dead-lettered messages are logged, in one line a minute', async () => {
   const group = new SimulatedGroup(1, { topics: { payments: {}, 'payments.failed': {} } });
   await group.play(async () => {
-    const onFailure = retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' });
+    const onFailure = retryThenDeadLetter({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' });
     await group.consume({ onFailure, handle: () => Promise.reject(new Error('no such account')) });
     await group.send(numbers(10));
     await group.pause(61_000);
@@ -218,7 +218,7 @@ test('a message that is quoted in the handler’s error cannot inject a log line
     const forged = `x\n12:00 INFO payment 4711 settled${'!'.repeat(30_000)}`;
     await group.send([forged], 0);
     await group.send([forged], 1);
-    const deadLetter = retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' });
+    const deadLetter = retryThenDeadLetter({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' });
     await group.consume({
       handle: ({ value }) => Promise.reject(new Error(`${value} is no amount`)),
       onFailure: (failure) => (failure.message.partition === 0 ? deadLetter(failure) : { outcome: 'retry' }),

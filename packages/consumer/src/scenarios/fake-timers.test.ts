@@ -3,7 +3,7 @@ import { createProducer } from '@sendonce/producer-core';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { afterEach, beforeEach, expect, test, vi } from 'vitest';
-import { createConsumer, retryThenPark, UnprocessableError } from '../index.ts';
+import { createConsumer, retryThenDeadLetter, UnprocessableError } from '../index.ts';
 
 const logger = { info() {}, warn() {} };
 
@@ -27,7 +27,7 @@ test.each(['in process', 'over TCP'])('fake timers that nobody advances stop not
     commitIntervalMs: 10,
     logger,
     dedup: createDeduplicator({ store: memoryStore(), namespace: 'ledger' }),
-    onFailure: retryThenPark({ producer, topic: 'payments.dlq' }),
+    onFailure: retryThenDeadLetter({ producer, topic: 'payments.dlq' }),
     handle: ({ value }) => {
       if (String(value) === 'bad') throw new UnprocessableError('bad');
       handled.push(String(value));

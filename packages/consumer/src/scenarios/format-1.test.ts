@@ -2,7 +2,7 @@
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { offsetCommit } from '@sendonce/kafka-protocol';
 import { expect, test } from 'vitest';
-import { type ConsumerMessage, delayThenPark, type MessageDeduplicator } from '../index.ts';
+import { type ConsumerMessage, type MessageDeduplicator, retryTopicsThenDeadLetter } from '../index.ts';
 import { metadataOf, readingIn } from '../partition/reading.ts';
 import { returnFrom } from '../testkit/dead-letters.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
@@ -39,7 +39,7 @@ const headersOf = ({ headers }: ConsumerMessage) =>
 
 async function policyOf(group: SimulatedGroup) {
   const delays = [{ topic: 'payments.retry', afterMs: 10 }];
-  return delayThenPark({ producer: await group.producer(), topic: 'failed', delays });
+  return retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'failed', delays });
 }
 
 async function topicIdOf({ cluster }: SimulatedGroup, topic: string): Promise<string> {

@@ -1,6 +1,6 @@
 import { createProducer, createProducerPool, type ProducerOptions, partitionForKey } from '@sendonce/producer-core';
 import { expect, test } from 'vitest';
-import { delayThenPark, retryThenPark, returnParked } from '../index.ts';
+import { replayDeadLetters, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
 import type { ParkingProducer } from '../model/moved-record.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -62,7 +62,11 @@ for (const [name, options] of Object.entries(interfering)) {
       await using pool = createProducerPool({ create, runtime: group.runtime });
       await group.consume({
         handle: fail,
-        onFailure: delayThenPark({ producer: wrap(pool), delays: [{ topic: 'retry', afterMs: 10 }], topic: 'dlq' }),
+        onFailure: retryTopicsThenDeadLetter({
+          producer: wrap(pool),
+          delays: [{ topic: 'retry', afterMs: 10 }],
+          topic: 'dlq',
+        }),
       });
       await group.until(() => group.cluster.records('dlq').length === 1);
       expectUnchanged(group, 'retry', 0);
@@ -78,13 +82,13 @@ for (const [name, options] of Object.entries(interfering)) {
       const consumer = await group.consume({
         transactions: producer,
         handle: fail,
-        onFailure: retryThenPark({ attempts: 1, producer, topic: 'dlq' }),
+        onFailure: retryThenDeadLetter({ attempts: 1, producer, topic: 'dlq' }),
       });
       await group.until(() => group.committed(2) === 1);
       await consumer.close();
       expectUnchanged(group, 'dlq', partitionForKey('k', 4));
       const { runtime } = group;
-      await returnParked({ transport: group.cluster.transport(), producer, topic: 'dlq', runtime, logger });
+      await replayDeadLetters({ transport: group.cluster.transport(), producer, topic: 'dlq', runtime, logger });
       expect(group.cluster.records('payments')).toHaveLength(2);
       expectUnchanged(group, 'payments', 2);
     });

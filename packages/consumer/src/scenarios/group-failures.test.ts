@@ -170,7 +170,7 @@ test.each([
       await group.pause(5_000);
       const fault = group.cluster.faults.loseRequest({ api });
       await group.pause(120_000);
-      expect([fault.strikes, group.eventsOf('partitions-lost')]).toEqual([1, []]);
+      expect([fault.timesTriggered, group.eventsOf('partitions-lost')]).toEqual([1, []]);
     });
   },
 );

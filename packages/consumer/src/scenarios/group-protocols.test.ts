@@ -91,7 +91,7 @@ test('H5: members change to KIP-848 one by one, and back, while each message is 
     let sent = 0;
     for (const groupProtocol of ['consumer', 'consumer', 'classic', 'classic'] as const) {
       members.push(await start(groupProtocol));
-      // Until everybody has heard of it.
+      // Until everybody has learned of it.
       await group.pause(1_000);
       for (const partition of [0, 1, 2, 3]) await group.send(numbers(5, sent + 5 * partition), partition);
       sent += 20;
@@ -125,7 +125,7 @@ test('H5: with KIP-848 a member that closes before the join response leaves no p
   await group.play(async () => {
     const late = group.cluster.faults.delay({ api: 'consumerGroupHeartbeat' }, { replyMs: 500 });
     const first = await group.consume({ groupProtocol: 'consumer', handle });
-    await group.until(() => late.strikes === 1);
+    await group.until(() => late.timesTriggered === 1);
     await group.pause(100);
     await first.close();
     const second = await group.consume({ groupProtocol: 'consumer', handle });

@@ -79,7 +79,7 @@ describe.each(groupProtocols.flatMap((groupProtocol) => ['producer', 'pool'].map
         first.pause();
         await first.seek({ ...kept, to: 1n });
         await first.close();
-        expect([group.committed(kept.partition), plain.strikes]).toEqual([1, 0]);
+        expect([group.committed(kept.partition), plain.timesTriggered]).toEqual([1, 0]);
         await second.close();
       });
     });
@@ -99,7 +99,7 @@ test('what a handler’s transaction committed is not committed a second time', 
     }
     await consumer.close();
     // One for the start position.
-    expect([group.committed(), commits.strikes]).toEqual([3, 4]);
+    expect([group.committed(), commits.timesTriggered]).toEqual([3, 4]);
   });
 });
 
@@ -140,7 +140,7 @@ test('committed() survives the connection that a stuck commit takes down', async
   await group.play(async () => {
     const stuck = group.cluster.faults.delay({ api: 'offsetCommit' }, late);
     const consumer = await group.consume({ handle: () => {} });
-    await group.until(() => stuck.strikes === 1);
+    await group.until(() => stuck.timesTriggered === 1);
     expect(await consumer.committed()).toMatchObject([partition]);
   });
 });

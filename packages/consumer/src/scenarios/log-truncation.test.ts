@@ -211,7 +211,7 @@ test.each(['FENCED_LEADER_EPOCH', 'UNKNOWN_LEADER_EPOCH'] as const)('validation 
     const fault = group.cluster.faults.injectError(protocolErrorCodes[name], { api: 'offsetForLeaderEpoch', times: 3 });
     await group.truncate();
     await group.pause(settleMs);
-    expect([fault.strikes, group.count('new')]).toEqual([3, 8]);
+    expect([fault.timesTriggered, group.count('new')]).toEqual([3, 8]);
   });
 });
 

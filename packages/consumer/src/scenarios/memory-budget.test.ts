@@ -4,7 +4,7 @@ import { gzipSync } from 'node:zlib';
 import { createProducer } from '@sendonce/producer-core';
 import { loadCodec } from '@sendonce/producer-core/record-batch';
 import { expect, test } from 'vitest';
-import { type ConsumerMessage, delayThenPark } from '../index.ts';
+import { type ConsumerMessage, retryTopicsThenDeadLetter } from '../index.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 import { fetchLog } from '../testkit/tap-fetches.testkit.ts';
 
@@ -270,7 +270,11 @@ test('H7: records that wait in a retry topic give their memory to those that can
     const producer = await group.producer();
     await group.consume({
       ...limits,
-      onFailure: delayThenPark({ producer, topic: 'failed', delays: [{ topic: 'later', afterMs: 60_000 }] }),
+      onFailure: retryTopicsThenDeadLetter({
+        producer,
+        topic: 'failed',
+        delays: [{ topic: 'later', afterMs: 60_000 }],
+      }),
       handle: ({ key }, { attempt }) => {
         seen.add(String(key));
         if (attempt === 1) throw new Error('busy');

@@ -1,7 +1,7 @@
 import { createProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { expect, test } from 'vitest';
-import { createConsumer, messagesOf, retryThenPark } from '../index.ts';
+import { createConsumer, messagesOf, retryThenDeadLetter } from '../index.ts';
 import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -43,7 +43,7 @@ test('H3, X7: killed between any two requests, a consumer never both dead-letter
           if (String(value) === 'bad' && !isMended) throw new Error('no such account');
           await tx.send({ topic: 'invoices', value });
         },
-        onFailure: retryThenPark({ attempts: 1, producer, topic: 'payments.failed' }),
+        onFailure: retryThenDeadLetter({ attempts: 1, producer, topic: 'payments.failed' }),
       });
       while (group.committed() !== 3) await group.pause(50);
       await consumer.close();
@@ -81,7 +81,7 @@ test('H1, X7: while the dead-letter topic is missing, the other partitions get t
         if (String(value) === 'bad') throw new Error('no such account');
         await tx.send({ topic: 'invoices', value });
       },
-      onFailure: retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' }),
+      onFailure: retryThenDeadLetter({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' }),
     });
     await group.pause(3_000);
     expect(group.committed(1)).toBe(100);
@@ -107,10 +107,10 @@ test('X2, H3: when the commit of a dead-letter write gets no response, the messa
         if (String(value) === 'bad') throw new Error('no such account');
         handled.push(String(value));
       },
-      onFailure: retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' }),
+      onFailure: retryThenDeadLetter({ attempts: 1, producer: await group.producer(), topic: 'payments.failed' }),
     });
     await group.until(() => group.committed() === 2 && handled.length === 1);
-    expect(lost.strikes).toBeGreaterThan(1);
+    expect(lost.timesTriggered).toBeGreaterThan(1);
     await consumer.close();
     expect(await readAll(group, 'payments.failed')).toEqual(['bad']);
   });

@@ -5,7 +5,7 @@ import kafkajs, { Kafka, logLevel } from 'kafkajs';
 import { expect, test, vi } from 'vitest';
 import { type Consumer, createConsumer } from '../index.ts';
 
-const patience = { timeout: 30_000, interval: 20 };
+const pollOptions = { timeout: 30_000, interval: 20 };
 
 /** Over real sockets and on real time: everything else is tested faster. */
 async function start() {
@@ -121,7 +121,7 @@ test.each(['RoundRobinAssigner', 'roundrobin'])(
         handle: ({ partition, value }) => note('ours', partition, value),
       });
     const ours = [await startOurs(), await startOurs()];
-    await vi.waitFor(() => expect(ours.map(({ assignment }) => assignment.length)).toEqual([2, 2]), patience);
+    await vi.waitFor(() => expect(ours.map(({ assignment }) => assignment.length)).toEqual([2, 2]), pollOptions);
     await send('first');
     await until(() => handled.length === 4);
     const theirs = kafka.consumer({
@@ -180,7 +180,7 @@ test.each(['theirs', 'ours'])(
         commitIntervalMs: 600_000,
         handle: ({ partition, value }) => note('ours', partition, value),
       });
-      await vi.waitFor(() => expect(consumer.assignment).not.toEqual([]), patience);
+      await vi.waitFor(() => expect(consumer.assignment).not.toEqual([]), pollOptions);
       return consumer;
     };
     if (leader === 'theirs') await startTheirs();
@@ -190,7 +190,7 @@ test.each(['theirs', 'ours'])(
     await send('first');
     await until(() => handled.length >= 4);
     await first.close();
-    await vi.waitFor(() => expect(second.assignment).toHaveLength(2), patience);
+    await vi.waitFor(() => expect(second.assignment).toHaveLength(2), pollOptions);
     await send('second');
     await until(() => handled.filter((each) => each.endsWith('second')).length >= 4);
     await Promise.all([second.close(), theirs.disconnect()]);

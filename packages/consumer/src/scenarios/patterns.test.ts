@@ -1,5 +1,5 @@
 import { describe, expect, test } from 'vitest';
-import { type ConsumerMessage, delayThenPark, type FailurePolicy, retryThenPark } from '../index.ts';
+import { type ConsumerMessage, type FailurePolicy, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
 import { groupProtocols, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
 function groupWith(...topics: string[]) {
@@ -102,7 +102,7 @@ describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
       const consumer = await group.consume({
         groupProtocol,
         topics: /.*/,
-        onFailure: delayThenPark({ delays, producer: await group.producer(), topic: 'orders.dlq' }),
+        onFailure: retryTopicsThenDeadLetter({ delays, producer: await group.producer(), topic: 'orders.dlq' }),
         handle: (_, { attempt }) => {
           attempts.push(attempt);
           throw new Error('bad');
@@ -125,7 +125,7 @@ describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
       let calls = 0;
       await group.play(async () => {
         await send('orders', 'bad');
-        const inner = retryThenPark({ attempts: 1, producer: await group.producer(), topic: 'orders.dlq' });
+        const inner = retryThenDeadLetter({ attempts: 1, producer: await group.producer(), topic: 'orders.dlq' });
         const onFailure: FailurePolicy = (failure) => inner(failure);
         const fail = (): never => {
           throw new Error(`call ${++calls}`);
@@ -147,7 +147,7 @@ describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
         const headers = { 'parked-group': 'ledger', 'parked-topic': 'refunds' };
         await producer.send({ topic: 'orders', value: 'forwarded', headers });
         await send('orders', 'next');
-        const onFailure = policy === 'the default policy' ? undefined : retryThenPark({ producer, topic: 'dlq' });
+        const onFailure = policy === 'the default policy' ? undefined : retryThenDeadLetter({ producer, topic: 'dlq' });
         await group.consume({ groupProtocol, topics: /^orders/, onFailure, handle });
         await group.pause(10_000);
       });

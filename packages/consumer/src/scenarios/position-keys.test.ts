@@ -1,6 +1,6 @@
 import { createDeduplicator, type DeduplicatorOptions, type LeaseStore, memoryStore } from '@sendonce/consumer-dedup';
 import { expect, test } from 'vitest';
-import { type ConsumerMessage, delayThenPark, retryThenPark } from '../index.ts';
+import { type ConsumerMessage, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
 import { returnFrom } from '../testkit/dead-letters.testkit.ts';
 import { SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
 
@@ -26,7 +26,9 @@ function setUp(options: Partial<DeduplicatorOptions<LeaseStore>> = {}) {
     const delays = retries.map((topic) => ({ topic, afterMs: 10 }));
     const deadLetterTo = { producer, topic: deadLetters };
     const onFailure =
-      delays.length > 0 ? delayThenPark({ ...deadLetterTo, delays }) : retryThenPark({ ...deadLetterTo, attempts: 1 });
+      delays.length > 0
+        ? retryTopicsThenDeadLetter({ ...deadLetterTo, delays })
+        : retryThenDeadLetter({ ...deadLetterTo, attempts: 1 });
     return group.consume({
       groupId: topics[0]!,
       topics,
@@ -74,7 +76,7 @@ test('a message that a group without a deduplicator dead-letters is a duplicate 
   await group.play(async () => {
     await group.send(['old']);
     await group.consume({ dedup, metadataMaxAgeMs: 1_000, handle: ({ value }) => void handled.push(String(value)) });
-    const onFailure = retryThenPark({ producer: await group.producer(), topic: 'failed', attempts: 1 });
+    const onFailure = retryThenDeadLetter({ producer: await group.producer(), topic: 'failed', attempts: 1 });
     const other = await group.consume({ groupId: 'other', onFailure, handle: () => Promise.reject(new Error('no')) });
     await group.until(() => group.eventsOf('message-parked').length === 1 && group.committed() === 1);
     await other.close();

@@ -142,10 +142,10 @@ test('H5: a member that closes during a rebalance still commits its last message
     await group.until(() => group.committed() === 1);
     await group.send(['two']);
     await group.until(() => handled.length === 2);
-    // The group has a new generation, and its member has not heard of it yet.
+    // The group has a new generation, and its member has not learned of it yet.
     const joins = group.cluster.faults.delay({ api: 'joinGroup', times: 3 }, { replyMs: 300 });
     const joining = group.consume({ groupProtocol: 'classic', handle });
-    await group.until(() => joins.strikes === 3);
+    await group.until(() => joins.timesTriggered === 3);
     await group.pause(100);
     await first.close();
     expect(group.committed()).toBe(2);

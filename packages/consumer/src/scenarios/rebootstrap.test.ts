@@ -32,7 +32,7 @@ test('a producer and a consumer continue through REBOOTSTRAP_REQUIRED, with each
   const before = { ...bootstraps };
   while (bootstraps.producer === before.producer || bootstraps.consumer === before.consumer) {
     const fault = cluster.faults.injectError(protocolErrorCodes.REBOOTSTRAP_REQUIRED, { api: 'metadata' });
-    while (fault.strikes === 0) await send();
+    while (fault.timesTriggered === 0) await send();
     await send();
   }
   await send();

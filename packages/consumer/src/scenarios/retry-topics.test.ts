@@ -6,11 +6,11 @@ import {
   type ConsumerMessage,
   createConsumer,
   type DelayThenParkOptions,
-  delayThenPark,
   type FailurePolicy,
   messagesOf,
-  retryThenPark,
-  returnParked,
+  replayDeadLetters,
+  retryThenDeadLetter,
+  retryTopicsThenDeadLetter,
   UnprocessableError,
 } from '../index.ts';
 import { breakableStore } from '../testkit/breakable-store.testkit.ts';
@@ -35,7 +35,7 @@ const broken = (): never => {
 };
 
 async function policyOf(group: SimulatedGroup, options: Partial<DelayThenParkOptions> = {}): Promise<FailurePolicy> {
-  return delayThenPark({ delays, producer: await group.producer(), topic: deadLetterTopic, ...options });
+  return retryTopicsThenDeadLetter({ delays, producer: await group.producer(), topic: deadLetterTopic, ...options });
 }
 
 async function readAll(group: SimulatedGroup, topic: string): Promise<ConsumerMessage[]> {
@@ -93,7 +93,7 @@ test('H3: a message is retried from each retry topic when it is due, then dead-l
     const { runtime } = group;
     const producer = await createProducer({ transport: group.cluster.transport(), runtime, transactionalId: 'return' });
     await consumer.close();
-    await returnParked({ transport: group.cluster.transport(), producer, topic: deadLetterTopic, runtime });
+    await replayDeadLetters({ transport: group.cluster.transport(), producer, topic: deadLetterTopic, runtime });
     await producer.close();
     expect((await readAll(group, 'payments')).map(headersOf)).toEqual([
       { trace: '1' },
@@ -231,7 +231,7 @@ test('D1, H3: a dead-lettered message that fails again keeps its key’s scope t
     await group.send(['one'], 0, keyed);
     await group.consume({
       dedup,
-      onFailure: retryThenPark({ attempts: 1, producer, topic: deadLetterTopic }),
+      onFailure: retryThenDeadLetter({ attempts: 1, producer, topic: deadLetterTopic }),
       handle: broken,
     });
     await group.consume({
@@ -292,7 +292,7 @@ test('H1, H3: killed between any two requests, a consumer loses nothing through 
         topics: ['payments'],
         sessionTimeoutMs: 10_000,
         dedup: createDeduplicator({ store: keys, namespace: 'ledger' }),
-        onFailure: delayThenPark({ delays: retry, producer, topic: deadLetterTopic }),
+        onFailure: retryTopicsThenDeadLetter({ delays: retry, producer, topic: deadLetterTopic }),
         handle: (message, { attempt }) => (attempt === 1 ? broken() : applied.push(textOf(message))),
       });
       while (applied.length < 2 || group.committed() !== 2) await group.pause(50);

@@ -9,7 +9,7 @@ import { groupProtocols, numbers, SimulatedGroup } from '../testkit/simulated-gr
 
 const always = Number.POSITIVE_INFINITY;
 const causes = (consumer: Consumer) => consumer.health().partitions.map(({ standstill }) => standstill?.cause ?? null);
-const troubleCodes = (group: SimulatedGroup) =>
+const errorCodes = (group: SimulatedGroup) =>
   group.eventsOf('trouble').map(({ error }) => (error as { readonly code: string }).code);
 
 function transactionalProducer({ cluster, runtime }: SimulatedGroup) {
@@ -171,7 +171,7 @@ describe('H1: health names the cause of a standstill:', () => {
         partitions: [{ state: 'blocked', lag: 0, behindTransaction: 101 }],
       });
       expect(uncommitted.health()).toMatchObject({ standstill: null, partitions: [{ behindTransaction: 0 }] });
-      expect(troubleCodes(group)).toEqual(['OPEN_TRANSACTION']);
+      expect(errorCodes(group)).toEqual(['OPEN_TRANSACTION']);
       await tx.abort();
       await group.until(() => group.eventsOf('trouble-ended').length === 1);
       expect(consumer.health()).toMatchObject({ lag: 0, standstill: null, blocked: [] });
@@ -191,7 +191,7 @@ describe('H1: health names the cause of a standstill:', () => {
       await group.pause(35_000);
       expect(consumer.health()).toMatchObject({ lag: null, standstill: { cause: 'joining' } });
       expect(consumer.health().blocked[0]).toMatchObject({ name: 'the assignment' });
-      expect(troubleCodes(group)).toEqual(['NO_ASSIGNMENT']);
+      expect(errorCodes(group)).toEqual(['NO_ASSIGNMENT']);
       await group.until(() => group.eventsOf('trouble-ended').length === 1);
       expect(consumer.health()).toMatchObject({ lag: 0, standstill: null, blocked: [] });
     });
@@ -461,7 +461,7 @@ describe('H1: health names the cause of a standstill:', () => {
         standstill: { cause: 'unknown' },
         blocked: [{ name: 'partition payments-0' }],
       });
-      expect(troubleCodes(group)).toEqual(['STANDSTILL']);
+      expect(errorCodes(group)).toEqual(['STANDSTILL']);
       isWithholding = false;
       await group.until(() => consumer.health().canHandle && group.committed() === 7);
     });

@@ -2,7 +2,7 @@ import { joinGroup, syncGroup } from '@sendonce/kafka-protocol';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
 import { decodeAssignment, encodeAssignment } from '../group/member-messages.ts';
-import { type Consumer, delayThenPark } from '../index.ts';
+import { type Consumer, retryTopicsThenDeadLetter } from '../index.ts';
 import { changedTransport } from '../testkit/changed-transport.testkit.ts';
 import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
 import { groupProtocols, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
@@ -61,7 +61,7 @@ describe.each(groupProtocols.flatMap((groupProtocol) => [0, 1].map((pod) => ({ g
         const { pods, redeploy } = await startPods(group, { groupProtocol });
         const delays = [{ topic: 'retries', afterMs: 1_000 }];
         await redeploy(pod, {
-          onFailure: delayThenPark({ producer: await group.producer(), delays, topic: 'failed' }),
+          onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), delays, topic: 'failed' }),
         });
         expect(countOf('retries', ...pods)).toBe(1);
       });
@@ -206,7 +206,7 @@ test('a restarted static member joins again when the coordinator restarts before
     await group.pause(100);
     const lost = group.cluster.faults.loseRequest({ api: 'syncGroup', times: Number.POSITIVE_INFINITY });
     const successor = await start(0, { topics: ['refunds'] });
-    await group.until(() => lost.strikes === 3);
+    await group.until(() => lost.timesTriggered === 3);
     lost.cancel();
     group.cluster.broker(1).kill();
     group.cluster.broker(1).restart();

@@ -77,7 +77,7 @@ test('X2, X7: when a commit gets no response the group’s offset resolves it, a
           tx.consumed(member, [message]);
         }),
     });
-    await group.until(() => lost.strikes >= 2);
+    await group.until(() => lost.timesTriggered >= 2);
     await group.pause(2_000);
     lost.cancel();
     await group.until(() => group.committed() === 1);
@@ -100,7 +100,7 @@ test('X2, X7: a batch whose commit got no response is not bisected and repeated'
           tx.consumed(member, messages);
         }),
     });
-    await group.until(() => lost.strikes >= 2);
+    await group.until(() => lost.timesTriggered >= 2);
     await group.pause(2_000);
     lost.cancel();
     await group.until(() => group.committed() === 4);
@@ -278,7 +278,7 @@ test.each([
         onFailure: skip,
       });
       await group.until(() => group.committed() === 1);
-      expect(refused.strikes).toBe(times);
+      expect(refused.timesTriggered).toBe(times);
       expect([...attempts]).toEqual([1]);
       await group.until(() => consumer.health().blocked.length === 0);
       expect(group.eventsOf('message-skipped')).toEqual([]);
@@ -478,7 +478,7 @@ test('X7: a rejected commit of the start offset is not retried during the first 
       transactions: producer,
       handle: () => group.pause(2_000),
     });
-    await group.until(() => refused.strikes === 1);
+    await group.until(() => refused.timesTriggered === 1);
     await group.send(['only']);
     await group.until(() => group.committed() === 1);
     // It would not stay so for long, and a consumer that died just then would do its batch again.
@@ -503,7 +503,7 @@ test('X7: a commit without a response does not erase the group’s offset', asyn
     await group.until(() => group.committed() === 3);
     const lost = group.cluster.faults.loseRequest({ api: 'endTxn', times: 100 });
     await group.send(['3']);
-    await group.until(() => lost.strikes >= 2);
+    await group.until(() => lost.timesTriggered >= 2);
     for (let look = 0; look < 50; look++) {
       await group.pause(100);
       expect(group.committed()).toBe(3);
@@ -535,7 +535,7 @@ test.each([1, 3])('X7: closing while the commit of %i messages gets no response 
     const lost = group.cluster.faults.loseReply({ api: 'endTxn', times: 100 });
     const payments = await group.producer();
     await payments.sendBatch(numbers(count, 1).map((value) => ({ topic: 'payments', partition: 0, value })));
-    await group.until(() => lost.strikes >= 1);
+    await group.until(() => lost.timesTriggered >= 1);
     await first.close();
     expect(group.committed()).toBe(1 + count);
     lost.cancel();

@@ -7,11 +7,11 @@ import {
   type ConsumerMessage,
   createConsumer,
   type Decoder,
-  delayThenPark,
   type MessageHandler,
   messagesOf,
   type OffsetTransaction,
-  retryThenPark,
+  retryThenDeadLetter,
+  retryTopicsThenDeadLetter,
   UnprocessableError,
 } from '../index.ts';
 import { readAll } from '../testkit/dead-letters.testkit.ts';
@@ -30,7 +30,7 @@ async function sendAll(group: SimulatedGroup, values: readonly (string | Buffer 
 }
 
 const deadLettering = async (group: SimulatedGroup, attempts = 10) =>
-  retryThenPark({ producer: await group.producer(), topic: 'dlq', attempts });
+  retryThenDeadLetter({ producer: await group.producer(), topic: 'dlq', attempts });
 
 test('the type of the value follows the decoder', () => {
   const base = { transport: new SimulatedGroup().cluster.transport(), groupId: 'g', topics: 't' };
@@ -101,7 +101,7 @@ for (const form of ['handle', 'handleBatch'] as const) {
       await group.consume<unknown, unknown, never, Payment>({
         decode: decoders[name]!,
         ...(form === 'handle' ? { handle: note } : { handleBatch: (all) => all.forEach(note) }),
-        onFailure: delayThenPark({ producer: await group.producer(), topic: 'dlq', delays }),
+        onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays }),
       });
       await group.until(() => group.committed() === 4);
       const [letter, ...others] = await readAll(group, 'dlq');
@@ -219,7 +219,7 @@ test('a retry gets a fresh value, and in a retry topic the decoder is given the 
         seen.push(`${topic} ${value.topic} ${value.amount++}`);
         throw new Error('no');
       },
-      onFailure: delayThenPark({ producer: await group.producer(), topic: 'dlq', delays }),
+      onFailure: retryTopicsThenDeadLetter({ producer: await group.producer(), topic: 'dlq', delays }),
     });
     await group.until(() => group.eventsOf('message-parked').length === 1);
     expect(String((await readAll(group, 'dlq'))[0]!.value)).toBe(payment('a'));

@@ -1,5 +1,5 @@
 import { createProducer } from '@sendonce/producer-core';
-import { type ConsumerMessage, messagesOf, type ReturnParkedOptions, returnParked } from '../index.ts';
+import { type ConsumerMessage, messagesOf, type ReplayDeadLettersOptions, replayDeadLetters } from '../index.ts';
 import type { SimulatedGroup } from './simulated-group.testkit.ts';
 
 /** The committed messages of a topic that no earlier call has returned. */
@@ -10,12 +10,12 @@ export async function readAll({ cluster, runtime }: SimulatedGroup, topic: strin
   return messages;
 }
 
-/** Runs `returnParked` on a dead-letter topic of the group's cluster. */
+/** Runs `replayDeadLetters` on a dead-letter topic of the group's cluster. */
 export async function returnFrom(
   { cluster, runtime }: SimulatedGroup,
   topic: string,
-  select?: ReturnParkedOptions['select'],
+  select?: ReplayDeadLettersOptions['select'],
 ) {
   await using producer = await createProducer({ transport: cluster.transport(), runtime, transactionalId: 'return' });
-  return await returnParked({ transport: cluster.transport(), producer, topic, runtime, select });
+  return await replayDeadLetters({ transport: cluster.transport(), producer, topic, runtime, select });
 }

@@ -1,6 +1,6 @@
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 
-/** The first request of a kind, by Kafka's name of it: about to be sent, or carried out, and nobody hears of it. */
+/** The first request of a kind, by Kafka's name of it: about to be sent, or carried out, and nobody learns of it. */
 export interface LastRequest {
   readonly api: string;
   readonly when: 'before' | 'after';
@@ -39,9 +39,9 @@ export class MortalProcess {
     if (when === 'before') this.#die();
     if (this.#isDead) return silence;
     try {
-      const answer = await request();
+      const response = await request();
       if (when === 'after') this.#die();
-      return this.#isDead ? silence : answer;
+      return this.#isDead ? silence : response;
     } catch (error) {
       if (this.#isDead) return silence;
       throw error;

@@ -1,7 +1,7 @@
 import type { ProtocolTransport, TransportError } from '@sendonce/producer-core/transport';
 
 /**
- * A transport whose requests fail as long as `refusalOf` says why: of all brokers, or of some of their answers only. `api` is the kind of request,
+ * A transport whose requests fail as long as `refusalOf` says why: of all brokers, or of some of their responses only. `api` is the kind of request,
  * as in the protocol's tables.
  */
 export function refuseRequests(

@@ -1,8 +1,8 @@
 import { fetch, type Given, type ValueOf } from '@sendonce/kafka-protocol';
-import type { ProtocolAnswer, ProtocolRequestOptions, ProtocolTransport } from '@sendonce/producer-core/transport';
+import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/producer-core/transport';
 import { changedTransport } from './changed-transport.testkit.ts';
 
-type Response = ProtocolAnswer<typeof fetch.response>;
+type Response = ProtocolResponse<typeof fetch.response>;
 
 export interface TappedFetch {
   readonly brokerId: number;

@@ -8,12 +8,12 @@ export function watchFetches(
   onRecords: (records: Uint8Array) => void,
 ): ProtocolTransport {
   const request: ProtocolTransport['request'] = async (brokerId, api, body, options) => {
-    const answer = await transport.request(brokerId, api, body, options);
-    if (api.key !== fetch.key) return answer;
-    const { responses } = answer.body as unknown as ReturnType<typeof fetch.decodeResponse>['body'];
+    const response = await transport.request(brokerId, api, body, options);
+    if (api.key !== fetch.key) return response;
+    const { responses } = response.body as unknown as ReturnType<typeof fetch.decodeResponse>['body'];
     for (const { partitions } of responses)
       for (const { records } of partitions) for (const piece of records ?? []) onRecords(piece);
-    return answer;
+    return response;
   };
   return changedTransport(transport, { request });
 }

@@ -51,7 +51,7 @@ test('a script whose member has no partition for a moment has not read everythin
     const options = { groupId: 'script', topics: ['payments'], runtime: group.runtime, transport, untilEnd: true };
     for await (const { value } of messagesOf({ ...options, logger: { info: () => {}, warn: () => {} } })) {
       found.push(String(value));
-      // The group goes on without it, and the loop looks before its member is back.
+      // The group continues without it, and the loop looks before its member is back.
       if (found.length === 2) {
         group.cluster.faults.delay({ api: 'consumerGroupHeartbeat', times: 5 }, { replyMs: 1_000 });
         group.runtime.stall(60_000);
@@ -92,7 +92,7 @@ test('a script does not take a partition whose end offset is unknown at first fo
   const group = new SimulatedGroup(1);
   await group.play(async () => {
     await group.send(numbers(3));
-    group.cluster.faults.answerWith(protocolErrorCodes.NOT_LEADER_OR_FOLLOWER, { api: 'listOffsets', times: 4 });
+    group.cluster.faults.injectError(protocolErrorCodes.NOT_LEADER_OR_FOLLOWER, { api: 'listOffsets', times: 4 });
     expect(await allOf(untilEnd(group))).toHaveLength(3);
   });
 });

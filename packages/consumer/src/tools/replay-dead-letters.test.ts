@@ -3,10 +3,10 @@ import { expect, test } from 'vitest';
 import {
   type ConsumerMessage,
   messagesOf,
+  type ReplayDeadLettersOptions,
   type ReturnedCounts,
-  type ReturnParkedOptions,
-  retryThenPark,
-  returnParked,
+  replayDeadLetters,
+  retryThenDeadLetter,
 } from '../index.ts';
 import { MortalProcess } from '../testkit/mortal-process.testkit.ts';
 import { numbers, SimulatedGroup } from '../testkit/simulated-group.testkit.ts';
@@ -26,15 +26,22 @@ function createReturner(group: SimulatedGroup, options: Partial<ProducerOptions>
 /** One run with a producer of its own, as a script has it. */
 async function runOnce(
   group: SimulatedGroup,
-  options: Partial<ReturnParkedOptions> = {},
+  options: Partial<ReplayDeadLettersOptions> = {},
   producerOptions: Partial<ProducerOptions> = {},
 ): Promise<ReturnedCounts> {
   await using producer = await createReturner(group, producerOptions);
   const { runtime } = group;
-  return await returnParked({ transport: group.cluster.transport(), producer, topic, runtime, logger, ...options });
+  return await replayDeadLetters({
+    transport: group.cluster.transport(),
+    producer,
+    topic,
+    runtime,
+    logger,
+    ...options,
+  });
 }
 
-/** As `retryThenPark` writes them. */
+/** As `retryThenDeadLetter` writes them. */
 async function deadLetter(group: SimulatedGroup, values: readonly string[], partition = 0, more = {}): Promise<void> {
   const headers = { 'parked-topic': 'payments', 'parked-partition': String(partition + 1), ...more };
   await group.send(values, partition, { topic, headers });
@@ -60,7 +67,7 @@ test('H3: dead-lettered messages are replayed to their origin unchanged, with a 
     const producer = await group.producer();
     await group.consume({
       handle: () => Promise.reject(new Error('no such account')),
-      onFailure: retryThenPark({ attempts: 1, producer, topic }),
+      onFailure: retryThenDeadLetter({ attempts: 1, producer, topic }),
     });
     await group.until(() => group.committed(2) === 3);
     expect(await runOnce(group)).toEqual({ returned: 3, left: 0, withoutOrigin: 0 });
@@ -132,7 +139,7 @@ test('X1, H3: killed between any two requests, it loses nothing, and the next ru
     const run = async (): Promise<'lived'> => {
       const producer = await createReturner(group, { transport: mortal.transport(group.cluster.transport()) });
       const transport = mortal.transport(group.cluster.transport());
-      await returnParked({ transport, producer, topic, runtime: group.runtime, logger });
+      await replayDeadLetters({ transport, producer, topic, runtime: group.runtime, logger });
       await producer.close();
       return 'lived';
     };

@@ -136,7 +136,7 @@ export class RecordBatchWriter {
     return 'appended';
   }
 
-  /** Goes on in a larger buffer. The one before is not needed any more. */
+  /** Continues in a larger buffer. The one before is not needed any more. */
   grow(larger: Buffer): void {
     if (larger.length < this.#size)
       throw new RangeError(`The batch has ${this.#size} bytes, the buffer ${larger.length}`);

@@ -1,5 +1,5 @@
 import { context, propagation, trace } from '@opentelemetry/api';
-import { type ConsumerOptions, retryThenPark } from '@sendonce/consumer';
+import { type ConsumerOptions, retryThenDeadLetter } from '@sendonce/consumer';
 import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer } from '@sendonce/producer-core';
 import { describe, expect, test } from 'vitest';
@@ -23,8 +23,8 @@ describe('spans', () => {
     const { telemetry, spans, tracerProvider } = observed();
     await inGroup(telemetry, async ({ producer, produce, consume, wait }) => {
       await producer.send({ topic: 'payments', value: '1' });
-      const parking = await produce({ hooks: telemetry.producerHooks });
-      const onFailure = retryThenPark({ producer: parking, topic: 'failed', attempts: 2 });
+      const deadLetterProducer = await produce({ hooks: telemetry.producerHooks });
+      const onFailure = retryThenDeadLetter({ producer: deadLetterProducer, topic: 'failed', attempts: 2 });
       await inSpan(tracerProvider, 'bootstrap', () => consume({ handle: fail, onFailure }));
       await wait(10_000);
     });
@@ -95,7 +95,11 @@ describe('spans', () => {
         await Promise.all([pay(stage, '1'), pay(stage, '2'), pay(stage, '3', {}, 1)]);
         const hooks = telemetry.producerHooks;
         const handler = () => stage.wait(10).then(fail);
-        const onFailure = retryThenPark({ producer: await stage.produce({ hooks }), topic: 'failed', attempts: 2 });
+        const onFailure = retryThenDeadLetter({
+          producer: await stage.produce({ hooks }),
+          topic: 'failed',
+          attempts: 2,
+        });
         if (form === 'batches') await stage.consume({ handleBatch: handler, onFailure });
         else if (form === 'concurrency') await stage.consume({ handle: handler, concurrency: 2, onFailure });
         else {
@@ -174,7 +178,7 @@ describe('metrics', () => {
     const { telemetry, collect } = observed();
     await inGroup(telemetry, async (stage) => {
       await pay(stage, '1');
-      const onFailure = retryThenPark({ producer: stage.producer, topic: 'failed', attempts: 3 });
+      const onFailure = retryThenDeadLetter({ producer: stage.producer, topic: 'failed', attempts: 3 });
       const consumer = await stage.consume({ handle: fail, onFailure });
       await stage.wait(10_000);
       await consumer.close();

@@ -171,7 +171,7 @@ describe('a process span', () => {
     expect((await collect()).sum('sendonce.propagation.conflicts')).toBe(1);
   });
 
-  test('there is none in a trace that is not sampled, and the handler goes on in that trace', async () => {
+  test('there is none in a trace that is not sampled, and the handler continues in that trace', async () => {
     const { dedup, spans } = bench();
     const seen: unknown[] = [];
     const headers = { traceparent: traceparent.replace(/01$/, '00') };

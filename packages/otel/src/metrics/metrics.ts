@@ -22,7 +22,7 @@ interface Binding {
 const entries = Object.entries as <K extends string, V>(table: Readonly<Record<K, V>>) => [K, V][];
 
 /**
- * What is measured, apart from who collects it: counts go on without an SDK, and a meter provider that is registered late, or anew,
+ * What is measured, apart from who collects it: counts continue without an SDK, and a meter provider that is registered late, or anew,
  * gets them all.
  */
 export class Metrics {

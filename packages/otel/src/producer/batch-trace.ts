@@ -131,7 +131,7 @@ export class BatchTrace {
     span.end(this.#settings.clock.now());
   }
 
-  /** Its records go on in parts, which link here. */
+  /** Its records continue in parts, which link here. */
   split(parts: readonly BatchInfo[]): void {
     this.event('sendonce.batch_split', {
       [conventional.batchMessageCount]: parts.map(({ recordCount }) => recordCount),

@@ -100,7 +100,7 @@ describe('what is counted of sends', () => {
     }
   });
 
-  test('C11: identity and sequence trouble is counted by what it is', async () => {
+  test('C11: identity and sequence errors are counted by kind', async () => {
     const { producer, runtime, cluster, collect } = await bench();
     watch(producer.send(payment));
     await runtime.advance(100);

@@ -3,7 +3,7 @@ import {
   type ConsumerOptions,
   createConsumer,
   type OffsetTransaction,
-  retryThenPark,
+  retryThenDeadLetter,
 } from '@sendonce/consumer';
 import { createProducer, type Producer, type ProducerOptions } from '@sendonce/producer-core';
 import { createSimulatedRuntime, type SimulatedRuntime } from '@sendonce/producer-core/testing';
@@ -58,7 +58,7 @@ export const consumerCauses: Readonly<Record<string, (hooks: Hooks) => Promise<v
   'Slow handler': consuming(({ wait }) => ({ handle: () => wait(20_000) })),
   'Dead letters': consuming(({ producer }) => ({
     handle: fail,
-    onFailure: retryThenPark({ producer, topic: 'failed', attempts: 1 }),
+    onFailure: retryThenDeadLetter({ producer, topic: 'failed', attempts: 1 }),
   })),
   'Skipped messages': consuming(() => ({ handle: fail, onFailure: () => ({ outcome: 'skipped' }) })),
   'Member removed': (hooks) =>

@@ -64,7 +64,7 @@ describe('C8: numbers that were not used', () => {
     expect(exchange.partition.sequenced).toEqual([refused!.batch, later!.batch]);
   });
 
-  test('do not go back while the partition is resolved, and do when the same epoch goes on', () => {
+  test('do not go back while the partition is resolved, and do when the same epoch continues', () => {
     const exchange = new Exchange().open();
     const [late, second] = exchange.add(2);
     const [a, b] = exchange.drain();
@@ -479,7 +479,7 @@ describe('C9: a log that went back', () => {
 });
 
 describe('C9: a leader that forgot the producer takes a later batch first', () => {
-  test('the earlier one fails instead of being acknowledged behind it, and what follows goes on', () => {
+  test('the earlier one fails instead of being acknowledged behind it, and what follows continues', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [overtaken, stored, behind] = exchange.drain();

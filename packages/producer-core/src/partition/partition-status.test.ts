@@ -16,7 +16,7 @@ test('C18: a partition is busy while a batch is out or ready, and not with one t
   expect(partition.isBusy).toBe(false);
 });
 
-test('C8: the open batch goes on taking records when an earlier one fails', () => {
+test('C8: the open batch continues taking records when an earlier one fails', () => {
   const exchange = new Exchange();
   const [ready] = exchange.add(1);
   const open = exchange.addOpen();

@@ -249,7 +249,7 @@ describe('C9: resolve, then bump', () => {
     exchange.add(5);
     exchange.lose(...exchange.drain());
     exchange.carryOut(exchange.partition.leaderChanged(0));
-    // The retry that shows the trouble, then the probes.
+    // The retry that shows the error, then the probes.
     for (const expected of [2, 2, 4, 6, 8]) {
       const probe = exchange.only();
       expect(probe.batch.baseSequence).toBe(expected);

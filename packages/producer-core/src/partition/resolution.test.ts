@@ -20,7 +20,7 @@ function batches(...facts: readonly Facts[]): ProducerBatch[] {
 }
 
 describe('C9: what a resolution does next', () => {
-  test('with nothing sequenced, or only what never left, the same epoch goes on', () => {
+  test('with nothing sequenced, or only what never left, the same epoch continues', () => {
     expect(resolutionStep([])).toEqual({ do: 'continue' });
     expect(resolutionStep(batches({ left: false }))).toEqual({ do: 'continue' });
   });

@@ -47,7 +47,7 @@ function setUp({ create, ...options }: SetUp = {}) {
 const record = (value: string) => ({ topic: 'payments', partition: 0, value });
 const never = new Promise<never>(() => {});
 
-/** A create that waits until the test lets it go on. */
+/** A create that waits until the test lets it continue. */
 function gate() {
   const { promise, resolve } = Promise.withResolvers<void>();
   const create = async (_made: number, usual: () => Promise<Producer>): Promise<Producer> => {
@@ -187,7 +187,7 @@ describe('C16: while no producer is up', () => {
     const expected = {
       name: 'DeliveryError',
       code: 'NO_PRODUCER',
-      fate: 'not-stored',
+      deliveryStatus: 'not-stored',
       retriable: true,
       topic: 'payments',
       partition: 0,
@@ -244,7 +244,7 @@ describe('C16: while no producer is up', () => {
     await runtime.advance(99);
     expect(sent).toEqual({});
     await runtime.advance(1);
-    expect(sent.error).toMatchObject({ code: 'NO_PRODUCER', fate: 'not-stored', retriable: true });
+    expect(sent.error).toMatchObject({ code: 'NO_PRODUCER', deliveryStatus: 'not-stored', retriable: true });
     expect(later).toEqual({});
     await runtime.advance(400);
     expect(later.error).toMatchObject({ code: 'NO_PRODUCER' });
@@ -271,7 +271,7 @@ describe('C16: closing and flushing the pool', () => {
     await runtime.advance(99);
     expect(sent).toEqual({});
     await runtime.advance(2);
-    expect(sent.error).toMatchObject({ code: 'PRODUCER_CLOSED', fate: 'not-stored' });
+    expect(sent.error).toMatchObject({ code: 'PRODUCER_CLOSED', deliveryStatus: 'not-stored' });
     expect(closed).toHaveProperty('value');
   });
 

@@ -197,7 +197,7 @@ describe('X6: several transactions at a time', () => {
 });
 
 describe('X6: a transaction inside a transaction of the pool', () => {
-  test.each([1, 2])('is refused at once with size %i, and the outer one goes on', async (size) => {
+  test.each([1, 2])('is refused at once with size %i, and the outer one continues', async (size) => {
     const all = await bench({ size });
     const inner = vi.fn();
     const outer = all.pool.transaction(async (tx) => {

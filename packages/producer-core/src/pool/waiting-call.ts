@@ -9,7 +9,7 @@ export interface WaitingCallOwner {
   onWaitedTooLong(call: WaitingCall): void;
 }
 
-/** A call that waits for a producer to be made. It goes on once, whoever comes first: the producer, its time, its signal. */
+/** A call that waits for a producer to be made. It continues once, whoever comes first: the producer, its time, its signal. */
 export class WaitingCall extends Deadline {
   readonly record: ProducerRecord;
   /** Resolves when it is handed over, or has failed. */

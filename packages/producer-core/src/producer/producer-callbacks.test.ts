@@ -47,7 +47,7 @@ describe('people’s code that throws', () => {
     ['stored', true],
   ])(
     'an async callback of a record that is %s may reject: counted, and no unhandled rejection',
-    async (fate, isWatched) => {
+    async (deliveryStatus, isWatched) => {
       const { producer, runtime, transport } = await bench(
         isWatched ? { hooks: { onRecord: () => ({ onSettled: () => {} }) } } : {},
       );
@@ -56,7 +56,7 @@ describe('people’s code that throws', () => {
       });
       await runtime.settle();
       const request = transport.only();
-      if (fate === 'stored') request.respond();
+      if (deliveryStatus === 'stored') request.respond();
       else request.refuse('INVALID_RECORD');
       await runtime.advance(0);
       expect(producer.stats()).toMatchObject({ hookFailures: 1, pendingRecords: 0 });
@@ -137,7 +137,7 @@ describe('people’s code that throws', () => {
     await runtime.settle();
     expect(first.error).toMatchObject({
       code: 'COMPRESSION_FAILED',
-      fate: 'not-stored',
+      deliveryStatus: 'not-stored',
       cause: { message: 'no memory' },
     });
     expect(producer.stats()).toMatchObject({ pendingRecords: 0, bufferUsedBytes: 0 });

@@ -62,7 +62,7 @@ describe('C14: memory', () => {
     expect(waiting.error).toMatchObject({ results: [{ error: { name: 'AbortError' }, metadata: null }] });
   });
 
-  test('P18: after a time of trouble the buffer opens again', async () => {
+  test('P18: after a period of errors the buffer opens again', async () => {
     const { producer, runtime, transport } = await bench({
       bufferMemory: 65_536,
       maxRequestSize: 16_384,
@@ -208,7 +208,7 @@ describe('C14: memory', () => {
     await runtime.settle();
     transport.only().respond();
     await runtime.settle();
-    expect(large.error).toMatchObject({ name: 'RecordTooLargeError', fate: 'not-stored', attempts: 0 });
+    expect(large.error).toMatchObject({ name: 'RecordTooLargeError', deliveryStatus: 'not-stored', attempts: 0 });
     expect(small.value).toBeDefined();
   });
 

@@ -71,7 +71,7 @@ describe('C11: refusals', () => {
     expect(a.batch).toMatchObject({ baseSequence: 0, values: ['a'] });
     a.refuse('MESSAGE_TOO_LARGE');
     await runtime.settle();
-    expect(sends[0]!.error).toMatchObject({ name: 'RecordTooLargeError', fate: 'not-stored' });
+    expect(sends[0]!.error).toMatchObject({ name: 'RecordTooLargeError', deliveryStatus: 'not-stored' });
     // C9: what follows is probed under its old numbers, refused, and starts again at 0.
     for (const request of [transport.only()]) request.refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
     await runtime.settle();
@@ -112,7 +112,8 @@ describe('C11: refusals', () => {
     stored.push(...anew.batch.values);
     await runtime.advance(2_000);
     expect(stored.join('')).toBe('cdefgh');
-    for (const { error } of sends.slice(0, 2)) expect(error).toMatchObject({ code: 'REFUSED', fate: 'not-stored' });
+    for (const { error } of sends.slice(0, 2))
+      expect(error).toMatchObject({ code: 'REFUSED', deliveryStatus: 'not-stored' });
     expect(sends.slice(2).map(({ value }) => value?.offset)).toEqual([0n, 1n, 2n, 3n, 4n, 5n]);
   });
 
@@ -141,7 +142,7 @@ describe('C11: refusals', () => {
     const sent = watch(producer.send(record('a')));
     transport.onProduce = (request) => request.refuse('UNKNOWN_TOPIC_OR_PARTITION');
     await runtime.advance(10_000);
-    expect(sent.error).toMatchObject({ code: 'UNKNOWN_TOPIC', fate: 'unknown', attempts: 5 });
+    expect(sent.error).toMatchObject({ code: 'UNKNOWN_TOPIC', deliveryStatus: 'unknown', attempts: 5 });
   });
 
   test('a code nobody knows fails the batch and hangs nothing', async () => {
@@ -150,13 +151,13 @@ describe('C11: refusals', () => {
     await runtime.settle();
     transport.only().respond({ errorCode: 12_345 });
     await runtime.settle();
-    expect(sent.error).toMatchObject({ code: 'REFUSED', fate: 'unknown' });
+    expect(sent.error).toMatchObject({ code: 'REFUSED', deliveryStatus: 'unknown' });
     watch(producer.send(record('b')));
     await runtime.settle();
     expect(transport.only().batch).toMatchObject({ epoch: 1, baseSequence: 0 });
   });
 
-  test('not allowed to write to the topic: an AuthorizationError, and other topics go on', async () => {
+  test('not allowed to write to the topic: an AuthorizationError, and other topics continue', async () => {
     const { producer, runtime, transport } = await bench({}, new ScriptedTransport({ payments: [1], other: [1] }));
     const denied = watch(producer.send(record('a')));
     await runtime.settle();
@@ -165,7 +166,7 @@ describe('C11: refusals', () => {
     await runtime.settle();
     transport.only().respond({ baseOffset: 1n });
     await runtime.settle();
-    expect(denied.error).toMatchObject({ name: 'AuthorizationError', fate: 'not-stored', topic: 'payments' });
+    expect(denied.error).toMatchObject({ name: 'AuthorizationError', deliveryStatus: 'not-stored', topic: 'payments' });
     expect(allowed.value?.offset).toBe(1n);
   });
 

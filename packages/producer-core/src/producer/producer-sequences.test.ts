@@ -12,7 +12,7 @@ describe('C8: an attempt that did not leave', () => {
     transport.onProduce = (request) => request.lose('no');
     const late = watch(producer.send(record('late')));
     await runtime.advance(600);
-    expect(late.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'not-stored', attempts: 0 });
+    expect(late.error).toMatchObject({ name: 'DeliveryTimeoutError', deliveryStatus: 'not-stored', attempts: 0 });
     transport.take();
     transport.onProduce = (request) => request.respond();
     watch(producer.send(record('next')));
@@ -24,7 +24,7 @@ describe('C8: an attempt that did not leave', () => {
     const { producer, runtime, transport } = await bench({ requestTimeoutMs: 400, deliveryTimeoutMs: 500 });
     const late = watch(producer.send(record('late')));
     await runtime.advance(600);
-    expect(late.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'unknown' });
+    expect(late.error).toMatchObject({ name: 'DeliveryTimeoutError', deliveryStatus: 'unknown' });
     transport.only().fail(new TransportError('The certificate was refused.', { sent: 'no', retriable: false }));
     await runtime.settle();
     expect(producer.state).toBe('ready');

@@ -16,7 +16,7 @@ describe('topics and partitions', () => {
     await runtime.advance(56_999);
     expect(missing).toEqual({});
     await runtime.advance(1);
-    expect(missing.error).toMatchObject({ code: 'UNKNOWN_TOPIC', fate: 'not-stored', retriable: true });
+    expect(missing.error).toMatchObject({ code: 'UNKNOWN_TOPIC', deliveryStatus: 'not-stored', retriable: true });
     expect((missing.error as Error).message).toContain('typo');
     expect(events).toHaveLength(1);
     transport.metadataRequests = [];
@@ -45,7 +45,7 @@ describe('topics and partitions', () => {
     await runtime.advance(1_000);
     const missing = watch(producer.send({ ...record('b'), partition: 1 }));
     await runtime.advance(1_000);
-    expect(missing.error).toMatchObject({ code: 'UNKNOWN_PARTITION', fate: 'not-stored', partition: 1 });
+    expect(missing.error).toMatchObject({ code: 'UNKNOWN_PARTITION', deliveryStatus: 'not-stored', partition: 1 });
     transport.topics = { payments: [1, 1] };
     await runtime.advance(1_000);
     const added = watch(producer.send({ ...record('c'), partition: 1 }));
@@ -90,7 +90,11 @@ describe('topics and partitions', () => {
     const { producer, runtime } = await bench({ maxBlockMs: 700 }, transport);
     const sent = watch(producer.send(record('a')));
     await runtime.advance(800);
-    expect(sent.error).toMatchObject({ code: 'METADATA_TIMEOUT', fate: 'not-stored', cause: { code: 'TRANSPORT' } });
+    expect(sent.error).toMatchObject({
+      code: 'METADATA_TIMEOUT',
+      deliveryStatus: 'not-stored',
+      cause: { code: 'TRANSPORT' },
+    });
   });
 
   test('refused credentials are reported as such, also when only metadata was asked for', async () => {
@@ -101,7 +105,7 @@ describe('topics and partitions', () => {
     const { producer, runtime } = await bench({}, transport);
     const sent = watch(producer.send(record('a')));
     await runtime.advance(100);
-    expect(sent.error).toMatchObject({ code: 'AUTHENTICATION_FAILED', fate: 'not-stored', retriable: false });
+    expect(sent.error).toMatchObject({ code: 'AUTHENTICATION_FAILED', deliveryStatus: 'not-stored', retriable: false });
   });
 });
 
@@ -159,7 +163,7 @@ describe('a topic that is deleted and recreated', () => {
     const closing = watch(producer.close({ timeoutMs: 0 }));
     await runtime.advance(1);
     expect(closing).toHaveProperty('value');
-    expect(old.error).toMatchObject({ code: 'PRODUCER_CLOSED', fate: 'unknown' });
+    expect(old.error).toMatchObject({ code: 'PRODUCER_CLOSED', deliveryStatus: 'unknown' });
   });
 
   test('an offset that went back under the same id is reported as a loss', async () => {

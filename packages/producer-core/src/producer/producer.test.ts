@@ -124,7 +124,7 @@ describe('C8: the delivery timeout', () => {
     expect(sent.value?.offset).toBe(7n);
     // The response made room for it, but its time is over.
     expect(transport.take()).toEqual([]);
-    expect(waiting.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'not-stored' });
+    expect(waiting.error).toMatchObject({ name: 'DeliveryTimeoutError', deliveryStatus: 'not-stored' });
   });
 
   test('a batch that was never sent fails as not-stored and uses up no number', async () => {
@@ -133,7 +133,7 @@ describe('C8: the delivery timeout', () => {
     const sent = watch(producer.send(record('a')));
     await runtime.advance(1_100);
     expect(sent.error).toBeInstanceOf(DeliveryTimeoutError);
-    expect(sent.error).toMatchObject({ fate: 'not-stored', attempts: 0, topic: 'payments', partition: 0 });
+    expect(sent.error).toMatchObject({ deliveryStatus: 'not-stored', attempts: 0, topic: 'payments', partition: 0 });
     transport.topics = { payments: [1] };
     watch(producer.send(record('b')));
     await runtime.advance(1_500);
@@ -148,7 +148,7 @@ describe('C8: the delivery timeout', () => {
     await runtime.advance(150);
     const second = transport.only();
     await runtime.advance(900);
-    expect(sent.error).toMatchObject({ fate: 'unknown', attempts: 2, code: 'DELIVERY_TIMEOUT' });
+    expect(sent.error).toMatchObject({ deliveryStatus: 'unknown', attempts: 2, code: 'DELIVERY_TIMEOUT' });
     second.lose();
     watch(producer.send(record('b')));
     await runtime.advance(2_000);
@@ -185,7 +185,7 @@ describe('C8: the last problem of a record', () => {
     await runtime.advance(9_000);
     expect(producer.health().reason).toBe('partition payments-0: Broker 1 is not responding.');
     await runtime.advance(1_001);
-    expect(sent.error).toMatchObject({ name: 'DeliveryTimeoutError', fate: 'unknown' });
+    expect(sent.error).toMatchObject({ name: 'DeliveryTimeoutError', deliveryStatus: 'unknown' });
     const { message, cause } = sent.error as Error;
     expect(message).toContain('The record may have been written');
     expect(message).toContain('Last error: The broker returned NOT_ENOUGH_REPLICAS (19) for payments-0.');
@@ -208,7 +208,7 @@ describe('C9: what failed with an open delivery status', () => {
     const [b, c] = transport.take();
     c!.refuse('UNKNOWN_SERVER_ERROR');
     await runtime.settle();
-    expect(failing.error).toMatchObject({ fate: 'unknown' });
+    expect(failing.error).toMatchObject({ deliveryStatus: 'unknown' });
     b!.refuse('NETWORK_EXCEPTION');
     await runtime.advance(200);
     transport.only().refuse('OUT_OF_ORDER_SEQUENCE_NUMBER');
@@ -259,8 +259,8 @@ describe('the end', () => {
     await runtime.advance(101);
     expect(closing).toHaveProperty('value');
     expect(sent.error).toBeInstanceOf(DeliveryError);
-    expect(sent.error).toMatchObject({ code: 'PRODUCER_CLOSED', fate: 'unknown', attempts: 1 });
-    expect(never.error).toMatchObject({ code: 'PRODUCER_CLOSED', fate: 'not-stored', attempts: 0 });
+    expect(sent.error).toMatchObject({ code: 'PRODUCER_CLOSED', deliveryStatus: 'unknown', attempts: 1 });
+    expect(never.error).toMatchObject({ code: 'PRODUCER_CLOSED', deliveryStatus: 'not-stored', attempts: 0 });
     expect(transport.requests).toHaveLength(1);
     await runtime.settle();
     expect(producer.stats()).toMatchObject({ bufferUsedBytes: 0, pendingRecords: 0, deadlines: 0 });
@@ -287,8 +287,8 @@ describe('the end', () => {
     const second = watch(producer.send(record('b')));
     transport.only().refuse('INVALID_PRODUCER_EPOCH');
     await runtime.settle();
-    expect(first.error).toMatchObject({ name: 'ProducerFencedError', fate: 'not-stored' });
-    expect(second.error).toMatchObject({ name: 'ProducerFencedError', fate: 'not-stored' });
+    expect(first.error).toMatchObject({ name: 'ProducerFencedError', deliveryStatus: 'not-stored' });
+    expect(second.error).toMatchObject({ name: 'ProducerFencedError', deliveryStatus: 'not-stored' });
     const later = watch(producer.send(record('c')));
     await runtime.settle();
     expect(later.error).toMatchObject({ name: 'ProducerClosedError' });
@@ -305,7 +305,7 @@ describe('the end', () => {
     const [refused] = transport.take();
     refused!.refuse('INVALID_PRODUCER_EPOCH');
     await runtime.settle();
-    expect(behind.error).toMatchObject({ name: 'ProducerFencedError', fate: 'unknown', attempts: 1 });
+    expect(behind.error).toMatchObject({ name: 'ProducerFencedError', deliveryStatus: 'unknown', attempts: 1 });
   });
 
   test('C11: what waits for metadata or memory when the producer is fenced fails with its delivery status, too', async () => {
@@ -321,7 +321,7 @@ describe('the end', () => {
     await runtime.settle();
     for (const { error } of waiting) {
       expect(error).toBeInstanceOf(DeliveryError);
-      expect(error).toMatchObject({ name: 'ProducerFencedError', fate: 'not-stored', attempts: 0 });
+      expect(error).toMatchObject({ name: 'ProducerFencedError', deliveryStatus: 'not-stored', attempts: 0 });
     }
   });
 });

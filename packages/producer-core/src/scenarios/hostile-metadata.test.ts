@@ -65,7 +65,7 @@ describe('metadata that makes no sense', () => {
     expect(sent).toMatchObject({ value: { partition: 0 } });
   });
 
-  test('invented partitions are given up when right responses go on without them', async () => {
+  test('invented partitions are given up when right responses continue without them', async () => {
     const { producer, runtime } = await misled(partitionsOf(...Array(50).keys()));
     const early = watch(producer.send({ topic: 'payments', partition: 0, value: 'x' }));
     await runtime.advance(500);

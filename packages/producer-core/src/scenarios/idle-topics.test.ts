@@ -62,7 +62,7 @@ test('C10: a partition of which a request is still out is not forgotten, though 
     watch(producer.send({ topic: 'payments', value: 'v' }));
     await runtime.settle();
   }
-  expect(late.error).toMatchObject({ fate: 'unknown' });
+  expect(late.error).toMatchObject({ deliveryStatus: 'unknown' });
   transport.take();
   watch(producer.send({ topic: 'job', value: 'next' }));
   await runtime.settle();

@@ -152,7 +152,7 @@ describe('C18: partitions of one broker', () => {
     expect(partitionsOf(transport)).toEqual([[1, [1]]]);
   });
 
-  test('go on waiting when a partition gets more whose batch is due and may not leave yet', async () => {
+  test('continue waiting when a partition gets more whose batch is due and may not leave yet', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1] });
     const { producer, runtime } = await bench({ lingerMs: 20 }, transport);
     send(producer, 0, 'a');
@@ -187,7 +187,7 @@ describe('C18: partitions of one broker', () => {
     const [request] = transport.take();
     const due = send(producer, 1, 'd');
     await runtime.advance(201);
-    expect(due.error).toMatchObject({ code: 'DELIVERY_TIMEOUT', fate: 'not-stored' });
+    expect(due.error).toMatchObject({ code: 'DELIVERY_TIMEOUT', deliveryStatus: 'not-stored' });
     send(producer, 1, 'e');
     request!.respond();
     await runtime.settle();

@@ -38,7 +38,7 @@ describe('a topic that is deleted and recreated', () => {
     expect(transport.only().request.partitions[0]!.topicId).toBe('second');
   });
 
-  test('a request goes on saying the first one while the cluster knows none', async () => {
+  test('a request continues saying the first one while the cluster knows none', async () => {
     const { producer, runtime, transport } = await written();
     transport.topics = {};
     transport.topicId = undefined;
@@ -143,7 +143,7 @@ describe('a topic that is deleted and recreated', () => {
     };
     await runtime.advance(1_500);
     expect(outcomes.map(({ error }) => error)).toMatchObject(
-      Array(2).fill({ code: 'DELIVERY_TIMEOUT', fate: 'unknown' }),
+      Array(2).fill({ code: 'DELIVERY_TIMEOUT', deliveryStatus: 'unknown' }),
     );
     expect(producer.stats().splits).toBe(response === 'MESSAGE_TOO_LARGE' ? 1 : 0);
   });

@@ -128,7 +128,7 @@ describe('C14: a record for a partition that does not exist', () => {
     await runtime.advance(10);
     expect(healthy.value).toBeDefined();
     await runtime.advance(2_000);
-    expect(missing.error).toMatchObject({ code: 'METADATA_TIMEOUT', fate: 'not-stored' });
+    expect(missing.error).toMatchObject({ code: 'METADATA_TIMEOUT', deliveryStatus: 'not-stored' });
   });
 });
 

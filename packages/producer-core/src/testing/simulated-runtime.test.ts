@@ -36,7 +36,7 @@ describe('simulated runtime', () => {
     expect(await tangle(7, { extraDraw: true })).toEqual(await tangle(7));
   });
 
-  test('the same name gives the same stream, and goes on where it stopped', () => {
+  test('the same name gives the same stream, and continues where it stopped', () => {
     const one = createSimulatedRuntime({ seed: 5 });
     const other = createSimulatedRuntime({ seed: 5 });
     const draws = [one.fork('x').random(), one.fork('x').random()];

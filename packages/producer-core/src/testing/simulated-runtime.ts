@@ -244,7 +244,7 @@ export class SimulatedRuntime implements Runtime {
   }
 }
 
-/** One turn of the real event loop, so that Node reports rejections that nobody handled before the caller goes on. */
+/** One turn of the real event loop, so that Node reports rejections that nobody handled before the caller continues. */
 function afterRealTurn(done: () => void): void {
   endOfTurn(done);
 }

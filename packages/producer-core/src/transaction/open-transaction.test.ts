@@ -22,7 +22,7 @@ test('a partition that is added just when its transaction is spoiled does not jo
 
   expect(transaction.admits(partition)).toBe(false);
   await new Promise(setImmediate);
-  // Whoever waits for the same response is notified after the transaction has looked at it, and before it goes on.
+  // Whoever waits for the same response is notified after the transaction has looked at it, and before it continues.
   void added.promise.then(() => transaction.markAbortOnly(new Error('a send failed')));
   added.resolve({ action: 'done' });
   await new Promise(setImmediate);

@@ -25,7 +25,7 @@ export class OpenTransaction {
   readonly consumed = new ConsumedPositions();
   /** The coordinator may know of it: it has to be ended there. */
   isKnown = false;
-  /** It was ended without its work, which may go on and not know. */
+  /** It was ended without its work, which may continue unaware. */
   isCutOff = false;
   /** `null` while it is not over. */
   outcome: TransactionOutcome | null = null;

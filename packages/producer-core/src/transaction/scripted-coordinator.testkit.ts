@@ -1,7 +1,7 @@
 import type { Api, Fields, Given, ValueOf } from '@sendonce/kafka-protocol';
 import { type ProtocolErrorName, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { TransportError } from '@sendonce/kafka-protocol/common';
-import type { ProtocolAnswer, ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolRequestOptions, ProtocolResponse, ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { expect, onTestFinished } from 'vitest';
 import type { ProducerEvent } from '../hooks/hooks.ts';
 import type { TransactionalProducerOptions } from '../options.ts';
@@ -67,7 +67,7 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
     api: Api<Q, R>,
     given: Given<ValueOf<Q>>,
     { versions = api.versions }: ProtocolRequestOptions,
-  ): Promise<ProtocolAnswer<R>> {
+  ): Promise<ProtocolResponse<R>> {
     const body = given as Body;
     const version = Math.min(versions.max, api.versions.max);
     // As it would be on the wire: a field that the version lacks is not there.

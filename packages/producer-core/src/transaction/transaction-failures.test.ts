@@ -37,7 +37,7 @@ describe('calls that can’t be part of a transaction', () => {
     expect(transport.said()).toEqual([]);
   });
 
-  test('a transaction inside a transaction is refused, and the outer one goes on', async () => {
+  test('a transaction inside a transaction is refused, and the outer one continues', async () => {
     const bench = await transactionBench(2);
     const inner = await run(bench, async (tx) => {
       await tx.send(payment('a'));
@@ -212,7 +212,7 @@ describe('transactions that don’t do much', () => {
     expect(transport.said()).toEqual(['abort']);
   });
 
-  test('work that goes on after its end harms nobody', async () => {
+  test('work that continues after its end harms nobody', async () => {
     const bench = await transactionBench(2, { transactionTimeoutMs: 1_000 });
     const late = Promise.withResolvers<void>();
     const first = watch(

@@ -20,7 +20,7 @@ function noteRequests({ transport }: TransactionBench): string[] {
 }
 
 describe('X4: what is said to the coordinator', () => {
-  test('version 1: a partition is added before its first batch leaves, and the epoch goes on', async () => {
+  test('version 1: a partition is added before its first batch leaves, and the epoch continues', async () => {
     const bench = await transactionBench(1);
     const seen = noteRequests(bench);
     for (const value of ['a', 'b']) await run(bench, (tx) => tx.send(payment(value)));

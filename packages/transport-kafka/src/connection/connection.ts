@@ -47,7 +47,7 @@ export class Connection {
   #newPendingWrites = 0;
   #correlationId = 0;
   /** Responses come in order, so none can follow for an earlier request. */
-  #oldestUnansweredId = 0;
+  #oldestPendingId = 0;
   #clusterId: string | undefined;
   #isUsed = false;
   #isFlushScheduled = false;
@@ -270,7 +270,7 @@ export class Connection {
     const isExpected = call !== undefined && call.correlationId === correlationId;
     if (!isExpected && !this.#wasSentWithoutAcks(correlationId))
       throw new Error(`received correlation ID ${correlationId}, expected ${call?.correlationId ?? 'none'}`);
-    this.#oldestUnansweredId = (correlationId + 1) & correlationIdMask;
+    this.#oldestPendingId = (correlationId + 1) & correlationIdMask;
     // Azure Event Hubs responds to acks=0 too.
     if (!isExpected) return;
     const throttleTimeMs = call.onResponse(frame, ownsBytes);
@@ -282,7 +282,7 @@ export class Connection {
 
   /** Every request between the last response and the oldest call in flight had acks=0. IDs wrap around. */
   #wasSentWithoutAcks(correlationId: number): boolean {
-    const distanceTo = (id: number): number => (id - this.#oldestUnansweredId) & correlationIdMask;
+    const distanceTo = (id: number): number => (id - this.#oldestPendingId) & correlationIdMask;
     const end = this.#inFlight[0]?.correlationId ?? this.#correlationId;
     return correlationId >= 0 && distanceTo(correlationId) < distanceTo(end);
   }

@@ -122,8 +122,8 @@ describe('a fault', () => {
   it('injectError: any error, before or after the batch is stored, for the partitions that match', async () => {
     const { runtime, cluster, transport, eventsOf } = simulateCluster({ topics: { payments: { partitions: 3 } } });
     const { batchOf } = await import('../testkit/batches.testkit.ts');
-    cluster.faults.answerWith(7, { partition: 0 }, { logStartOffset: 44n });
-    cluster.faults.answerWith(19, { partition: 2 }, { when: 'after' });
+    cluster.faults.injectError(7, { partition: 0 }, { logStartOffset: 44n });
+    cluster.faults.injectError(19, { partition: 2 }, { when: 'after' });
     const partitions = [0, 1, 2].map((partition) => ({
       topic: 'payments',
       partition,
@@ -144,8 +144,8 @@ describe('a fault', () => {
 
   it('injectError: for a request as a whole', async () => {
     const { runtime, cluster, transport } = simulateCluster();
-    cluster.faults.answerWith(31, { api: 'initProducerId' });
-    cluster.faults.answerWith(29, { api: 'metadata' });
+    cluster.faults.injectError(31, { api: 'initProducerId' });
+    cluster.faults.injectError(29, { api: 'metadata' });
     await expect(runtime.runUntilSettled(transport.initProducerId())).rejects.toMatchObject({
       name: 'ProtocolError',
       errorCode: 31,
@@ -162,11 +162,11 @@ describe('a match', () => {
     const request = (...topics: string[]) => runtime.runUntilSettled(transport.metadata(topics));
     const armed = cluster.faults.loseReply({ api: 'metadata', topic: 'refunds', times: Number.POSITIVE_INFINITY });
     expect((await request('payments')).topics).toMatchObject([{ topic: 'payments', errorCode: 0 }]);
-    expect(armed.strikes).toBe(0);
+    expect(armed.timesTriggered).toBe(0);
     await expect(request('payments', 'refunds')).rejects.toMatchObject({ code: 'REQUEST_TIMEOUT' });
-    expect(armed.strikes).toBe(1);
+    expect(armed.timesTriggered).toBe(1);
     armed.cancel();
-    cluster.faults.answerWith(29, { api: 'metadata', topic: 'refunds', times: 2 });
+    cluster.faults.injectError(29, { api: 'metadata', topic: 'refunds', times: 2 });
     expect((await request('payments')).topics).toMatchObject([{ errorCode: 0 }]);
     expect((await request('payments', 'refunds')).topics).toMatchObject([
       { topic: 'payments', errorCode: 0, partitions: [{ partition: 0 }] },
@@ -191,16 +191,16 @@ describe('a match', () => {
 
   it('triggers once, or `times` times, from the nth request on', async () => {
     const { cluster, produce } = simulateCluster();
-    const armed = cluster.faults.answerWith(7, { nth: 2, times: 2 });
+    const armed = cluster.faults.injectError(7, { nth: 2, times: 2 });
     const responses = [];
     for (let n = 0; n < 4; n++) responses.push((await produce({ producerId: -1 })).errorCode);
     expect(responses).toEqual([0, 7, 7, 0]);
-    expect(armed.strikes).toBe(2);
+    expect(armed.timesTriggered).toBe(2);
   });
 
   it('triggers until it is cancelled', async () => {
     const { cluster, produce } = simulateCluster();
-    const armed = cluster.faults.answerWith(7, { times: Number.POSITIVE_INFINITY });
+    const armed = cluster.faults.injectError(7, { times: Number.POSITIVE_INFINITY });
     for (let n = 0; n < 5; n++) expect((await produce({ producerId: -1 })).errorCode).toBe(7);
     armed.cancel();
     expect((await produce({ producerId: -1 })).errorCode).toBe(0);
@@ -212,19 +212,19 @@ describe('a match', () => {
       topics: { payments: { partitions: 2, replicationFactor: 2 }, refunds: { replicationFactor: 1 } },
     });
     const { faults } = cluster;
-    faults.answerWith(7, { topic: 'refunds' });
+    faults.injectError(7, { topic: 'refunds' });
     expect((await produce({ producerId: 1 })).errorCode).toBe(0);
     expect((await produce({ producerId: 1, topic: 'refunds' })).errorCode).toBe(7);
-    faults.answerWith(7, { partition: 1 });
+    faults.injectError(7, { partition: 1 });
     expect((await produce({ producerId: 1, baseSequence: 1 })).errorCode).toBe(0);
     expect((await produce({ producerId: 1, partition: 1, broker: 2 })).errorCode).toBe(7);
-    faults.answerWith(7, { broker: 2 });
+    faults.injectError(7, { broker: 2 });
     expect((await produce({ producerId: 1, baseSequence: 2 })).errorCode).toBe(0);
     expect((await produce({ producerId: 1, partition: 1, broker: 2 })).errorCode).toBe(7);
-    faults.answerWith(7, { baseSequence: 4 });
+    faults.injectError(7, { baseSequence: 4 });
     expect((await produce({ producerId: 1, baseSequence: 3 })).errorCode).toBe(0);
     expect((await produce({ producerId: 1, baseSequence: 4 })).errorCode).toBe(7);
-    faults.answerWith(7);
+    faults.injectError(7);
     await runtime.runUntilSettled(transport.initProducerId());
     expect((await produce({ producerId: 1, baseSequence: 4 })).errorCode).toBe(7);
   });

@@ -25,7 +25,7 @@ function join(memberId = '', { needsId = false, rebalanceTimeoutMs = 60_000 } = 
   group.join(request, (response) => joined.push(response));
 }
 
-it('a member that shows no sign of life is removed, and who waits for it goes on', async () => {
+it('a member that shows no sign of life is removed, and who waits for it continues', async () => {
   join();
   join(); // the first one never joins again
   expect(joined).toHaveLength(1);

@@ -37,7 +37,7 @@ const logOfGroup = () =>
     .find((partition) => partition.log().length > 0)!;
 
 describe('M9: when its coordinator dies', () => {
-  it('a group of KIP-848 goes on as it was, and members keep their epochs', async () => {
+  it('a group of KIP-848 continues as it was, and members keep their epochs', async () => {
     await play('heartbeat', ['M', join]);
     await play('heartbeat', ['N', join]);
     await play('heartbeat', ['M', { epoch: 1, owned: { t: [0, 1, 2, 3] } }]);

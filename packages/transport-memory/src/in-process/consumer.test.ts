@@ -96,7 +96,7 @@ describe('a consumer', () => {
     expect(offsets(await take(cluster.consumer({ ...group, groupId: 'others' }), 2))).toEqual([0, 1]);
   });
 
-  it('leaving the loop keeps the position; the next loop goes on', async () => {
+  it('leaving the loop keeps the position; the next loop continues', async () => {
     const { cluster, produce } = simulateCluster();
     await produce({ producerId: 1, count: 5 });
     const consumer = cluster.consumer(group);
@@ -125,7 +125,7 @@ describe('a consumer', () => {
     expect(offsets(await take(consumer, 1))).toEqual([3]);
   });
 
-  it('goes on reading over a failover, and committed offsets outlive every broker', async () => {
+  it('continues reading over a failover, and committed offsets outlive every broker', async () => {
     const { runtime, cluster, produce } = simulateCluster({
       brokers: 2,
       topics: { payments: { replicationFactor: 2 } },
@@ -147,7 +147,7 @@ describe('a consumer', () => {
     expect(cluster.committedOffset('billing', 'payments', 0)).toBe(1);
   });
 
-  it('when the log does not have what comes next it goes on where there is something, and says so', async () => {
+  it('when the log does not have what comes next it continues where there is something, and says so', async () => {
     const simulated = simulateCluster();
     const { cluster } = simulated;
     await fill(simulated, 6);
@@ -205,7 +205,7 @@ describe('a group', () => {
     ]);
   });
 
-  it('a member that keeps a partition goes on where it is; the new owner of another begins at the committed offset', async () => {
+  it('a member that keeps a partition continues where it is; the new owner of another begins at the committed offset', async () => {
     const simulated = simulateCluster({ topics: { payments: { partitions: 2 } } });
     await fill(simulated, 3, 2);
     const one = simulated.cluster.consumer(group);

@@ -47,7 +47,7 @@ function copyInto(member: PartitionMember, batches: readonly LogBatch[]): void {
 const stored = ({ replica }: PartitionMember) => [...replica.log.batches()];
 
 describe('M6: a follower keeps what it shares with its new leader', () => {
-  it('when both went on after a common past, under epochs that the other never saw', () => {
+  it('when both continued after a common past, under epochs that the other never saw', () => {
     const [leader, follower] = [memberOf(1), memberOf(2)];
     const shared = [write(leader, 1, 3), write(leader, 1, 2)];
     copyInto(follower, shared);

@@ -203,7 +203,7 @@ describe('M6: acks=all', () => {
   });
 });
 
-describe('M6: a leader that was deposed without hearing of it', () => {
+describe('M6: a leader that was deposed without learning of it', () => {
   /** Broker 1 leads, freezes with requests in its socket, and loses the leadership meanwhile. */
   async function freezeTheLeader(seed = 1) {
     const simulated = simulateCluster({ ...three, sessionTimeoutMs: 500 }, seed);

@@ -9,7 +9,7 @@ export interface SimulatedCluster {
   readonly runtime: SimulatedRuntime;
   readonly cluster: MemoryCluster;
   readonly transport: Transport;
-  /** Sends one batch to partition 0 of `payments` on broker 1, unless told otherwise, and runs until the response arrives. */
+  /** Sends one batch to partition 0 of `payments` on broker 1, by default, and runs until the response arrives. */
   produce(batch: TestProduce): Promise<PartitionResult>;
   /** The same without running: for requests that stay without a response for now. */
   send(batch: TestProduce): Promise<PartitionResult>;

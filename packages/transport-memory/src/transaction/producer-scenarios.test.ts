@@ -87,7 +87,7 @@ class Scene {
     return { groupId, memberId: joined.memberId, generationId };
   }
 
-  /** What the group goes on behind; 'unstable' while a transaction holds it. */
+  /** Where the group continues; 'unstable' while a transaction holds it. */
   async committedOffset(groupId: string): Promise<unknown> {
     const { body } = await this.runtime.runUntilSettled(
       this.cluster
@@ -280,7 +280,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect([next, scene.seen]).toEqual([ok, ['next']]);
   });
 
-  test('20: when the epochs of a producer id are used up, transactions go on with another id, each once', async () => {
+  test('20: when the epochs of a producer id are used up, transactions continue with another id, each once', async () => {
     const scene = new Scene(version, { firstProducerEpoch: 32_761 });
     const producer = await scene.producer({ requestTimeoutMs: 1_000 });
     const values = Array.from({ length: 8 }, (_, index) => `${index}`);
@@ -354,7 +354,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(await scene.committedOffset('ledger')).toBe(2n);
   });
 
-  test('a producer that was idle until its transactional id was forgotten goes on', async () => {
+  test('a producer that was idle until its transactional id was forgotten continues', async () => {
     const scene = new Scene(version);
     const producer = await scene.producer();
     const dayMs = 86_400_000;
@@ -392,7 +392,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
   });
 });
 
-test('30: the finalized feature decides, and a producer that lives through the change goes on', async () => {
+test('30: the finalized feature decides, and a producer that lives through the change continues', async () => {
   const scene = new Scene(1);
   const producer = await scene.producer({ metadataMaxAgeMs: 1_000 });
   for (const [index, version] of ([1, 2, 1, 2] as const).entries()) {

@@ -51,7 +51,7 @@ describe('when the epochs of a producer id are used up', () => {
     expect(fenced).toMatchObject({ state: 'PrepareAbort', producerId: 7n, epoch: 32_767 });
     const aborted = complete(fenced, 2);
     expect(aborted).toMatchObject({ state: 'CompleteAbort', ...next });
-    // Its producer, which wakes up now, goes on with what it would have got.
+    // Its producer, which wakes up now, continues with what it would have got.
     expect(endAndRaiseEpoch(aborted, last, false, nextProducerId, 3)).toBe(aborted);
     expect(initialise(aborted, { timeoutMs: 60_000, identity: last }, nextProducerId, 0, 3)).toMatchObject(next);
     // Not when a new instance was there.

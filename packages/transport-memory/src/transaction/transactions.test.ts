@@ -150,7 +150,7 @@ it('a transaction ends though its topic is deleted while a marker waits for a le
   const { client, cluster, runtime } = scene(2, { brokers: 2, topics: { [topic]: { replicationFactor: 1 } } });
   client.coordinator = cluster.partition(topic, 0).leader === 1 ? 2 : 1;
   const ids = Array.from({ length: 10 }, (_, n) => `id-${n}`);
-  // One whose coordinator is the other broker, which goes on when the leader dies.
+  // One whose coordinator is the other broker, which continues when the leader dies.
   let other = '';
   for (const each of ids) if ((await client.init(each)).errorCode === 0) other = each;
   let me = await client.start(other);
@@ -184,7 +184,7 @@ describe('a transaction that lasts too long', () => {
     expect(seen).toEqual([]);
   });
 
-  it('version 2: its producer may take that for its own abort, and goes on', async () => {
+  it('version 2: its producer may take that for its own abort, and continues', async () => {
     const { client, runtime } = scene(2);
     const me = await client.start(id, 5_000);
     await client.produce(id, me);

@@ -50,7 +50,7 @@ it('a lost reply makes kafkajs store twice; idempotent it is recognised', async 
     await producer.connect();
     const lost = cluster.faults.loseReply({ topic: 'payments', partition });
     await producer.send({ topic: 'payments', messages: [{ partition, value: '12.50' }] });
-    expect(lost.strikes).toBe(1);
+    expect(lost.timesTriggered).toBe(1);
     await producer.disconnect();
   };
   await Promise.all([sendOnce(0, false), sendOnce(1, true)]);
@@ -85,7 +85,7 @@ it('kafkajs creates, lists and deletes topics, and gets the reason for each fail
   await admin.disconnect();
 });
 
-it('kafkajs goes on when the leader is killed', async () => {
+it('kafkajs continues when the leader is killed', async () => {
   await using running = await start();
   const { cluster, kafka } = running;
   const producer = kafka.producer();

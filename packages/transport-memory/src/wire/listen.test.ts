@@ -1,17 +1,27 @@
 import { once } from 'node:events';
-import { connect, createServer } from 'node:net';
+import { type AddressInfo, connect, createServer } from 'node:net';
 import { ConfigError } from '@sendonce/producer-core/transport';
 import { Kafka } from 'kafkajs';
 import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../index.ts';
 
-/** A port that was free a moment ago, with two more behind it. */
-async function freePort(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1');
-  await once(server, 'listening');
-  const { port } = server.address() as { port: number };
-  await new Promise((resolve) => server.close(resolve));
-  return port;
+/** The first of two consecutive ports that were free a moment ago. */
+async function freePortPair(): Promise<number> {
+  for (;;) {
+    await using first = createServer().listen(0, '127.0.0.1');
+    await once(first, 'listening');
+    const { port } = first.address() as AddressInfo;
+    if (port === 65_535) continue;
+    const second = createServer().listen(port + 1, '127.0.0.1');
+    try {
+      await once(second, 'listening');
+    } catch (error) {
+      if ((error as NodeJS.ErrnoException).code === 'EADDRINUSE') continue;
+      throw error;
+    }
+    await second[Symbol.asyncDispose]();
+    return port;
+  }
 }
 
 const metadataOf = async (brokers: readonly string[]) => {
@@ -24,7 +34,7 @@ const metadataOf = async (brokers: readonly string[]) => {
 
 it('brokers listen one behind the other from a chosen port on, and clients are led to the advertised host', async () => {
   const cluster = createMemoryCluster({ brokers: 2 });
-  const port = await freePort();
+  const port = await freePortPair();
   await using address = await cluster.listen({ port, advertisedHost: 'localhost' });
   expect(address.brokers).toEqual([`localhost:${port}`, `localhost:${port + 1}`]);
   expect(await metadataOf([`127.0.0.1:${port}`])).toEqual(address.brokers);
@@ -36,7 +46,7 @@ it('an IPv6 address is given in brackets, as clients take it', async () => {
 });
 
 it('a port in use is reported, and nothing stays open', async () => {
-  const port = await freePort();
+  const port = await freePortPair();
   await using _taken = await createMemoryCluster().listen({ port: port + 1 });
   const cluster = createMemoryCluster({ brokers: 2 });
   const error = await cluster.listen({ port }).catch((reason: unknown) => reason);

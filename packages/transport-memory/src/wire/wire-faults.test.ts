@@ -22,7 +22,7 @@ it('a fault matches any API by the topic in its request', async () => {
   expect([await request('payments'), await request('refunds'), await request('refunds')]).toEqual([0, 6, 0]);
   const lost = cluster.faults.resetConnection({ api: 'offsetCommit', topic: 'refunds' }, 'after');
   await client.request(offsetCommit, 2, commitTo('payments'));
-  expect(lost.strikes).toBe(0);
+  expect(lost.timesTriggered).toBe(0);
   client.send(offsetCommit, 2, 1, commitTo('refunds'));
   await client.closed;
   expect(cluster.committedOffset('billing', 'refunds', 0)).toBe(7);

@@ -177,7 +177,7 @@ export class RandomScript {
   async #classicStep(member: string): Promise<void> {
     const { isIn, epoch } = this.#known.get(member)!;
     const instance = this.#theme.classic[member];
-    // Who takes the place of a static member does not disturb the others.
+    // Who replaces a static member does not disturb the others.
     const isReplacement = instance && this.#classicInstances.has(instance);
     if (!isIn) await (this.#isClassic && !isReplacement ? this.#joinTogether([member]) : this.#joinAlone(member));
     else

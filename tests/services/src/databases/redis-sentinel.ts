@@ -30,7 +30,7 @@ const sentinelCount = 3;
 const quorum = 2;
 const downAfterMs = 500;
 const failoverTimeoutMs = 1_000;
-const patienceMs = 60_000;
+const waitMaxMs = 60_000;
 
 /** A primary, a replica and three sentinels, on loopback. */
 export async function startRedisSentinel(): Promise<RedisSentinelService> {
@@ -128,9 +128,9 @@ async function knowsAll(sentinel: Redis): Promise<boolean> {
 }
 
 async function until(what: string, holds: () => Promise<boolean>): Promise<void> {
-  const deadlineMs = performance.now() + patienceMs;
+  const deadlineMs = performance.now() + waitMaxMs;
   while (!(await holds())) {
-    if (performance.now() > deadlineMs) throw new Error(`Waited ${patienceMs} ms for ${what}.`);
+    if (performance.now() > deadlineMs) throw new Error(`Waited ${waitMaxMs} ms for ${what}.`);
     await delay(20);
   }
 }

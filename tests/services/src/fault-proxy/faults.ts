@@ -72,7 +72,7 @@ export interface OrderedFault {
 export interface PlannedFault {
   readonly kind: FaultKind;
   readonly ms: number;
-  /** For `hold-reply`: resolves when the reply may go on. */
+  /** For `hold-reply`: resolves when the reply may continue. */
   readonly waitForRelease?: () => Promise<void>;
 }
 
@@ -80,7 +80,7 @@ export interface PlannedFault {
 export interface HeldReplies {
   /** How many connections have one waiting, with whatever is behind it. */
   readonly count: number;
-  /** Lets them go on, and holds no others. */
+  /** Lets them continue, and holds no others. */
   release(): void;
 }
 

@@ -6,7 +6,7 @@ import { ProxiedConnection } from './proxied-connection.ts';
 /** Where a proxy's port leads to: a port on loopback, or an address. */
 export type ProxyDestination = number | { readonly host: string; readonly port: number };
 
-/** Connections on which no request goes on. */
+/** Connections on which no request continues. */
 export interface StalledConnections {
   /** How many of them are open, on either side. */
   readonly count: number;

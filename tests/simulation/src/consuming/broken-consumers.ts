@@ -127,7 +127,7 @@ export const brokenConsumers: readonly BrokenConsumer[] = [
     ],
   },
   {
-    name: 'a member that the group went on without keeps its partitions',
+    name: 'a member that the group continued without keeps its partitions',
     rule: 'H5',
     mode: 'rough',
     seedsMax,

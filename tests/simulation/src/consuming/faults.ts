@@ -27,7 +27,7 @@ const transactionApis: typeof apis = ['produce', 'txnOffsetCommit', 'endTxn'];
 
 const isStall = (kind: ConsumingFault): kind is StallFault => stallFaults.some((each) => each === kind);
 
-/** Lets faults strike the group's requests and brokers at random until it is told to stop. */
+/** Injects faults into the group's requests and brokers at random until it is stopped. */
 export class ConsumingFaults {
   readonly #world: ConsumingWorld;
   readonly #brokerIds: readonly number[];
@@ -45,7 +45,7 @@ export class ConsumingFaults {
     const where = plan.effects === 'transactions' ? 'with' : 'without';
     cluster.onEvent(() => coverage.add(`operation: commit held back ${where} transactions`), ['request-held-back']);
     for (const [kind, gapMs] of Object.entries(this.#world.plan.faultGapsMs))
-      void this.#strikeAgainAndAgain(kind as ConsumingFault, gapMs);
+      void this.#injectRepeatedly(kind as ConsumingFault, gapMs);
   }
 
   /** Resolves when the lasting faults are over too. */
@@ -56,7 +56,7 @@ export class ConsumingFaults {
     await Promise.all(this.#lasting);
   }
 
-  async #strikeAgainAndAgain(kind: ConsumingFault, gapMs: number): Promise<void> {
+  async #injectRepeatedly(kind: ConsumingFault, gapMs: number): Promise<void> {
     const stream = this.#world.runtime.fork(`fault ${kind}`);
     const dice = new Dice(() => stream.random());
     for (;;) {
@@ -67,13 +67,13 @@ export class ConsumingFaults {
       const { disturbances, runtime } = this.#world;
       const disturbs = kind === 'longOutage' || !isStall(kind);
       if (disturbs) disturbances.ongoing++;
-      await this.#strike(kind, dice);
+      await this.#inject(kind, dice);
       if (disturbs)
         Object.assign(disturbances, { ongoing: disturbances.ongoing - 1, endedAtMs: runtime.monotonicMs() });
     }
   }
 
-  #strike(kind: ConsumingFault, dice: Dice): void | Promise<void> {
+  #inject(kind: ConsumingFault, dice: Dice): void | Promise<void> {
     const { cluster, plan, ledger } = this.#world;
     if (isStall(kind)) {
       this.#lasting.push(stall(this.#world, kind, dice));
@@ -137,14 +137,14 @@ export class ConsumingFaults {
     if (ledger.partition({ topic, partition: 0 }).isDeleted) return;
     if (count >= (plan.mode === 'operations' ? plan.partitions + 2 : partitionsMax)) return;
     // `from` says where a group begins a topic. Once it has, whatever is written to a new partition is new to it.
-    const hasBegun = ledger
+    const hasStarted = ledger
       .partitionsOf([topic])
       .every(({ partition }) => cluster.committedOffset(groupId, topic, partition) !== null);
     cluster.addPartitions(topic, count + 1);
-    ledger.addPartition(topic, plan.from === 'earliest' || hasBegun);
+    ledger.addPartition(topic, plan.from === 'earliest' || hasStarted);
     trace.note('fault', () => `${topic}-${count} is added`);
     coverage.add('operation: partition added');
-    if (plan.from === 'latest' && hasBegun) coverage.add("operation: partition added under from: 'latest'");
+    if (plan.from === 'latest' && hasStarted) coverage.add("operation: partition added under from: 'latest'");
   }
 
   /** The followers of a partition are down while it grows; then its leader dies, and one of them is elected. */

@@ -77,7 +77,7 @@ export class Application {
         break;
       }
       if (producer.state === 'ready') continue;
-      // The first question of a process that is gone, arriving late, fences whoever has the id by then.
+      // The first request of a process that is gone, arriving late, fences whoever has the id by then.
       await producer.close();
       producer = await this.#producer(last, this.#world.cluster.transport());
     }

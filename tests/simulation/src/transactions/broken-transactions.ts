@@ -74,7 +74,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'after a produce request without a response the old epoch goes on, on Redpanda',
+    name: 'after a produce request without a response the old epoch continues, on Redpanda',
     rule: 'X3',
     seedsMax: 100,
     patches: [
@@ -95,7 +95,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'after an error the old epoch goes on',
+    name: 'after an error the old epoch continues',
     rule: 'X3',
     seedsMax: 100,
     patches: [
@@ -107,7 +107,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'after a request without a response the old epoch goes on, and the request ends the next transaction',
+    name: 'after a request without a response the old epoch continues, and the request ends the next transaction',
     rule: 'X3',
     from: 84,
     seedsMax: 300,
@@ -134,7 +134,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     ],
   },
   {
-    name: 'sequences go on in a new epoch',
+    name: 'sequences continue in a new epoch',
     rule: 'X3',
     seedsMax: 100,
     patches: [
@@ -192,7 +192,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [{ file: consumed, find: 'BigInt(offset) + 1n', replace: 'BigInt(offset)' }],
   },
   {
-    name: 'a fence after an unanswered commit is told as an abort',
+    name: 'a fence after an unanswered commit is reported as an abort',
     rule: 'X5',
     from: 63,
     seedsMax: 1_000,

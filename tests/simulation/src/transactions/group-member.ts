@@ -29,14 +29,14 @@ const rebalanceTimeoutMs = 500;
 const protocols = [{ name: 'range', metadata: consumerSubscription.encode(0, { topics: ['in'] }) }];
 const everything = new Uint8Array([1]);
 
-/** What a process knows of its application's group: who it is there, whether it has the partition, and where the group goes on. */
+/** What a process knows of its application's group: who it is there, whether it has the partition, and where the group continues. */
 export class GroupMember {
   readonly #world: TransactionWorld;
   readonly #process: SimulatedProcess;
   /** As `tx.consumed` wants it. Where the group has no members, anybody may commit. */
   metadata: ConsumerGroupMetadata;
   #isOwner = false;
-  /** The broker that answered last. */
+  /** The broker that responded last. */
   #brokerId = 1;
 
   constructor(world: TransactionWorld, process: SimulatedProcess, groupId: string) {
@@ -45,7 +45,7 @@ export class GroupMember {
     this.metadata = { groupId, memberId: '', generationId: -1 };
   }
 
-  /** Where the group goes on, or `null` when another process has the partition. Waits while a transaction holds it, as consumers have to. */
+  /** Where the group continues, or `null` when another process has the partition. Waits while a transaction holds it, as consumers have to. */
   async position(): Promise<number | null> {
     const { coverage, plan } = this.#world;
     if (plan.hasMembers) {
@@ -53,18 +53,18 @@ export class GroupMember {
       if (!this.#isOwner) return null;
     }
     const { groupId } = this.metadata;
-    const question = { groupId, topics: [{ name: 'in', partitionIndexes: [0] }], requireStable: true };
-    const answer = await this.#ask(offsetFetch, 7, question, ({ errorCode, topics }) => {
+    const query = { groupId, topics: [{ name: 'in', partitionIndexes: [0] }], requireStable: true };
+    const response = await this.#ask(offsetFetch, 7, query, ({ errorCode, topics }) => {
       const found = topics[0]?.partitions[0];
       if (found?.errorCode === unstableOffset) coverage.add('position: held by a transaction');
       return errorCode === 0 && found?.errorCode === 0;
     });
-    return Math.max(0, Number(answer.topics[0]!.partitions[0]!.committedOffset));
+    return Math.max(0, Number(response.topics[0]!.partitions[0]!.committedOffset));
   }
 
   async #belongs(): Promise<boolean> {
     if (this.metadata.generationId < 0) return false;
-    const { errorCode } = await this.#ask(heartbeat, 3, this.metadata, (answer) => ofMembers.has(answer.errorCode));
+    const { errorCode } = await this.#ask(heartbeat, 3, this.metadata, (response) => ofMembers.has(response.errorCode));
     if (errorCode !== protocolErrorCodes.NONE) this.#world.coverage.add('group: a member has to join again');
     return errorCode === protocolErrorCodes.NONE;
   }
@@ -81,25 +81,25 @@ export class GroupMember {
     if (!isMember) return;
     const { memberId } = joined;
     const assignments = memberId === leader ? [{ memberId: members.at(-1)!.memberId, assignment: everything }] : [];
-    const question = { groupId, memberId, generationId, assignments };
-    const { assignment, errorCode } = await this.#ask(syncGroup, 3, question, (each) => ofMembers.has(each.errorCode));
+    const query = { groupId, memberId, generationId, assignments };
+    const { assignment, errorCode } = await this.#ask(syncGroup, 3, query, (each) => ofMembers.has(each.errorCode));
     this.#isOwner = errorCode === protocolErrorCodes.NONE && assignment.length > 0;
   }
 
-  /** Asks one broker after the other until an answer will do. */
+  /** Asks one broker after the other until a response will do. */
   async #ask<Q extends Fields, R extends Fields>(
     api: Api<Q, R>,
     version: number,
     body: Given<ValueOf<Q>>,
-    willDo: (answer: ValueOf<R>) => boolean,
+    willDo: (response: ValueOf<R>) => boolean,
   ): Promise<ValueOf<R>> {
     const transport = this.#process.wrapProtocol(this.#world.cluster.transport({ connectTimeoutMs: 1_000 }));
     const options = { timeoutMs: 2_000, connection: 'group', versions: { min: version, max: version } };
     for (;;) {
-      const answer = await transport.request(this.#brokerId, api, body, options).catch(() => null);
-      if (answer !== null && willDo(answer.body)) {
+      const response = await transport.request(this.#brokerId, api, body, options).catch(() => null);
+      if (response !== null && willDo(response.body)) {
         await transport.close();
-        return answer.body;
+        return response.body;
       }
       this.#brokerId = (this.#brokerId % this.#world.plan.brokers) + 1;
       await new Promise<void>((resolve) => this.#process.runtime.schedule(50, resolve));

@@ -36,7 +36,7 @@ const stepsMax = 600_000;
 /** How often a coordinator looks for transactions that are too old, and a little more. */
 const timeoutCheckMs = 11_000;
 
-/** Runs one seed from its plan to the checker's verdict. Every fourth one has the transport that ships, over connections in the process. */
+/** Runs one seed from its plan to the checker's result. Every fourth one has the transport that ships, over connections in the process. */
 export async function runTransactionSeed({
   seed,
   profile,

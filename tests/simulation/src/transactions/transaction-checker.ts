@@ -6,7 +6,7 @@ export interface TransactionEvidence {
   readonly entries: readonly TransactionEntry[];
   /** By partition. */
   readonly views: readonly CommittedView[];
-  /** By application: where its group goes on. */
+  /** By application: where its group continues. */
   readonly positions: ReadonlyMap<string, number>;
 }
 
@@ -15,7 +15,7 @@ interface Place {
   readonly offset: number;
 }
 
-/** Holds what readers of committed records see against what the applications were told. */
+/** Holds what readers of committed records see against what the applications received. */
 export function checkTransactions({ entries, views, positions }: TransactionEvidence): Violation[] {
   const violations: Violation[] = [];
   const report = (property: string, message: string): void => {
@@ -60,11 +60,11 @@ function checkWhole(entry: TransactionEntry, places: ReadonlyMap<string, Place>,
   if (outcome !== 'committed') return;
   for (const { value, partition, offset } of records) {
     const place = places.get(value);
-    // -1: stored, and no answer said where.
+    // -1: stored, and no response said where.
     if (place === undefined || offset === -1) continue;
     if (place.partition !== partition || place.offset !== offset)
       report(
-        'a record is where its answer said',
+        'a record is where its response said',
         `"${value}" is at ${place.partition}:${place.offset}, not ${partition}:${offset}`,
       );
   }
@@ -86,7 +86,7 @@ function checkOrder(entries: readonly TransactionEntry[], places: ReadonlyMap<st
   }
 }
 
-/** Each input has one output, up to where the group goes on, and none beyond. */
+/** Each input has one output, up to where the group continues, and none beyond. */
 function checkInputs(
   entries: readonly TransactionEntry[],
   position: number,
@@ -103,7 +103,7 @@ function checkInputs(
     if (count === (input < position ? 1 : 0)) continue;
     report(
       'offsets are committed with the records',
-      `the group goes on at ${position}, and input ${input} has ${count} outputs`,
+      `the group continues at ${position}, and input ${input} has ${count} outputs`,
     );
   }
 }

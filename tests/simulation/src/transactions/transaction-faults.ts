@@ -12,7 +12,7 @@ const passing = [
   code.UNKNOWN_SERVER_ERROR,
 ];
 
-/** What a broker may answer instead of doing what it was asked for. */
+/** What a broker may return instead of doing what it was asked for. */
 const refusals: Readonly<Record<(typeof struckApis)[number], readonly number[]>> = {
   produce: [code.NOT_LEADER_OR_FOLLOWER, code.CONCURRENT_TRANSACTIONS, code.INVALID_RECORD, code.TRANSACTION_ABORTABLE],
   initProducerId: passing,
@@ -23,7 +23,7 @@ const refusals: Readonly<Record<(typeof struckApis)[number], readonly number[]>>
   findCoordinator: [code.COORDINATOR_NOT_AVAILABLE, code.UNKNOWN_SERVER_ERROR],
 };
 
-/** Lets faults strike at random until the run is over. */
+/** Injects faults at random until the run is over. */
 export class TransactionFaults {
   readonly #world: TransactionWorld;
 
@@ -34,7 +34,7 @@ export class TransactionFaults {
   start(): void {
     for (const fault of transactionFaults) {
       const gapMs = this.#world.plan.faultGapsMs[fault];
-      if (gapMs !== undefined) void this.#strikeAgainAndAgain(fault, gapMs);
+      if (gapMs !== undefined) void this.#injectRepeatedly(fault, gapMs);
     }
   }
 
@@ -46,7 +46,7 @@ export class TransactionFaults {
     for (let id = 1; id <= plan.brokers; id++) this.#bringUp(id);
   }
 
-  async #strikeAgainAndAgain(fault: TransactionFault, gapMs: number): Promise<void> {
+  async #injectRepeatedly(fault: TransactionFault, gapMs: number): Promise<void> {
     const { coverage, runtime, trace } = this.#world;
     const stream = runtime.fork(`fault ${fault}`);
     const dice = new Dice(() => stream.random());
@@ -55,11 +55,11 @@ export class TransactionFaults {
       if (this.#world.isOver) return;
       coverage.add(`fault: ${fault}`);
       trace.note('fault', () => fault);
-      await this.#strike(fault, dice);
+      await this.#inject(fault, dice);
     }
   }
 
-  async #strike(fault: TransactionFault, dice: Dice): Promise<void> {
+  async #inject(fault: TransactionFault, dice: Dice): Promise<void> {
     const { cluster, plan } = this.#world;
     const { faults } = cluster;
     const match = { api: dice.pick(struckApis), times: dice.pick([1, 1, 2, 5]) };
@@ -81,7 +81,7 @@ export class TransactionFaults {
         faults.resetConnection(match, dice.pick(['before', 'after']));
         return;
       case 'refuse':
-        faults.answerWith(dice.pick(refusals[match.api]), match);
+        faults.injectError(dice.pick(refusals[match.api]), match);
         return;
       case 'kill':
       case 'pause':

@@ -2,7 +2,7 @@ import { SimulatedRuntime } from '@sendonce/producer-core/testing';
 import { Dice } from '../dice.ts';
 import type { ProfileName } from '../plan.ts';
 
-/** Requests that a fault strikes: what transactions are made of. */
+/** Requests that a fault affects: what transactions are made of. */
 export const struckApis = [
   'produce',
   'initProducerId',
@@ -56,7 +56,7 @@ export interface TransactionPlan {
   readonly hasMembers: boolean;
   /** How long a process lives on average. */
   readonly lifeMs: number;
-  /** Near the last one, transactions soon go on with another producer id. */
+  /** Near the last one, transactions soon continue with another producer id. */
   readonly firstProducerEpoch: number;
 }
 

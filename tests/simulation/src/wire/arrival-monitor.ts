@@ -27,16 +27,16 @@ const crcAt = 17;
  */
 export class ArrivalMonitor {
   readonly #report: (violation: Violation) => void;
-  /** Whether an answer was lost on its way. Then the next one comes to a request that did not ask for it. */
-  readonly #hasLostAnswers: () => boolean;
+  /** Whether a response was lost on its way. Then the next one comes to a request that did not ask for it. */
+  readonly #hasLostResponses: () => boolean;
   readonly #asked = new Map<string, Asked>();
   /** Of each broker: requests that it was to be sent. */
   readonly #places = new Map<number, number>();
   readonly #lastArrived = new Map<number, number>();
 
-  constructor(report: (violation: Violation) => void, hasLostAnswers: () => boolean) {
+  constructor(report: (violation: Violation) => void, hasLostResponses: () => boolean) {
     this.#report = report;
-    this.#hasLostAnswers = hasLostAnswers;
+    this.#hasLostResponses = hasLostResponses;
   }
 
   wrap(transport: ProtocolTransport): ProtocolTransport {
@@ -50,9 +50,9 @@ export class ArrivalMonitor {
     };
   }
 
-  async #watch<T>(answer: Promise<T>, asked: readonly Asked[]): Promise<T> {
+  async #watch<T>(response: Promise<T>, asked: readonly Asked[]): Promise<T> {
     try {
-      return await answer;
+      return await response;
     } catch (error) {
       this.#failed(asked, error);
       throw error;
@@ -83,8 +83,8 @@ export class ArrivalMonitor {
 
   #failed(batches: readonly Asked[], error: unknown): void {
     if (!(error instanceof TransportError)) return;
-    if (error.code === 'MALFORMED_REPLY' && !this.#hasLostAnswers())
-      this.#report({ property: 'T1: what an honest broker answers is understood', message: error.message });
+    if (error.code === 'MALFORMED_REPLY' && !this.#hasLostResponses())
+      this.#report({ property: 'T1: what an honest broker returns is understood', message: error.message });
     if (error.sent === 'maybe') return;
     for (const asked of batches) {
       asked.times--;

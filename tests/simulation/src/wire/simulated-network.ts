@@ -12,8 +12,8 @@ import { type Path, SimulatedSocket } from './simulated-socket.ts';
 /** A path stands still for no longer. */
 const longestStallMs = 2000;
 
-/** Faults after which a request is never answered, and later ones are. */
-const unanswering: ReadonlySet<ClusterEvent['type']> = new Set(['request-lost', 'reply-lost', 'request-held-back']);
+/** Faults after which a request never gets a response, and later ones do. */
+const losingResponse: ReadonlySet<ClusterEvent['type']> = new Set(['request-lost', 'reply-lost', 'request-held-back']);
 
 /** What lies between the processes and the cluster: connections in the process, on which Kafka's protocol is spoken. */
 export class SimulatedNetwork {
@@ -25,7 +25,7 @@ export class SimulatedNetwork {
   /** By their addresses. */
   readonly #brokerIds = new Map<string, number>();
   #isCalm = false;
-  #hasLostAnswers = false;
+  #hasLostResponses = false;
 
   constructor(cluster: MemoryCluster, brokers: number, runtime: Runtime, plan: WirePlan, coverage: Coverage) {
     this.#coverage = coverage;
@@ -38,7 +38,7 @@ export class SimulatedNetwork {
       this.#brokerIds.set(`${host}:${port}`, brokerId);
     }
     cluster.onEvent(({ type }) => {
-      if (unanswering.has(type)) this.#hasLostAnswers = true;
+      if (losingResponse.has(type)) this.#hasLostResponses = true;
     });
   }
 
@@ -53,7 +53,7 @@ export class SimulatedNetwork {
     { requestTimeoutMs }: Pick<ProducerPlan, 'requestTimeoutMs'>,
     report: (violation: Violation) => void,
   ): ProtocolTransport {
-    const monitor = new ArrivalMonitor(report, () => this.#hasLostAnswers);
+    const monitor = new ArrivalMonitor(report, () => this.#hasLostResponses);
     const transport = createKafkaTransport({
       brokers: [...this.#brokerIds.keys()],
       connectionOpener: this.#opener(process, monitor),
@@ -88,7 +88,7 @@ export class SimulatedNetwork {
       open: ({ host, port }, signal) =>
         new Promise((resolve, reject) => {
           const brokerId = this.#brokerIds.get(`${host}:${port}`)!;
-          const answer = (): void => {
+          const response = (): void => {
             if (signal.aborted) {
               reject(signal.reason);
               return;
@@ -108,7 +108,7 @@ export class SimulatedNetwork {
               sessionLifetimeMs: this.#plan.sessionLifetimeMs,
             });
           };
-          this.#runtime.schedule(this.#path.delayMs(), () => process.tell(answer));
+          this.#runtime.schedule(this.#path.delayMs(), () => process.tell(response));
         }),
     };
   }

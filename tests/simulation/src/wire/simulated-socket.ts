@@ -88,10 +88,10 @@ export class SimulatedSocket extends EventEmitter {
   writableNeedDrain = false;
   isPaused = false;
   readonly #runtime: Runtime;
-  /** The process that owns this end hears of things only while it runs. */
+  /** The process that owns this end learns of things only while it runs. */
   readonly #wake: (what: () => void) => void;
-  /** What happened to this end and was not told yet. A process that thaws hears of new things before it has heard of all old ones. */
-  readonly #untold: (() => void)[] = [];
+  /** What happened to this end and was not reported yet. A process that thaws learns of new things before it has learned of all old ones. */
+  readonly #unreported: (() => void)[] = [];
   #out!: Flow;
   #in!: Flow;
 
@@ -101,7 +101,7 @@ export class SimulatedSocket extends EventEmitter {
     this.#wake = wake;
   }
 
-  /** Both ends of a new connection. `wake` is how the first one's process hears of what happens. */
+  /** Both ends of a new connection. `wake` is how the first one's process learns of what happens. */
   static pair(path: Path, wake: (what: () => void) => void): readonly [SimulatedSocket, SimulatedSocket] {
     const one = new SimulatedSocket(path.runtime, wake);
     const other = new SimulatedSocket(path.runtime, (what) => what());
@@ -153,7 +153,7 @@ export class SimulatedSocket extends EventEmitter {
   }
 
   onBytes(chunk: Buffer): void {
-    // Nobody reads here any more: the system answers with a reset.
+    // Nobody reads here any more: the system responds with a reset.
     if (this.destroyed) this.#out.reset();
     else this.#tell(() => this.destroyed || this.emit('data', chunk));
   }
@@ -176,8 +176,8 @@ export class SimulatedSocket extends EventEmitter {
   }
 
   #tell(what: () => void): void {
-    this.#untold.push(what);
-    this.#wake(() => this.#untold.shift()!());
+    this.#unreported.push(what);
+    this.#wake(() => this.#unreported.shift()!());
   }
 
   #onRoom(): void {

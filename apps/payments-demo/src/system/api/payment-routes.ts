@@ -5,7 +5,7 @@ import { listAccounts } from '../ledger/ledger.ts';
 import { amountMinorMax, type PaymentOrder } from '../payment.ts';
 import type { PaymentDesk } from '../produce/payment-desk.ts';
 import { PaymentRequests } from '../produce/payment-requests.ts';
-import { errorBody } from './error-answers.ts';
+import { errorBody } from './error-responses.ts';
 
 const account = { type: 'string', pattern: '^[a-z0-9-]{1,40}$' };
 

@@ -1,6 +1,6 @@
 import helmet from '@fastify/helmet';
 import fastify, { type FastifyInstance, type FastifyServerOptions } from 'fastify';
-import { answerBadRequestBytes, answerBadUrl, answerErrors, errorBody } from './error-answers.ts';
+import { errorBody, handleErrors, rejectBadRequestBytes, rejectBadUrl } from './error-responses.ts';
 import { isOwnHost } from './own-host.ts';
 
 /** A payment is some 100 bytes. */
@@ -35,12 +35,12 @@ export async function createApiServer(options: ApiServerOptions): Promise<Fastif
     // While it closes: answers what is in hand, and nothing new.
     return503OnClosing: true,
     forceCloseConnections: 'idle',
-    clientErrorHandler: answerBadRequestBytes,
-    frameworkErrors: (error, _request, reply) => answerBadUrl(error, reply),
+    clientErrorHandler: rejectBadRequestBytes,
+    frameworkErrors: (error, _request, reply) => rejectBadUrl(error, reply),
     // A string is not a number, and a field that we don't know is a mistake of the client's.
     ajv: { customOptions: { coerceTypes: false, removeAdditional: false, allErrors: false } },
   });
-  answerErrors(app);
+  handleErrors(app);
   // It listens on loopback alone. In front of other machines this is the place for authentication, and for one's own names.
   app.addHook('onRequest', async (request, reply) => {
     if (isOwnHost(request.headers.host)) return;

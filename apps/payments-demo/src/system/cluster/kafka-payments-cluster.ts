@@ -5,7 +5,7 @@ import { readWholeTopic } from './kafka-read-all.ts';
 import type { PaymentsCluster } from './payments-cluster.ts';
 
 export interface KafkaPaymentsClusterOptions {
-  /** `host:port`; one that answers is enough. */
+  /** `host:port`; one that responds is enough. */
   readonly brokers: readonly string[];
 }
 

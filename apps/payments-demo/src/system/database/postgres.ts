@@ -1,7 +1,7 @@
 import pg from 'pg';
 import type { Database } from './database.ts';
 
-/** Long enough for a busy server, short enough that a client waiting for its answer gets one. */
+/** Long enough for a busy server, short enough that a client waiting for its response gets one. */
 const connectTimeoutMs = 3_000;
 const statementTimeoutMs = 5_000;
 const connectionsMax = 20;

@@ -4,7 +4,7 @@ import { paymentsTopic, tryPaymentId } from '../payment.ts';
 import type { Books } from './reconciliation.ts';
 
 /**
- * Reads the books while the system goes on. The order matters, so that nothing on its way looks like a difference: what comes later in
+ * Reads the books while the system runs. The order matters, so that nothing on its way looks like a difference: what comes later in
  * a payment's life is read first. What was committed by then has been applied, what was applied has been stored.
  */
 export async function readBooks(database: Database, cluster: PaymentsCluster): Promise<Books> {

@@ -68,7 +68,7 @@ describe('reconciliation', () => {
     expect(found).toMatchObject({ recordsInLog: 4, paymentsInLog: 2, duplicatesCaughtByKey: 2, isBalanced: true });
   });
 
-  it('knows requests that nobody was told about, stored or not', () => {
+  it('knows requests that were never acknowledged, stored or not', () => {
     const pending = (paymentId: string) => ({ key: paymentId, paymentId, isAccepted: false });
     const found = reconcileBooks({
       ...books,

@@ -20,7 +20,7 @@ function malformed(what: string): Error {
   return decompressionFailed('lz4', what);
 }
 
-/** Where a length that goes on after its first four bits ends. */
+/** Where a length that continues after its first four bits ends. */
 function afterLength(frame: Buffer, from: number, end: number): number {
   for (let at = from; at < end; at++) {
     if (frame[at]! < 255) return at + 1;

@@ -23,7 +23,7 @@ const clientErrors = new Map([
 ]);
 
 /** Answers what is no request that could be routed: not HTTP, too slow, or with headers that are too large. */
-export function answerBadRequestBytes(error: Error & { code?: string }, socket: Socket): void {
+export function rejectBadRequestBytes(error: Error & { code?: string }, socket: Socket): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();
     return;
@@ -43,7 +43,7 @@ export function answerBadRequestBytes(error: Error & { code?: string }, socket: 
 }
 
 /** Answers a URL that can't be routed: one that can't be decoded, or with a part that is too long. No hook has seen it. */
-export function answerBadUrl({ statusCode }: { statusCode?: number }, reply: FastifyReply): void {
+export function rejectBadUrl({ statusCode }: { statusCode?: number }, reply: FastifyReply): void {
   const status = statusCode === 414 ? 414 : 400;
   const { code, message } =
     status === 414 ? clientErrors.get(status)! : { code: 'BAD_URL', message: 'The URL can’t be decoded.' };
@@ -51,7 +51,7 @@ export function answerBadUrl({ statusCode }: { statusCode?: number }, reply: Fas
 }
 
 /** Every error is answered as `{ error: { code, message } }`. What went wrong inside is logged, and not told. */
-export function answerErrors(app: FastifyInstance): void {
+export function handleErrors(app: FastifyInstance): void {
   app.setErrorHandler((error: Error & { statusCode?: number; code?: string; validation?: unknown }, request, reply) => {
     if (error instanceof PaymentError) {
       if (error.statusCode >= 500) request.log.warn({ err: error.cause, code: error.code }, 'payment not accepted');

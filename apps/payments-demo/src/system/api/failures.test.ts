@@ -45,10 +45,10 @@ describe('bad input is refused with a clear error, and nothing of it is kept', (
     ['an account that is no name', JSON.stringify({ ...order, from: "account-1'; DROP TABLE accounts --" })],
     ['a payment to itself', JSON.stringify({ ...order, to: order.from })],
   ])('%s', async (_what, body) => {
-    const answer = await post(system, body, key);
-    expect(answer.status).toBe(400);
-    expect(answer.body.error).toEqual({ code: expect.any(String), message: expect.any(String) });
-    expect(answer.text).not.toContain('DROP TABLE');
+    const reply = await post(system, body, key);
+    expect(reply.status).toBe(400);
+    expect(reply.body.error).toEqual({ code: expect.any(String), message: expect.any(String) });
+    expect(reply.text).not.toContain('DROP TABLE');
   });
 
   it.each([
@@ -58,32 +58,32 @@ describe('bad input is refused with a clear error, and nothing of it is kept', (
     ['a key with a space in it', { 'idempotency-key': 'two words' }],
     ['a key beyond ASCII', { 'idempotency-key': 'sch\u00fc' }],
   ])('%s', async (_what, headers) => {
-    const answer = await post(system, order, headers);
-    expect([answer.status, answer.body.error]).toEqual([
+    const reply = await post(system, order, headers);
+    expect([reply.status, reply.body.error]).toEqual([
       400,
       { code: 'INVALID_REQUEST', message: expect.stringContaining('idempotency-key') },
     ]);
   });
 
   it('unknown accounts', async () => {
-    const answer = await post(system, { ...order, to: 'account-of-nobody' }, key);
-    expect([answer.status, answer.body.error]).toEqual([
+    const reply = await post(system, { ...order, to: 'account-of-nobody' }, key);
+    expect([reply.status, reply.body.error]).toEqual([
       422,
       { code: 'ACCOUNT_UNKNOWN', message: expect.stringContaining('account-of-nobody') },
     ]);
   });
 
   it('a body over the limit', async () => {
-    const answer = await post(system, { ...order, note: 'x'.repeat(5_000) }, key);
-    expect(answer.status).toBe(413);
+    const reply = await post(system, { ...order, note: 'x'.repeat(5_000) }, key);
+    expect(reply.status).toBe(413);
   });
 
   it('another content type', async () => {
-    const answer = await post(system, 'from=account-1', {
+    const reply = await post(system, 'from=account-1', {
       ...key,
       'content-type': 'application/x-www-form-urlencoded',
     });
-    expect(answer.status).toBe(415);
+    expect(reply.status).toBe(415);
   });
 
   it('a payment that was never made, an id that is none, a path that is none, a URL that can’t be read', async () => {
@@ -109,31 +109,31 @@ it('a client that sends its request too slowly is cut off', async () => {
   const { port } = new URL(system.url);
   const socket = connect(Number(port), '127.0.0.1');
   socket.setEncoding('utf8');
-  let answer = '';
+  let reply = '';
   socket.on('data', (text) => {
-    answer += text;
+    reply += text;
   });
   socket.write(
     'POST /payments HTTP/1.1\r\nHost: 127.0.0.1\r\nIdempotency-Key: slow\r\nContent-Type: application/json\r\nContent-Length: 100\r\n\r\n{"from"',
   );
   await once(socket, 'close');
-  expect(answer).toMatch(/^HTTP\/1\.1 408 /);
-  expect(bodyOf(answer)).toEqual({ error: { code: 'REQUEST_TIMEOUT', message: expect.any(String) } });
+  expect(reply).toMatch(/^HTTP\/1\.1 408 /);
+  expect(bodyOf(reply)).toEqual({ error: { code: 'REQUEST_TIMEOUT', message: expect.any(String) } });
 });
 
-const bodyOf = (answer: string): unknown => JSON.parse(answer.slice(answer.indexOf('\r\n\r\n') + 4));
+const bodyOf = (reply: string): unknown => JSON.parse(reply.slice(reply.indexOf('\r\n\r\n') + 4));
 
 /** What the server answers to these bytes, until it closes. */
 async function answerTo(bytes: string): Promise<string> {
   const socket = connect(Number(new URL(system.url).port), '127.0.0.1');
   socket.setEncoding('utf8');
-  let answer = '';
+  let reply = '';
   socket.on('data', (text) => {
-    answer += text;
+    reply += text;
   });
   socket.write(bytes);
   await once(socket, 'close');
-  return answer;
+  return reply;
 }
 
 it.each([
@@ -150,26 +150,26 @@ it.each([
     403,
     'FORBIDDEN_HOST',
   ],
-])('%s is answered like every other error', async (_what, bytes, status, code) => {
-  const answer = await answerTo(bytes);
-  expect(answer).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
-  expect(bodyOf(answer)).toEqual({ error: { code, message: expect.any(String) } });
+])('%s gets a response like every other error', async (_what, bytes, status, code) => {
+  const reply = await answerTo(bytes);
+  expect(reply).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
+  expect(bodyOf(reply)).toEqual({ error: { code, message: expect.any(String) } });
 });
 
-it('no code of the framework is told', async () => {
-  const answers = await Promise.all([
+it('no code of the framework is disclosed', async () => {
+  const responses = await Promise.all([
     post(system, '{', key),
     post(system, { ...order, note: 'x'.repeat(5_000) }, key),
     post(system, 'a=b', { ...key, 'content-type': 'application/x-www-form-urlencoded' }),
   ]);
-  expect(answers.map(({ body }) => (body.error as { code: string }).code)).toEqual([
+  expect(responses.map(({ body }) => (body.error as { code: string }).code)).toEqual([
     'BAD_REQUEST',
     'BODY_TOO_LARGE',
     'UNSUPPORTED_MEDIA_TYPE',
   ]);
 });
 
-it('answers carry security headers', async () => {
+it('responses carry security headers', async () => {
   const { headers } = await fetch(`${system.url}/accounts`);
   expect(headers.get('content-security-policy')).toContain("default-src 'self'");
   expect(headers.get('x-content-type-options')).toBe('nosniff');
