@@ -13,6 +13,8 @@ import type { Slots } from './slots.ts';
 
 /** Before a batch is delivered again of which nothing was resolved. In kafkajs, fetching it takes that time. */
 const unresolvedPauseMs = 5;
+/** Decoded messages of a larger batch outlive the young generation, which costs a fifth more memory. */
+const eachMessageBytes = 256 * 1024;
 const seekRetryMs = 500;
 const unreadableRetryMs = 10_000;
 
@@ -159,11 +161,12 @@ export class PartitionWorker implements Progress {
   /** Resolves with the time until the next delivery. */
   async #deliverInTurn(): Promise<number> {
     const { feed, topic, partition } = this;
-    const { logger, settings, slots } = this.#run;
+    const { config, logger, settings, slots } = this.#run;
+    const maxBytes = config.eachMessage ? Math.min(settings.batchBytes, eachMessageBytes) : settings.batchBytes;
     await slots.acquire();
     try {
       if (!this.#mayDeliver || !feed.hasRecords) return 0;
-      const batch = await readBatch(feed, settings.batchBytes).catch((error: unknown) => {
+      const batch = await readBatch(feed, maxBytes).catch((error: unknown) => {
         const details = { topic, partition, offset: String(feed.position), error: toError(error).message };
         logger.error('Cannot read a record batch. Its partition waits; the others continue', details);
         feed.refetch();
