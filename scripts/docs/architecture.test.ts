@@ -1,0 +1,12 @@
+import { readFileSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import { repositoryRoot } from '../workspaces.ts';
+
+const read = (path: string): string => readFileSync(join(repositoryRoot, path), 'utf8');
+
+test("the architecture page draws the consumer's middleware in the order of the pipeline", () => {
+  const [, list] = /const middleware\b.*= \[([^\]]+)\]/.exec(read('packages/consumer/src/middleware/pipeline.ts'))!;
+  const names = list!.replaceAll(/\/\/.*/g, '').match(/\w+/g)!;
+  expect(read('docs/architecture.md').replaceAll(/\s+/g, ' ')).toContain(`▼ ${[...names, 'handler'].join(' ─► ')} `);
+});
