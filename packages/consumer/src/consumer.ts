@@ -2,11 +2,10 @@ import { outsideCallers, SendonceError, within } from '@sendonce/kafka-protocol/
 import { checkFields } from '@sendonce/kafka-protocol/option-reader';
 import { ClusterView } from './cluster/cluster-view.ts';
 import { connect } from './connect.ts';
-import { createMember } from './create-member.ts';
 import { missingTopicWarnings } from './failure/missing-topics.ts';
 import { Fetcher } from './fetch/fetcher.ts';
 import { Coordinator } from './group/coordinator.ts';
-import type { GroupMember } from './group/group-member.ts';
+import { Membership } from './group/membership.ts';
 import { GroupLoop } from './group-loop.ts';
 import { type ConsumerHealth, type ConsumerState, healthOf } from './health.ts';
 import { HandlerTrace } from './middleware/handler-trace.ts';
@@ -34,7 +33,6 @@ import { StoreWatch } from './store/store-watch.ts';
 import { Subscription } from './subscription.ts';
 import { coalesced } from './time/coalesced.ts';
 import { Condition } from './time/condition.ts';
-import { inBackground } from './time/in-background.ts';
 import { createWork } from './work/create-work.ts';
 
 export interface CloseOptions {
@@ -64,12 +62,9 @@ const callerCheckMs = 250;
  */
 export class Consumer implements AsyncDisposable {
   readonly groupId: string;
-  readonly #parts: Parts & ResolvedOptions;
-  readonly #supervisor: Supervisor;
+  readonly #parts: Parts & ResolvedOptions & { readonly subscription: Subscription };
   readonly #trace = new HandlerTrace();
-  readonly #unhandled: UnhandledMessages;
-  readonly #member: GroupMember;
-  readonly #subscription: Subscription;
+  readonly #membership: Membership;
   readonly #seeker: Seeker;
   readonly #assigned: AssignedPartitions;
   readonly #fetcher: Fetcher;
@@ -98,28 +93,25 @@ export class Consumer implements AsyncDisposable {
     const { transport, runtime, groupId } = options;
     const cluster = new ClusterView(transport, options.topics);
     const coordinator = new Coordinator(transport, groupId, runtime, options.requestTimeoutMs);
-    const subscription = new Subscription(options, cluster, coordinator, observer);
-    const parts = { ...options, observer, errors, cluster, coordinator, partitions, subscription, driver };
-    const member = createMember(parts);
+    const subscription = new Subscription({ ...options, cluster, coordinator, observer });
+    const parts = { ...options, observer, errors, supervisor, cluster, coordinator, partitions, subscription, driver };
+    const membership = new Membership(parts);
     this.groupId = groupId;
     this.#parts = parts;
-    this.#supervisor = supervisor;
-    this.#subscription = subscription;
-    this.#member = member;
+    this.#membership = membership;
     this.#changes = new Condition(runtime);
-    this.#unhandled = new UnhandledMessages(parts);
     this.#fetcher = new Fetcher(parts);
     this.#starts = new StartFinder(parts);
     this.#storeWatch = new StoreWatch(parts);
     const pipeline = createPipeline({ ...parts, options, storeWatch: this.#storeWatch, trace: this.#trace });
     const intervalMs = commits ? options.commitIntervalMs : null;
-    this.#committer = new Committer({ ...parts, member, intervalMs, transactions: pipeline.transactionQueue });
+    this.#committer = new Committer({ ...parts, membership, intervalMs, transactions: pipeline.transactionQueue });
     const onRoom = (): void => this.#fetcher.wake();
     const work = createWork({
       ...parts,
       options,
       pipeline,
-      unhandled: this.#unhandled,
+      unhandled: new UnhandledMessages(parts),
       committer: this.#committer,
       onRoom,
       onInternalError: (error) => supervisor.stop(error),
@@ -133,8 +125,13 @@ export class Consumer implements AsyncDisposable {
       onChange: coalesced(() => outsideCallers(() => supervisor.call(wake))),
     });
     this.#seeker = new Seeker({ ...parts, assigned: this.#assigned });
-    this.#group = new GroupLoop({ ...parts, member, assigned: this.#assigned, onJoined: () => this.#changes.notify() });
-    this.#progress = new ProgressWatch({ ...parts, member, fetcher: this.#fetcher });
+    this.#group = new GroupLoop({
+      ...parts,
+      membership,
+      assigned: this.#assigned,
+      onJoined: () => this.#changes.notify(),
+    });
+    this.#progress = new ProgressWatch({ ...parts, membership, fetcher: this.#fetcher });
     options.hooks.started({ groupId, health: () => this.health() });
     // Progress within a driver's batch is not visible here.
     const watches = driver === undefined ? [() => this.#progress.run(), () => this.#storeWatch.run()] : [];
@@ -144,15 +141,15 @@ export class Consumer implements AsyncDisposable {
 
   /** The partitions currently assigned to this consumer, excluding those being revoked. */
   get assignment(): readonly TopicPartition[] {
-    const kept = this.#assigned.list.filter(({ isWorkedOn }) => isWorkedOn);
+    const kept = this.#assigned.list.filter(({ isActive }) => isActive);
     return kept.map(({ topic, partition }) => ({ topic, partition }));
   }
 
   health(): ConsumerHealth {
     return healthOf({
       state: this.#state,
-      stopReason: this.#supervisor.stopReason,
-      topics: this.#subscription.mainTopics,
+      stopReason: this.#parts.supervisor.stopReason,
+      topics: this.#parts.subscription.mainTopics,
       ...this.#progress.sample(),
       errors: this.#parts.errors.all,
       incidents: this.#parts.errors.incidents,
@@ -211,9 +208,9 @@ export class Consumer implements AsyncDisposable {
    * those of other members. Offsets in transactions that are still open do not count yet.
    */
   async committed(): Promise<CommittedOffset[]> {
-    await this.#subscription.update();
+    await this.#parts.subscription.update();
     await this.#parts.cluster.refresh();
-    return committedOf(this.#parts, this.#subscription.topics);
+    return committedOf(this.#parts, this.#parts.subscription.topics);
   }
 
   /**
@@ -257,12 +254,12 @@ export class Consumer implements AsyncDisposable {
     if (this.#isClosed) return 'closed';
     if (this.#closing !== null) return 'closing';
     // During a cooperative rebalance it keeps working on the partitions that it retains.
-    return this.#member.state === 'stable' || this.#parts.partitions.size > 0 ? 'ready' : 'joining';
+    return this.#membership.current.state === 'stable' || this.#parts.partitions.size > 0 ? 'ready' : 'joining';
   }
 
   /** Every partition state change wakes all of them: one that missed a change could stall for ever. */
   #wakeAll(): void {
-    inBackground(this.#parts.runtime, this.#starts.locate());
+    this.#parts.supervisor.watch(this.#starts.locate());
     this.#fetcher.wake();
     this.#committer.schedule();
     this.#changes.notify();
@@ -285,15 +282,9 @@ export class Consumer implements AsyncDisposable {
     this.#changes.notify();
     await this.#assigned
       .release(this.#assigned.list, Number.POSITIVE_INFINITY)
-      .catch((error: unknown) => this.#supervisor.report(error));
-    this.#supervisor.close();
-    this.#progress.close();
-    this.#group.end();
-    this.#fetcher.close();
-    this.#starts.close();
-    this.#committer.close();
-    this.#unhandled.close();
-    const leaving = this.#member.leave(Math.min(leaveMaxMs, end.leftMs)).catch((error: unknown) => {
+      .catch((error: unknown) => this.#parts.supervisor.report(error));
+    this.#parts.supervisor.close();
+    const leaving = this.#membership.leave(Math.min(leaveMaxMs, end.leftMs)).catch((error: unknown) => {
       const what = `Cannot leave the group, so this member's partitions wait until its session expires: ${textOf(error)}`;
       this.#parts.observer.warn(what, 'SENDONCE_LEAVE_FAILED', { err: error });
     });

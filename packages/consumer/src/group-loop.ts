@@ -1,5 +1,4 @@
-import { GroupError } from './group/group-member.ts';
-import type { GroupMetadata } from './model/handler.ts';
+import { GroupError } from './group/group-errors.ts';
 import { nameOf } from './model/topic-partition.ts';
 import { clusterSource, eventLoopSource, groupSource, topicSourceOf } from './observe/error-sources.ts';
 import { backoffMs } from './time/backoff.ts';
@@ -23,10 +22,7 @@ export class GroupLoop {
   readonly #parts: GroupLoopParts;
   readonly #topics: TopicWatch;
   readonly #wakeUp: Condition;
-  /** Notified only on shutdown. */
-  readonly #closing: Condition;
   #isClosing = false;
-  #isEnded = false;
   /**
    * Once fenced, the member stays out: rejoining would fence the other instance, and so on for
    * ever.
@@ -41,16 +37,15 @@ export class GroupLoop {
     this.#parts = parts;
     this.#topics = new TopicWatch({ ...parts, rejoin: () => this.#rejoin() });
     this.#wakeUp = new Condition(parts.runtime);
-    this.#closing = new Condition(parts.runtime);
   }
 
-  /** Each ends after `close` and `end`, and can be run again after an error. */
+  /** Each ends once this and the supervisor are closed, and can be run again after an error. */
   get loops(): readonly (() => Promise<void>)[] {
     return [() => this.#sendHeartbeats(), () => this.#topics.run(), () => this.#stayInGroup()];
   }
 
   async #stayInGroup(): Promise<void> {
-    const { errors, onJoined, runtime, sessionTimeoutMs } = this.#parts;
+    const { errors, onJoined, runtime, sessionTimeoutMs, supervisor } = this.#parts;
     for (let failures = 0; !this.#isClosing; ) {
       if (this.#fencedBy !== null) {
         errors.failed(groupSource, this.#fencedBy);
@@ -69,41 +64,34 @@ export class GroupLoop {
         const isRefused = error instanceof GroupError && error.action === 'refused';
         errors.failed(groupSource, error, isRefused ? 0 : sessionTimeoutMs);
         const longestMs = isRefused ? longestPauseMs : longestRetryMs;
-        await this.#closing.wait(backoffMs(++failures, longestMs, runtime));
+        await supervisor.sleep(backoffMs(++failures, longestMs, runtime));
       }
     }
   }
 
-  /** Stops rejoining. Heartbeats continue, so that the partitions can be revoked gracefully. */
+  /** Stops rejoining. Heartbeats continue until the supervisor closes, so that the partitions can be revoked gracefully. */
   close(): void {
     this.#isClosing = true;
     this.#wakeUp.notify();
   }
 
-  /** Stops heartbeats and metadata refreshes. */
-  end(): void {
-    this.#isEnded = true;
-    this.#closing.notify();
-    this.#topics.close();
-  }
-
   /** Joins the group and applies the assignment. */
   async #join(): Promise<void> {
-    const { assigned, cluster, drainTimeoutMs, errors, member, observer, partitions, runtime, subscription } =
+    const { assigned, cluster, drainTimeoutMs, errors, membership, observer, partitions, runtime, subscription } =
       this.#parts;
     this.#isRejoinDue = false;
-    if (!member.keepsPartitions) await assigned.release(assigned.list, drainTimeoutMs);
+    if (!membership.current.keepsPartitions) await assigned.release(assigned.list, drainTimeoutMs);
     if (subscription.hasPatterns) await this.#topics.matchBeforeJoin();
     if (this.#isClosing) return;
-    const assignment = await member.join(assigned.list, (reason) => assigned.lose(reason));
+    const assignment = await membership.join(assigned.list, (reason) => assigned.lose(reason));
     this.#confirmedAtMs = runtime.monotonicMs();
     if (this.#isClosing) return;
     this.#topics.watchGroupTopics();
     const names = new Set(assignment.map(nameOf));
     const revoked = assigned.list.filter(({ name }) => !names.has(name));
     const added = assignment.filter((partition) => !partitions.has(nameOf(partition)));
-    const { groupId, memberId, groupInstanceId, generation, groupProtocol } = member;
-    const group: GroupMetadata = { groupId, memberId, generationId: generation, groupInstanceId };
+    const { generation, groupProtocol } = membership.current;
+    const group = membership.identity;
     for (const partition of assigned.list) if (names.has(partition.name)) partition.confirmOwner(group);
     assigned.take(added, group);
     this.#topics.confirmAssignment(assignment);
@@ -113,22 +101,23 @@ export class GroupLoop {
     if (revoked.length > 0 && groupProtocol === 'consumer') this.#topics.refreshSoon();
     if (added.length > 0) observer.event({ type: 'partitions-assigned', partitions: added, generation, groupProtocol });
     await assigned.release(revoked, drainTimeoutMs);
-    // Revoked partitions are reassigned only once the coordinator knows that they were released.
-    if (revoked.length > 0 || (added.length > 0 && member.confirms)) this.#isRejoinDue = true;
-    if (member.mustRejoin) this.#isRejoinDue = true;
+    // Revoked partitions are reassigned only once the coordinator knows that they were released. KIP-848 acknowledges added ones too.
+    if (revoked.length > 0 || (added.length > 0 && groupProtocol === 'consumer')) this.#isRejoinDue = true;
+    if (membership.current.mustRejoin) this.#isRejoinDue = true;
   }
 
   /** Sends heartbeats, independently of handlers. */
   async #sendHeartbeats(): Promise<void> {
-    const { assigned, drainTimeoutMs, errors, heartbeatIntervalMs, member, runtime, sessionTimeoutMs } = this.#parts;
-    for (let failures = 0; !this.#isEnded; ) {
+    const { assigned, drainTimeoutMs, errors, heartbeatIntervalMs, membership, runtime, sessionTimeoutMs, supervisor } =
+      this.#parts;
+    for (let failures = 0; !supervisor.isClosed; ) {
       // A failed heartbeat is retried early: a new coordinator may have a rebalance pending.
       const pauseMs = failures === 0 ? heartbeatIntervalMs : backoffMs(failures, heartbeatIntervalMs, runtime);
       const dueMs = runtime.monotonicMs() + pauseMs;
-      await this.#closing.wait(pauseMs);
+      await supervisor.sleep(pauseMs);
       const lateMs = runtime.monotonicMs() - dueMs;
-      if (this.#isEnded) return;
-      if (member.state !== 'stable') {
+      if (supervisor.isClosed) return;
+      if (membership.current.state !== 'stable') {
         // During a rebalance the coordinator does not respond until the other members have revoked
         // their partitions.
         if (this.#isUnconfirmedFor(drainTimeoutMs + sessionTimeoutMs)) this.#hold();
@@ -138,9 +127,9 @@ export class GroupLoop {
       // been reassigned.
       if (lateMs + heartbeatIntervalMs >= sessionTimeoutMs) this.#wasFrozen(lateMs);
       try {
-        if (await member.heartbeat(assigned.list)) this.#rejoin();
+        if (await membership.heartbeat(assigned.list)) this.#rejoin();
         this.#confirmedAtMs = runtime.monotonicMs();
-        if (member.groupProtocol === 'consumer') this.#updateEpoch();
+        if (membership.current.groupProtocol === 'consumer') this.#updateEpoch();
         for (const partition of assigned.list) partition.releaseHold();
         errors.ended(groupSource);
         // The outage may be over, and a paused consumer has no other reason to request metadata.
@@ -163,7 +152,7 @@ export class GroupLoop {
    * with the old epoch are rejected.
    */
   #updateEpoch(): void {
-    const generationId = this.#parts.member.generation;
+    const generationId = this.#parts.membership.current.generation;
     for (const partition of this.#parts.assigned.list) partition.confirmOwner({ ...partition.group, generationId });
   }
 

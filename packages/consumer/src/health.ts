@@ -1,7 +1,7 @@
 import { consumerSource, fetchSourceOf, groupSource, sourceOf, topicSourceOf } from './observe/error-sources.ts';
 import type { OngoingError, Incident as PastIncident } from './observe/ongoing-errors.ts';
 import type { PartitionState } from './partition/partition.ts';
-import { type Still, standstillAfterMs } from './progress/partition-progress.ts';
+import { type StandstillSample, standstillAfterMs } from './progress/partition-progress.ts';
 import { isBlocked, type PartitionSample, type ProgressSample, stallsOf } from './progress/stalls.ts';
 import { quotaReason, type StandstillCause } from './progress/standstill.ts';
 
@@ -115,8 +115,9 @@ function stateOf(partition: PartitionSample, nowMs: number): PartitionHealth['st
 function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefined {
   // An open transaction ends by itself, and taking every member out of service would not help.
   const isStopped = (each: PartitionSample): boolean =>
-    each.hasLastingError || (isBlocked(each, nowMs) && each.still?.cause !== 'open-transaction');
-  const isStarved = ({ still }: PartitionSample): boolean => still !== null && sharedCauses.includes(still.cause);
+    each.hasLastingError || (isBlocked(each, nowMs) && each.standstill?.cause !== 'open-transaction');
+  const isStarved = ({ standstill }: PartitionSample): boolean =>
+    standstill !== null && sharedCauses.includes(standstill.cause);
   const isMoving = partitions.some(({ movedAtMs }) => nowMs - movedAtMs < starvedAfterMs);
   // New messages do not arrive in retry topics, whose errors matter only if they starve the others.
   const forNew = partitions.filter(({ isOfRetryTopic }) => !isOfRetryTopic);
@@ -124,12 +125,12 @@ function blockageOf({ partitions, errors, nowMs }: HealthFacts): string | undefi
   const stopped = forNew.find(isStopped) ?? partitions.find(isStopped);
   if (stopped === undefined) return;
   const sources = [sourceOf(stopped), fetchSourceOf(stopped)];
-  return errors.find(({ source }) => sources.includes(source))?.reason ?? stopped.still?.reason;
+  return errors.find(({ source }) => sources.includes(source))?.reason ?? stopped.standstill?.reason;
 }
 
 /** Why no new message can be handled; `null` if one can. */
 function reasonOf(facts: HealthFacts): string | null {
-  const { state, topics, errors, still, nowMs } = facts;
+  const { state, topics, errors, standstill, nowMs } = facts;
   const lasting = new Map(errors.filter(({ graceEndMs }) => nowMs >= graceEndMs).map((each) => [each.source, each]));
   const ofTopics = topics.map((topic) => lasting.get(topicSourceOf(topic))?.reason);
   const cause =
@@ -138,20 +139,20 @@ function reasonOf(facts: HealthFacts): string | null {
     blockageOf(facts) ??
     (ofTopics.includes(undefined) ? undefined : ofTopics[0]);
   if (state === 'ready') return cause ?? null;
-  return cause ?? errors[0]?.reason ?? still?.reason ?? `The consumer is ${state}.`;
+  return cause ?? errors[0]?.reason ?? standstill?.reason ?? `The consumer is ${state}.`;
 }
 
 /** The consumer stands still if every partition with records does. The longest unintended standstill speaks for them. */
-function stillOf({ still, partitions, nowMs }: HealthFacts): Still | null {
-  if (partitions.length === 0) return still;
+function standstillOf({ standstill, partitions, nowMs }: HealthFacts): StandstillSample | null {
+  if (partitions.length === 0) return standstill;
   if (partitions.some(({ movedAtMs }) => nowMs - movedAtMs < standstillAfterMs)) return null;
-  const all = partitions.flatMap((each) => each.still ?? []).sort((one, other) => one.sinceMs - other.sinceMs);
+  const all = partitions.flatMap((each) => each.standstill ?? []).sort((one, other) => one.sinceMs - other.sinceMs);
   return all.find(({ cause }) => !secondaryCauses.includes(cause)) ?? all[0] ?? null;
 }
 
-function totalLag({ state, still, partitions }: HealthFacts): number | null {
+function totalLag({ state, standstill, partitions }: HealthFacts): number | null {
   // Only a spare member is known to have nothing to do.
-  if (partitions.length === 0) return state === 'ready' && still?.cause === 'unassigned' ? 0 : null;
+  if (partitions.length === 0) return state === 'ready' && standstill?.cause === 'unassigned' ? 0 : null;
   return partitions.reduce<number | null>((sum, { lag }) => (sum === null || lag === null ? null : sum + lag), 0);
 }
 
@@ -159,15 +160,15 @@ function totalLag({ state, still, partitions }: HealthFacts): number | null {
 export function healthOf(facts: HealthFacts): ConsumerHealth {
   const { state, partitions, errors, incidents, nowMs, wallClockMs } = facts;
   const timeOf = (atMs: number): string => new Date(wallClockMs - (nowMs - atMs)).toISOString();
-  const shown = (still: Still | null): Standstill | null =>
-    still && { cause: still.cause, since: timeOf(still.sinceMs), reason: still.reason };
+  const shown = (standstill: StandstillSample | null): Standstill | null =>
+    standstill && { cause: standstill.cause, since: timeOf(standstill.sinceMs), reason: standstill.reason };
   const reason = reasonOf(facts);
   return {
     state,
     canHandle: reason === null,
     reason,
     lag: totalLag(facts),
-    standstill: shown(stillOf(facts)),
+    standstill: shown(standstillOf(facts)),
     throttled: partitions.some(({ isThrottled }) => isThrottled) ? quotaReason : null,
     blocked: [...errors, ...stallsOf(facts)]
       .sort((one, other) => one.sinceMs - other.sinceMs)
@@ -180,7 +181,7 @@ export function healthOf(facts: HealthFacts): ConsumerHealth {
       offset: each.position < 0 ? null : String(each.position),
       lag: each.lag,
       behindTransaction: each.behindTransaction,
-      standstill: shown(each.still),
+      standstill: shown(each.standstill),
     })),
   };
 }

@@ -31,13 +31,7 @@ import { HookCaller } from './hooks/hook-caller.ts';
 import type { ConsumerHooks } from './hooks/hooks.ts';
 import type { DecodeFunction, Decoder } from './model/decoder.ts';
 import type { MessageDeduplicator } from './model/deduplicator.ts';
-import {
-  type FailureAction,
-  type FailurePolicy,
-  type Redactor,
-  retryForever,
-  type Verdict,
-} from './model/failure-policy.ts';
+import { type FailureAction, type FailurePolicy, retryForever, type Verdict } from './model/failure-policy.ts';
 import type { BatchHandler, BatchMarks, MessageHandler } from './model/handler.ts';
 import { type RetryTopic, retryTopics } from './model/retry-topic.ts';
 import type { StartPosition } from './model/topic-partition.ts';
@@ -271,29 +265,15 @@ export interface ResolvedOptions extends Omit<GivenOptions, 'topics' | 'hooks'> 
   /** The topics that are subscribed to by name. */
   readonly topics: readonly string[];
   readonly patterns: readonly RegExp[];
-  readonly deadLetterTopic: string | undefined;
-  /** The failure policy is the application's own, and names no dead-letter topic. */
-  readonly mayHideDeadLetters: boolean;
-  readonly redact: Redactor | undefined;
   /** The failure policy's retry topics, which `topics` includes. */
   readonly delays: readonly RetryTopic[];
 }
 
-interface GivenOptions
-  extends Omit<
-    Resolved<ConsumerOptions<unknown, unknown, never, Buffer | null, FailureAction>>,
-    | 'decode'
-    | 'dedup'
-    | 'groupInstanceId'
-    | 'handle'
-    | 'handleBatch'
-    | 'logger'
-    | 'rack'
-    | 'requestTimeoutMs'
-    | 'serverAssignor'
-    | 'topics'
-    | 'transactions'
-  > {
+type WithDefaults = Resolved<ConsumerOptions<unknown, unknown, never, Buffer | null, FailureAction>>;
+type GivenOptions = Omit<WithDefaults, keyof RetypedOptions> & RetypedOptions;
+
+/** Those that have no default, or are read into another type. */
+interface RetypedOptions {
   readonly topics: readonly (string | RegExp)[];
   readonly serverAssignor: string | undefined;
   readonly decode: DecodeFunction<unknown> | undefined;
@@ -337,7 +317,7 @@ function handler<T extends (...args: never[]) => unknown>(signature: string): Fi
 const readHooks: FieldReader<ConsumerHooks> = (given = {}, field) => {
   checkFields(field, given, ['onEvent', 'onConsumerStarted']);
   const hooks = given as ConsumerHooks;
-  if (hooks.onEvent !== undefined) callback('(event) => …')(hooks.onEvent, `${field}.onEvent`);
+  optional(callback('(event) => …'))(hooks.onEvent, `${field}.onEvent`);
   optional(callback('(consumer) => watch'))(hooks.onConsumerStarted, `${field}.onConsumerStarted`);
   return hooks;
 };
@@ -425,7 +405,6 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
   const reliesOnClassic = options.sessionTimeoutMs !== undefined || options.groupInstanceId !== undefined;
   const groupProtocol = options.groupProtocol === undefined && reliesOnClassic ? 'classic' : resolved.groupProtocol;
   const hooks = new HookCaller(resolved.hooks);
-  const { deadLetterTopic, redact } = resolved.onFailure;
   return {
     ...resolved,
     hooks,
@@ -433,9 +412,6 @@ export function resolveOptions<Claim, BatchClaim, Transaction extends OffsetTran
     delays,
     topics: [...resolved.topics.filter((each) => typeof each === 'string'), ...delays.map(({ topic }) => topic)],
     patterns: resolved.topics.filter(isRegExp),
-    deadLetterTopic,
-    mayHideDeadLetters: resolved.onFailure !== retryForever && deadLetterTopic === undefined,
-    redact,
   };
 }
 

@@ -6,12 +6,15 @@ import type { Observer } from './observe/observer.ts';
 import type { ResolvedOptions } from './options.ts';
 import { committedOffsets } from './partition/start-offsets.ts';
 
+interface SubscriptionParts extends ResolvedOptions {
+  readonly cluster: ClusterView;
+  readonly coordinator: Coordinator;
+  readonly observer: Observer;
+}
+
 /** The topics that the consumer reads: those that it names, its retry topics, and those that currently match its patterns. */
 export class Subscription implements SubscribedTopics {
-  readonly #options: ResolvedOptions;
-  readonly #cluster: ClusterView;
-  readonly #coordinator: Coordinator;
-  readonly #observer: Observer;
+  readonly #parts: SubscriptionParts;
   /** Dead-letter topics, which no pattern matches. */
   readonly #excluded = new Set<string>();
   #matched: ReadonlySet<string> = new Set();
@@ -19,25 +22,21 @@ export class Subscription implements SubscribedTopics {
   #initial: ReadonlySet<string> | null = null;
   #updating: Promise<void> | null = null;
 
-  constructor(options: ResolvedOptions, cluster: ClusterView, coordinator: Coordinator, observer: Observer) {
-    this.#options = options;
-    this.#cluster = cluster;
-    this.#coordinator = coordinator;
-    this.#observer = observer;
-    const { deadLetterTopic } = options;
-    if (deadLetterTopic !== undefined) this.#excluded.add(deadLetterTopic);
+  constructor(parts: SubscriptionParts) {
+    this.#parts = parts;
+    if (parts.onFailure.deadLetterTopic !== undefined) this.#excluded.add(parts.onFailure.deadLetterTopic);
   }
 
   get topics(): readonly string[] {
-    return [...this.#options.topics, ...this.#matched];
+    return [...this.#parts.topics, ...this.#matched];
   }
 
   get mainTopics(): readonly string[] {
-    return this.topics.filter((topic) => !this.#options.delays.some((delay) => delay.topic === topic));
+    return this.topics.filter((topic) => !this.#parts.delays.some((delay) => delay.topic === topic));
   }
 
   get hasPatterns(): boolean {
-    return this.#options.patterns.length > 0;
+    return this.#parts.patterns.length > 0;
   }
 
   /** Whether the patterns have been matched at least once. */
@@ -47,7 +46,7 @@ export class Subscription implements SubscribedTopics {
 
   /** Whether only a pattern subscribes to the topic. */
   isMatched(topic: string): boolean {
-    return !this.#options.topics.includes(topic);
+    return !this.#parts.topics.includes(topic);
   }
 
   /** Matches the patterns against the cluster's topics. Concurrent callers share one request. */
@@ -64,7 +63,7 @@ export class Subscription implements SubscribedTopics {
     if (this.#excluded.has(topic)) return;
     this.#excluded.add(topic);
     this.#match([...this.#matched]);
-    this.#observer.warn(
+    this.#parts.observer.warn(
       `Topic "${topic}" matches a pattern, but holds dead letters of this group, so it is not read. Set the deadLetterTopic property of onFailure, or narrow the pattern. To read it all the same, name it in topics.`,
       'SENDONCE_DEAD_LETTERS_MATCHED',
       { topic },
@@ -72,14 +71,14 @@ export class Subscription implements SubscribedTopics {
   }
 
   async #update(): Promise<void> {
-    const { transport, patterns } = this.#options;
+    const { transport, patterns } = this.#parts;
     const found = await matchingTopics(transport, patterns);
     const wasEmpty = this.isKnown && this.#matched.size === 0;
     this.#initial ??= new Set(await this.#initialOf(found));
     this.#match(found);
     if (wasEmpty || this.mainTopics.length > 0) return;
     const what = `No topic matches ${patterns.join(' or ')} yet. Check the pattern, and this user's Describe ACLs.`;
-    this.#observer.warn(what, 'SENDONCE_NO_MATCHING_TOPIC');
+    this.#parts.observer.warn(what, 'SENDONCE_NO_MATCHING_TOPIC');
   }
 
   /**
@@ -87,9 +86,9 @@ export class Subscription implements SubscribedTopics {
    * running. That cannot be determined later, since the members of a new group commit one topic after another.
    */
   async #initialOf(found: readonly string[]): Promise<readonly string[]> {
-    const { from, groupId } = this.#options;
+    const { coordinator, from, groupId } = this.#parts;
     if (from === 'earliest') return found;
-    const commits = await committedOffsets({ coordinator: this.#coordinator, groupId }, 'all');
+    const commits = await committedOffsets({ coordinator, groupId }, 'all');
     const committed = new Set(Array.from(commits.values(), ({ topic }) => topic));
     return committed.size === 0 ? found : found.filter((topic) => committed.has(topic));
   }
@@ -98,6 +97,6 @@ export class Subscription implements SubscribedTopics {
     const matched = found.filter((topic) => this.isMatched(topic) && !this.#excluded.has(topic));
     this.#matched = new Set(matched);
     const created = matched.filter((topic) => !this.#initial?.has(topic));
-    this.#cluster.subscribe(this.topics, created);
+    this.#parts.cluster.subscribe(this.topics, created);
   }
 }

@@ -1,5 +1,5 @@
 import { SendonceError, within } from '@sendonce/kafka-protocol/common';
-import type { GroupMember } from './group/group-member.ts';
+import type { Membership } from './group/membership.ts';
 import { nameOf, type TopicPartition } from './model/topic-partition.ts';
 import { clusterSource, topicSourceOf } from './observe/error-sources.ts';
 import type { ResolvedOptions } from './options.ts';
@@ -11,7 +11,7 @@ import { Condition } from './time/condition.ts';
 export interface GroupParts
   extends Parts,
     Pick<ResolvedOptions, 'drainTimeoutMs' | 'heartbeatIntervalMs' | 'sessionTimeoutMs'> {
-  readonly member: GroupMember;
+  readonly membership: Membership;
   readonly subscription: Subscription;
   readonly assigned: AssignedPartitions;
 }
@@ -32,12 +32,12 @@ export class TopicWatch {
   /** The topics that are reported as unreadable. */
   #unreadable: readonly string[] = [];
   #clusterId: string | undefined;
-  #isClosed = false;
 
   constructor(parts: TopicWatchParts) {
     this.#parts = parts;
     this.#due = new Condition(parts.runtime);
     parts.cluster.onUpdate(() => this.#compare());
+    parts.supervisor.onClose(() => this.#due.notify());
   }
 
   /** Another member may have started the rebalance for a new topic. Subscribing to it now saves a second one. */
@@ -52,8 +52,8 @@ export class TopicWatch {
 
   /** Refreshes at once if a topic is missing, or may have changed since the assignment that a static leader inherited. */
   watchGroupTopics(): void {
-    const { cluster, member } = this.#parts;
-    const { assignedCounts } = member;
+    const { cluster, membership } = this.#parts;
+    const { assignedCounts } = membership.current;
     cluster.watch(assignedCounts.keys());
     const known = cluster.partitionCounts;
     if ([...assignedCounts].some(([topic, count]) => count === 0 || known.get(topic) !== count)) this.#due.notify();
@@ -64,10 +64,10 @@ export class TopicWatch {
    * extended or deleted.
    */
   async run(): Promise<void> {
-    const { cluster, errors, member, metadataMaxAgeMs, rejoin, subscription } = this.#parts;
-    for (let waitMs = 0; !this.#isClosed; ) {
+    const { cluster, errors, membership, metadataMaxAgeMs, rejoin, subscription, supervisor } = this.#parts;
+    for (let waitMs = 0; !supervisor.isClosed; ) {
       if (waitMs > 0) await this.#due.wait(waitMs);
-      if (this.#isClosed) return;
+      if (supervisor.isClosed) return;
       try {
         if (subscription.hasPatterns) await subscription.update();
         await cluster.refresh();
@@ -76,23 +76,19 @@ export class TopicWatch {
         errors.failed(clusterSource, error, graceMs);
       }
       const now = cluster.partitionCounts;
-      if ([...member.assignedCounts].some(([topic, count]) => (now.get(topic) ?? count) !== count)) rejoin();
-      if (member.state === 'stable' && member.mustRejoin) rejoin();
+      if ([...membership.current.assignedCounts].some(([topic, count]) => (now.get(topic) ?? count) !== count))
+        rejoin();
+      if (membership.current.state === 'stable' && membership.current.mustRejoin) rejoin();
       const isAnyMissing =
         this.#reportTopicErrors() ||
         subscription.mainTopics.length === 0 ||
-        [...member.assignedCounts.values()].includes(0);
+        [...membership.current.assignedCounts.values()].includes(0);
       const isReachable = errors.find(clusterSource) === undefined;
       waitMs = isAnyMissing || !isReachable ? missingTopicMs : metadataMaxAgeMs;
     }
   }
 
   refreshSoon(): void {
-    this.#due.notify();
-  }
-
-  close(): void {
-    this.#isClosed = true;
     this.#due.notify();
   }
 
@@ -119,7 +115,7 @@ export class TopicWatch {
 
   /** Binds each assigned partition to one incarnation of its topic, and replaces it when the topic or the cluster is another one. */
   #compare(): void {
-    const { assigned, cluster, member, rejoin } = this.#parts;
+    const { assigned, cluster, membership, rejoin } = this.#parts;
     const from = this.#clusterId;
     this.#clusterId = cluster.clusterId;
     for (const partition of assigned.list) {
@@ -128,7 +124,7 @@ export class TopicWatch {
       if (partition.incarnation === current) continue;
       // KIP-848 assigns topic IDs, so the new topic may go to another member. Another cluster does not know this member at all.
       const needsAssignment =
-        member.groupProtocol === 'consumer' || partition.incarnation?.clusterId !== current?.clusterId;
+        membership.current.groupProtocol === 'consumer' || partition.incarnation?.clusterId !== current?.clusterId;
       assigned.replace(partition, current!, needsAssignment);
       if (needsAssignment) rejoin();
     }

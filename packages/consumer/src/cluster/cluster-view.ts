@@ -141,6 +141,11 @@ export class ClusterView {
     return new Map([...this.#known].map(([topic, { leaders }]) => [topic, leaders.length]));
   }
 
+  /** As the cached metadata knows them. */
+  partitionsOf(topic: string): TopicPartition[] {
+    return (this.#known.get(topic)?.leaders ?? []).map((_, partition) => ({ topic, partition }));
+  }
+
   /** Fresh partition counts, also for topics that only other members subscribe to. */
   async countPartitions(topics: readonly string[]): Promise<ReadonlyMap<string, number>> {
     const known = await this.#requestOrCached([...new Set([...this.#topics, ...topics])]);

@@ -1,10 +1,12 @@
 import { positionsHeader } from '@sendonce/kafka-protocol/common';
+import type { TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import type { LogPosition } from '../model/deduplicator.ts';
 import type { Failure } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
 import type { RetryTopic } from '../model/retry-topic.ts';
 import { fieldOf } from '../model/thrown.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
 import { positionsAfter, positionsAgain, positionsBack, positionsKept } from './earlier-positions.ts';
 import {
   type Headers,
@@ -27,16 +29,6 @@ export const deadLetterPrefix = 'parked-';
 export const retryPrefix = 'delayed-';
 /** Long enough to identify the error. */
 const errorTextMax = 1_000;
-
-export interface Origin {
-  readonly topic: string;
-  readonly partition: number;
-}
-
-export interface TopicState {
-  readonly partitions: number;
-  readonly topicId: string | undefined;
-}
 
 /**
  * Where a message was before it moved to one of the retry topics in `delays`, or else where it is. Headers are trusted only in a retry
@@ -109,23 +101,13 @@ function headersToKeep(message: ConsumerMessage, isFromRetryTopic: boolean, isTo
 }
 
 /** The origin of a dead-lettered message; `null` if its headers name none, or it has been copied back there with them. */
-export function originOf(message: ConsumerMessage): Origin | null {
+export function originOf(message: ConsumerMessage): TopicPartition | null {
   const origin = originIn(message, deadLetterPrefix);
   return origin?.topic === message.topic ? null : origin;
 }
 
-/**
- * The origin of a message in a retry topic. Its headers have no topic ID, so `topicIdOf` supplies
- * the current one.
- */
-export function positionBeforeRetryTopic(
-  message: ConsumerMessage,
-  topicIdOf: (topic: string) => string | undefined,
-): LogPosition | null {
-  return positionIn(message, retryPrefix, topicIdOf);
-}
-
-function positionIn(
+/** The position that the headers with this prefix name. They have no topic ID, so `topicIdOf` supplies the current one. */
+export function positionIn(
   message: ConsumerMessage,
   prefix: string,
   topicIdOf: (topic: string) => string | undefined,
@@ -136,7 +118,7 @@ function positionIn(
   return { ...origin, offset: BigInt(offset), topicId: topicIdOf(origin.topic) };
 }
 
-function originIn(message: ConsumerMessage<unknown>, prefix: string): Origin | null {
+function originIn(message: ConsumerMessage<unknown>, prefix: string): TopicPartition | null {
   const topic = message.headers.get(`${prefix}topic`)?.toString();
   const partition = numberIn(message, `${prefix}partition`);
   return topic && partition !== null && partition >= 0 ? { topic, partition } : null;
@@ -148,20 +130,17 @@ function numberIn({ headers }: ConsumerMessage<unknown>, name: string): number |
 }
 
 /** The record to replay: the original message, plus its replay count and earlier position. */
-export function recordBack(message: ConsumerMessage, origin: Origin, { partitions, topicId }: TopicState): MovedRecord {
+export function recordBack(message: ConsumerMessage, origin: TopicPartition, target: TopicMetadata): MovedRecord {
   const { key, value, headers } = message;
-  const positions = positionsBack(
-    message,
-    origin.topic,
-    positionIn(message, deadLetterPrefix, () => topicId),
-  );
+  const deadLetteredFrom = positionIn(message, deadLetterPrefix, () => target.topicId);
+  const positions = positionsBack(message, origin.topic, deadLetteredFrom);
   const times = headers.get(notReturned) === undefined ? numberIn(message, returnedTimes) : null;
   const kept = withoutProvenance(headers, deadLetterPrefix).filter(([name]) => name !== positionsHeader);
   const own = withoutLast(kept, times === null ? notReturned : returnedTimes);
   return {
     topic: origin.topic,
     // A recreated topic may have fewer partitions.
-    partition: origin.partition < partitions ? origin.partition : undefined,
+    partition: origin.partition < target.partitions.length ? origin.partition : undefined,
     key,
     value,
     headers: [...own, ...positions, [returnedTimes, String((times ?? 0) + 1)]],

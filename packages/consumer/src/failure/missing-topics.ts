@@ -1,12 +1,22 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
-import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
+import type { ProtocolTransport, TopicMetadata } from '@sendonce/kafka-protocol/transport';
 import type { FailureAction, FailurePolicy } from '../model/failure-policy.ts';
 
 /** The topic does not exist, or its name is invalid. */
-export const missingTopicCodes: readonly number[] = [
+const missingTopicCodes: readonly number[] = [
   protocolErrorCodes.UNKNOWN_TOPIC_OR_PARTITION,
   protocolErrorCodes.INVALID_TOPIC_EXCEPTION,
 ];
+
+/** Those of the topics that exist, by name. */
+export async function existingTopics(
+  transport: ProtocolTransport,
+  topics: Iterable<string>,
+): Promise<ReadonlyMap<string, TopicMetadata>> {
+  const metadata = await transport.metadata([...topics], { allowAutoTopicCreation: false });
+  const existing = metadata.topics.filter(({ errorCode }) => !missingTopicCodes.includes(errorCode));
+  return new Map(existing.map((each) => [each.topic, each]));
+}
 
 /** A warning for each of a policy's topics that does not exist. Never rejects: the first write reports what this cannot find out. */
 export async function missingTopicWarnings(
@@ -15,15 +25,11 @@ export async function missingTopicWarnings(
 ): Promise<{ readonly topic: string; readonly warning: string }[]> {
   const topics = [...delays.map(({ topic }) => topic), ...(deadLetterTopic === undefined ? [] : [deadLetterTopic])];
   if (topics.length === 0) return [];
-  try {
-    const metadata = await transport.metadata(topics, { allowAutoTopicCreation: false });
-    return metadata.topics
-      .filter(({ errorCode }) => missingTopicCodes.includes(errorCode))
-      .map(({ topic }) => ({
-        topic,
-        warning: `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it: a message that has to go there blocks its partition until then.`,
-      }));
-  } catch {
-    return [];
-  }
+  const existing = await existingTopics(transport, topics).catch(() => null);
+  return topics
+    .filter((topic) => existing?.has(topic) === false)
+    .map((topic) => ({
+      topic,
+      warning: `The ${topic === deadLetterTopic ? 'dead-letter' : 'retry'} topic "${topic}" does not exist. Create it: a message that has to go there blocks its partition until then.`,
+    }));
 }

@@ -1,7 +1,6 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Partition } from '../partition/partition.ts';
 import type { Parts } from '../partition/parts.ts';
-import { inBackground } from '../time/in-background.ts';
 import { BrokerState } from './broker-state.ts';
 import { backlogWaitMs, type PlannedFetch } from './fetch-plan.ts';
 import {
@@ -57,7 +56,7 @@ export class Exchanges {
 
   /** Asks a new leader whether it has the partitions' positions (KIP-320). Does nothing if no connection is free. */
   validate(brokerId: number, states: readonly FetchState[]): void {
-    const { recovery, runtime, transport } = this.#parts;
+    const { recovery, supervisor, transport } = this.#parts;
     const exchange = this.#exchange({ brokerId, kind: 'backlog', maxWaitMs: 0 }, states, async (attempts, options) => {
       const leaders = states.map(({ leader }) => leader);
       const queries = states.map(({ partition: { topic, partition, fetching }, leader }) => ({
@@ -72,13 +71,13 @@ export class Exchanges {
         if (attempt.state.awaits(attempt)) recovery.validated(partition, leaders[index]!, ends.get(partition.name));
       }
     });
-    inBackground(runtime, exchange);
+    supervisor.watch(exchange);
   }
 
   fetch(planned: PlannedFetch<FetchState>): void {
     const states = planned.partitions.map(({ candidate }) => candidate);
     const exchange = this.#exchange(planned, states, (attempts, options) => this.#fetch(planned, attempts, options));
-    inBackground(this.#parts.runtime, exchange);
+    this.#parts.supervisor.watch(exchange);
   }
 
   /** Runs one request on a free connection, with its timeout. Never rejects. */

@@ -22,7 +22,6 @@ export class Fetcher {
   #timer: TimerHandle | null = null;
   #poolExhaustedAtMs: number | null = null;
   #isScheduled = false;
-  #isClosed = false;
 
   constructor(parts: Parts) {
     this.#parts = parts;
@@ -31,27 +30,22 @@ export class Fetcher {
     this.#recovery = new Recovery({ ...parts, onRetry: wake });
     this.#exchanges = new Exchanges({ ...parts, recovery: this.#recovery, onEnded: wake });
     parts.cluster.onUpdate(wake);
+    parts.supervisor.onClose(() => this.#wakeIn(Number.POSITIVE_INFINITY));
   }
 
   /** Call when partitions, their buffers or their leaders change. Calls in one event-loop turn are coalesced. */
   wake(): void {
-    if (this.#isScheduled || this.#isClosed) return;
+    if (this.#isScheduled || this.#parts.supervisor.isClosed) return;
     this.#isScheduled = true;
     this.#parts.runtime.endOfTurn(() => {
       this.#isScheduled = false;
-      if (!this.#isClosed) this.#dispatch();
+      if (!this.#parts.supervisor.isClosed) this.#dispatch();
     });
   }
 
   factsOf(partition: Partition, nowMs: number): FetchFacts {
     const state = this.#stateOf(partition);
     return { ...state.factsAt(nowMs), isWaitingToFetch: this.#waitingForMemory.has(state) };
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#wakeIn(Number.POSITIVE_INFINITY);
-    this.#recovery.close();
   }
 
   #dispatch(): void {

@@ -7,8 +7,6 @@ import type { Position } from '../partition/leader-epochs.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Parts } from '../partition/parts.ts';
 import { backoffMs } from '../time/backoff.ts';
-import { Condition } from '../time/condition.ts';
-import { inBackground } from '../time/in-background.ts';
 import type { EpochEnd } from './fetch-request.ts';
 
 type RecoveryParts = Parts & { readonly onRetry: () => void };
@@ -27,21 +25,13 @@ const staleLeaderTries = 30;
  */
 export class Recovery {
   readonly #parts: RecoveryParts;
-  readonly #wakeUp: Condition;
   /** Consecutive failures per partition. */
   readonly #failures = new Map<Partition, number>();
   readonly #needsMetadata = new Set<Partition>();
   #isFindingLeaders = false;
-  #isClosed = false;
 
   constructor(parts: RecoveryParts) {
     this.#parts = parts;
-    this.#wakeUp = new Condition(parts.runtime);
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#wakeUp.notify();
   }
 
   isPostponed(partition: Partition): boolean {
@@ -60,7 +50,7 @@ export class Recovery {
       this.#needsMetadata.delete(partition);
       this.#parts.errors.forget(fetchSourceOf(partition));
     }
-    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) inBackground(this.#parts.runtime, this.#findLeaders());
+    if (this.#needsMetadata.size > 0 && !this.#isFindingLeaders) this.#parts.supervisor.watch(this.#findLeaders());
   }
 
   succeeded(partition: Partition): void {
@@ -78,7 +68,7 @@ export class Recovery {
   }
 
   failed(partition: Partition, error: unknown): void {
-    if (this.#isClosed || partition.state !== 'running') return;
+    if (this.#parts.supervisor.isClosed || partition.state !== 'running') return;
     this.#postpone(partition);
     this.#parts.errors.failed(fetchSourceOf(partition), error, graceMs);
   }
@@ -116,12 +106,12 @@ export class Recovery {
   }
 
   async refreshMetadata(): Promise<void> {
-    const { cluster, errors } = this.#parts;
+    const { cluster, errors, supervisor } = this.#parts;
     try {
       await cluster.refresh();
       errors.ended(clusterSource);
     } catch (error) {
-      if (!this.#isClosed) errors.failed(clusterSource, error, graceMs);
+      if (!supervisor.isClosed) errors.failed(clusterSource, error, graceMs);
     }
   }
 
@@ -134,14 +124,14 @@ export class Recovery {
 
   /** Refreshes metadata with exponential backoff, so that a leaderless partition costs almost nothing. */
   async #findLeaders(): Promise<void> {
-    const { cluster, onRetry, runtime } = this.#parts;
+    const { cluster, onRetry, runtime, supervisor } = this.#parts;
     this.#isFindingLeaders = true;
     try {
       let failures = 0;
       for (const partition of this.#needsMetadata) failures = Math.max(failures, this.#failures.get(partition) ?? 0);
-      await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, runtime));
+      await supervisor.sleep(backoffMs(failures, longestPauseMs, runtime));
       // The broker that serves metadata may be frozen too. Meanwhile the known leaders are retried.
-      if (!this.#isClosed) await within(lateAfterMs, this.refreshMetadata(), runtime);
+      if (!supervisor.isClosed) await within(lateAfterMs, this.refreshMetadata(), runtime);
       for (const partition of this.#needsMetadata) {
         if (cluster.leaderOf(partition) >= 0 || partition.state === 'gone') this.#needsMetadata.delete(partition);
         else {

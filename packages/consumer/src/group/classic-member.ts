@@ -8,16 +8,8 @@ import {
 } from '@sendonce/kafka-protocol';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { assignPartitions, checkGroupSize, isCooperative, keepOwners, protocolNames } from './assignment.ts';
-import type { Coordinator } from './coordinator.ts';
-import { groupActionFor } from './group-errors.ts';
-import {
-  areSameTopics,
-  GroupError,
-  type GroupMember,
-  type MemberOptions,
-  type MemberState,
-  nextState,
-} from './group-member.ts';
+import { GroupError, groupActionFor } from './group-errors.ts';
+import { areSameTopics, type GroupMember, type MemberParts, type MemberState, nextState } from './group-member.ts';
 import {
   type Assignment,
   decodeAssignment,
@@ -56,16 +48,11 @@ function includesAll(partitions: readonly TopicPartition[], wanted: readonly Top
  */
 export class ClassicMember implements GroupMember {
   readonly groupProtocol = 'classic';
-  readonly confirms = false;
-  readonly #coordinator: Coordinator;
-  readonly #options: MemberOptions;
-  /** Fetches current partition counts, when this member is the leader. */
-  readonly #countPartitions: (topics: readonly string[]) => Promise<ReadonlyMap<string, number>>;
+  readonly #parts: MemberParts;
   #state: MemberState = 'outside';
   #memberId = '';
   #generation = -1;
   #protocol: string | null = null;
-  /** The partition counts behind the current assignment; empty unless this member is the leader. */
   #assignedCounts: ReadonlyMap<string, number> = new Map();
   /** It joined as a static member without a member ID, so its next assignment may be its predecessor's. */
   #mayInherit = false;
@@ -86,33 +73,18 @@ export class ClassicMember implements GroupMember {
   /** The topics of its last JoinGroup. */
   #subscribed: readonly string[] = [];
 
-  constructor(
-    coordinator: Coordinator,
-    options: MemberOptions,
-    countPartitions: (topics: readonly string[]) => Promise<ReadonlyMap<string, number>>,
-  ) {
-    this.#coordinator = coordinator;
-    this.#options = options;
-    this.#countPartitions = countPartitions;
+  constructor(parts: MemberParts) {
+    this.#parts = parts;
   }
 
   get state(): MemberState {
     return this.#state;
   }
 
-  get groupId(): string {
-    return this.#options.groupId;
-  }
-
-  get groupInstanceId(): string | null {
-    return this.#options.groupInstanceId;
-  }
-
   get memberId(): string {
     return this.#memberId;
   }
 
-  /** -1 outside the group. */
   get generation(): number {
     return this.#generation;
   }
@@ -125,18 +97,16 @@ export class ClassicMember implements GroupMember {
     return isCooperative(this.#protocol) && (!this.#isMixed || this.#areAllCooperative);
   }
 
-  /** The partition counts behind the current assignment; empty unless this member is the leader. */
   get assignedCounts(): ReadonlyMap<string, number> {
     return this.#assignedCounts;
   }
 
   get mustRejoin(): boolean {
-    return this.#hasDeferred || !areSameTopics(this.#subscribed, this.#options.subscription.topics);
+    return this.#hasDeferred || !areSameTopics(this.#subscribed, this.#parts.subscription.topics);
   }
 
-  /** See {@link GroupMember.join}. */
   async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
-    const { driver } = this.#options;
+    const { coordinator, driver, groupId, groupInstanceId } = this.#parts;
     driver?.onJoining();
     this.#become('joining');
     const joined = await this.#join(owned);
@@ -148,14 +118,13 @@ export class ClassicMember implements GroupMember {
     const isLeader = joined.leader === joined.memberId;
     const assignments = isLeader ? await this.#assign(joined.protocolName ?? '', joined.members, turnsEager) : [];
     if (!isLeader) this.#assignedCounts = new Map();
-    const { groupId } = this.#options;
-    const { body } = await this.#coordinator.request(
+    const { body } = await coordinator.request(
       syncGroup,
       {
         groupId,
         generationId: joined.generationId,
         memberId: joined.memberId,
-        groupInstanceId: this.groupInstanceId,
+        groupInstanceId,
         protocolType,
         protocolName: joined.protocolName,
         assignments,
@@ -183,11 +152,12 @@ export class ClassicMember implements GroupMember {
   }
 
   async heartbeat(): Promise<boolean> {
-    const { groupId, memberId, groupInstanceId, generation } = this;
-    const { body } = await this.#coordinator.request(
+    const { coordinator, groupId, groupInstanceId, sessionTimeoutMs } = this.#parts;
+    const { memberId, generation } = this;
+    const { body } = await coordinator.request(
       heartbeat,
       { groupId, generationId: generation, memberId, groupInstanceId },
-      { timeoutMs: this.#coordinator.heartbeatTimeoutMs(this.#options.sessionTimeoutMs) },
+      { timeoutMs: coordinator.heartbeatTimeoutMs(sessionTimeoutMs) },
     );
     // A response for an earlier generation is stale, and a member that is already rejoining needs
     // no prompt.
@@ -196,23 +166,23 @@ export class ClassicMember implements GroupMember {
     this.#check(body.errorCode, 'Heartbeat');
     if (++this.#heartbeatsSinceJoin >= strayJoinHeartbeats) this.#strayJoins = 0;
     this.#mayReclaim = true;
-    this.#options.driver?.onHeartbeat();
+    this.#parts.driver?.onHeartbeat();
     return this.mustRejoin;
   }
 
   async leave(timeoutMs: number): Promise<void> {
+    const { coordinator, groupId, groupInstanceId } = this.#parts;
     const { memberId } = this;
-    this.lose();
-    if (memberId === '' || this.groupInstanceId !== null) return;
-    const { groupId } = this.#options;
+    this.#lose();
+    if (memberId === '' || groupInstanceId !== null) return;
     this.#memberId = '';
-    await this.#coordinator.deliver(timeoutMs, (options) =>
-      this.#coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }, options),
+    await coordinator.deliver(timeoutMs, (options) =>
+      coordinator.request(leaveGroup, { groupId, memberId, members: [{ memberId }] }, options),
     );
   }
 
   /** The member has been removed from the group. */
-  lose(): void {
+  #lose(): void {
     if (this.#state !== 'outside') this.#become('outside');
     this.#generation = -1;
     this.#protocol = null;
@@ -220,26 +190,27 @@ export class ClassicMember implements GroupMember {
   }
 
   async #join(owned: readonly TopicPartition[]) {
-    const { driver, groupId, subscription, sessionTimeoutMs, rebalanceTimeoutMs } = this.#options;
+    const { coordinator, driver, groupId, groupInstanceId, subscription, sessionTimeoutMs, rebalanceTimeoutMs } =
+      this.#parts;
     this.#subscribed = subscription.topics;
     const metadata = encodeSubscription({ topics: this.#subscribed, owned, generation: this.#generation });
     const request = {
       groupId,
-      groupInstanceId: this.groupInstanceId,
+      groupInstanceId,
       sessionTimeoutMs,
       rebalanceTimeoutMs,
       protocolType,
       protocols: (driver?.protocols ?? protocolNames).map((name) => ({ name, metadata })),
     };
     const send = async () => {
-      const { body } = await this.#coordinator.request(
+      const { body } = await coordinator.request(
         joinGroup,
         { ...request, memberId: this.#memberId },
         { connection: 'join', timeoutMs: joinTimeoutMs },
       );
       return body;
     };
-    const claimsInstance = this.#memberId === '' && this.groupInstanceId !== null;
+    const claimsInstance = this.#memberId === '' && groupInstanceId !== null;
     if (claimsInstance) this.#mayInherit = true;
     this.#heartbeatsSinceJoin = 0;
     let joined = await send().catch((error: unknown) => {
@@ -259,7 +230,7 @@ export class ClassicMember implements GroupMember {
   /** Only the leader is sent the subscriptions. During a rebalance the coordinator shows none, and the last result stands. */
   async #describeMembers(): Promise<void> {
     try {
-      const { body } = await this.#coordinator.request(describeGroups, { groups: [this.groupId] });
+      const { body } = await this.#parts.coordinator.request(describeGroups, { groups: [this.#parts.groupId] });
       const { groupState, members } = body.groups[0]!;
       if (groupState === 'Stable')
         this.#areAllCooperative = !members.some(({ memberMetadata }) => mayBeEager(memberMetadata));
@@ -276,7 +247,9 @@ export class ClassicMember implements GroupMember {
   ): Promise<{ memberId: string; assignment: Buffer }[]> {
     checkGroupSize(members.length, 0);
     const subscribers = members.map(({ memberId, metadata }) => decodeSubscription(memberId, metadata));
-    this.#assignedCounts = await this.#countPartitions([...new Set(subscribers.flatMap(({ topics }) => topics))]);
+    this.#assignedCounts = await this.#parts.cluster.countPartitions([
+      ...new Set(subscribers.flatMap(({ topics }) => topics)),
+    ]);
     // Cooperative members joined without revoking, and the coordinator accepts no commit before this assignment is out. They keep their
     // partitions for one more generation, in which they finish and commit.
     this.#hasDeferred = turnsEager && subscribers.some(({ owned }) => owned.length > 0);
@@ -297,12 +270,11 @@ export class ClassicMember implements GroupMember {
 
   /** @throws {GroupError} */
   #check(errorCode: number, request: string): void {
-    const action = groupActionFor(errorCode);
+    const action = this.#parts.coordinator.actionFor(errorCode);
     if (action === 'none') return;
     if (action === 'fenced' && this.#excusesFencing()) this.#check(protocolErrorCodes.UNKNOWN_MEMBER_ID, request);
-    if (action === 'rediscover') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') {
-      this.lose();
+      this.#lose();
       if (errorCode === protocolErrorCodes.UNKNOWN_MEMBER_ID) this.#memberId = '';
     }
     throw new GroupError(errorCode, request);

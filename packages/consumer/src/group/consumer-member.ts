@@ -1,17 +1,8 @@
 import { consumerGroupHeartbeat, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { ProtocolError, type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
-import type { ClusterView } from '../cluster/cluster-view.ts';
+import { ProtocolError, SendonceError } from '@sendonce/kafka-protocol/common';
 import { groupByTopic, sanitizedPartitions, type TopicPartition } from '../model/topic-partition.ts';
-import type { Coordinator } from './coordinator.ts';
-import { groupActionFor } from './group-errors.ts';
-import {
-  areSameTopics,
-  GroupError,
-  type GroupMember,
-  type MemberOptions,
-  type MemberState,
-  nextState,
-} from './group-member.ts';
+import { GroupError } from './group-errors.ts';
+import { areSameTopics, type GroupMember, type MemberParts, type MemberState, nextState } from './group-member.ts';
 
 const idBytes = 16;
 /** The special member epochs for joining and leaving. */
@@ -29,12 +20,9 @@ type Assignment = NonNullable<HeartbeatResponse['assignment']>;
 export class ConsumerMember implements GroupMember {
   readonly groupProtocol = 'consumer';
   readonly keepsPartitions = true;
-  readonly confirms = true;
   readonly assignedCounts: ReadonlyMap<string, number> = new Map();
   readonly memberId: string;
-  readonly #coordinator: Coordinator;
-  readonly #options: MemberOptions;
-  readonly #cluster: ClusterView;
+  readonly #parts: MemberParts;
   #state: MemberState = 'outside';
   #epoch = -1;
   #subscribed: readonly string[] = [];
@@ -50,21 +38,10 @@ export class ConsumerMember implements GroupMember {
   /** Whether it has asked for the `range` assignor of its own accord, or the broker has none. */
   #range: 'unasked' | 'asked' | 'unsupported' = 'unasked';
 
-  constructor(coordinator: Coordinator, options: MemberOptions, cluster: ClusterView, runtime: Runtime) {
-    this.#coordinator = coordinator;
-    this.#options = options;
-    this.#cluster = cluster;
-    this.memberId = Buffer.from(Array.from({ length: idBytes }, () => Math.floor(runtime.random() * 256))).toString(
-      'base64url',
-    );
-  }
-
-  get groupId(): string {
-    return this.#options.groupId;
-  }
-
-  get groupInstanceId(): string | null {
-    return this.#options.groupInstanceId;
+  constructor(parts: MemberParts) {
+    this.#parts = parts;
+    const bytes = Array.from({ length: idBytes }, () => Math.floor(parts.runtime.random() * 256));
+    this.memberId = Buffer.from(bytes).toString('base64url');
   }
 
   get state(): MemberState {
@@ -82,10 +59,10 @@ export class ConsumerMember implements GroupMember {
   async join(owned: readonly TopicPartition[]): Promise<readonly TopicPartition[]> {
     this.#state = nextState(this.#state, 'joining');
     if (this.#isEpochRefused) {
-      await this.#sendLeave(this.#options.sessionTimeoutMs);
+      await this.#sendLeave(this.#parts.sessionTimeoutMs);
       this.#isEpochRefused = false;
     }
-    const serverAssignor = this.#options.serverAssignor ?? (await this.#chooseAssignor());
+    const serverAssignor = this.#parts.serverAssignor ?? (await this.#chooseAssignor());
     // It was closed meanwhile.
     if (this.#state === 'outside') return [];
     this.#subscribed = this.#allowedTopics;
@@ -93,7 +70,7 @@ export class ConsumerMember implements GroupMember {
     try {
       await this.#send({
         memberEpoch: this.#epoch < 0 ? joining : this.#epoch,
-        rebalanceTimeoutMs: this.#options.rebalanceTimeoutMs,
+        rebalanceTimeoutMs: this.#parts.rebalanceTimeoutMs,
         subscribedTopicNames: this.#subscribed,
         serverAssignor,
         topicPartitions: this.#byIds(owned),
@@ -128,8 +105,8 @@ export class ConsumerMember implements GroupMember {
    * reported.
    */
   get #allowedTopics(): readonly string[] {
-    const { topics } = this.#options.subscription;
-    const allowed = topics.filter((topic) => !this.#cluster.isForbidden(topic));
+    const { topics } = this.#parts.subscription;
+    const allowed = topics.filter((topic) => !this.#parts.cluster.isForbidden(topic));
     return allowed.length > 0 ? allowed : topics;
   }
 
@@ -139,10 +116,10 @@ export class ConsumerMember implements GroupMember {
    */
   async #chooseAssignor(): Promise<string | null> {
     if (this.#range === 'unsupported') return null;
-    const { topics, mainTopics } = this.#options.subscription;
+    const { topics, mainTopics } = this.#parts.subscription;
     const isUnknown = (counts: ReadonlyMap<string, number>) => mainTopics.some((topic) => !counts.has(topic));
-    if (mainTopics.length > 1 && isUnknown(this.#cluster.partitionCounts)) await this.#cluster.refresh();
-    const counts = this.#cluster.partitionCounts;
+    if (mainTopics.length > 1 && isUnknown(this.#parts.cluster.partitionCounts)) await this.#parts.cluster.refresh();
+    const counts = this.#parts.cluster.partitionCounts;
     if (topics.length < 2 || mainTopics.filter((topic) => counts.get(topic) === 1).length > 1)
       return this.#range === 'asked' ? 'uniform' : null;
     this.#range = 'asked';
@@ -150,25 +127,27 @@ export class ConsumerMember implements GroupMember {
   }
 
   async #sendLeave(timeoutMs: number): Promise<void> {
-    const { groupId, memberId, groupInstanceId: instanceId } = this;
+    const { coordinator, groupId, groupInstanceId: instanceId } = this.#parts;
+    const { memberId } = this;
     const memberEpoch = instanceId === null ? leaving : leavingTemporarily;
-    await this.#coordinator.deliver(timeoutMs, (options) =>
-      this.#coordinator.request(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch }, options),
+    await coordinator.deliver(timeoutMs, (options) =>
+      coordinator.request(consumerGroupHeartbeat, { groupId, memberId, instanceId, memberEpoch }, options),
     );
   }
 
   /** Resolves with whether the response changed the target assignment. */
   async #send(request: Parameters<typeof consumerGroupHeartbeat.encodeRequest>[2]): Promise<boolean> {
-    const { groupId, memberId, groupInstanceId: instanceId } = this;
-    const timeoutMs = this.#coordinator.heartbeatTimeoutMs(this.#options.sessionTimeoutMs);
-    const { body } = await this.#coordinator
+    const { coordinator, groupId, groupInstanceId: instanceId } = this.#parts;
+    const { memberId } = this;
+    const timeoutMs = coordinator.heartbeatTimeoutMs(this.#parts.sessionTimeoutMs);
+    const { body } = await coordinator
       .request(consumerGroupHeartbeat, { ...request, groupId, memberId, instanceId }, { timeoutMs })
       .catch((error) => {
         this.#mayHaveMissed = true;
         return rethrowUnsupported(error);
       });
     // The response does not name the topic.
-    if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#cluster.refresh();
+    if (body.errorCode === protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED) await this.#parts.cluster.refresh();
     this.#check(body);
     this.#epoch = body.memberEpoch;
     if (body.assignment === null) return false;
@@ -178,12 +157,11 @@ export class ConsumerMember implements GroupMember {
 
   /** @throws {GroupError} */
   #check({ errorCode }: HeartbeatResponse): void {
-    const action = groupActionFor(errorCode);
+    const action = this.#parts.coordinator.actionFor(errorCode);
     if (action === 'none') return;
     // A coordinator that timed out waiting for its replicas may still have written the change.
     this.#mayHaveMissed = true;
     if (errorCode === protocolErrorCodes.FENCED_MEMBER_EPOCH) this.#isEpochRefused = true;
-    if (action === 'rediscover') this.#coordinator.forget();
     if (action === 'lost' || action === 'fenced') this.#lose();
     throw new GroupError(errorCode, 'ConsumerGroupHeartbeat');
   }
@@ -196,17 +174,17 @@ export class ConsumerMember implements GroupMember {
 
   #byIds(owned: readonly TopicPartition[]) {
     return groupByTopic(owned).map(({ topic, partitions }) => ({
-      topicId: this.#cluster.topicIdOf(topic),
+      topicId: this.#parts.cluster.topicIdOf(topic),
       partitions: partitions.map(({ partition }) => partition),
     }));
   }
 
   /** Assignments name topics by ID, and a new topic may not be in the metadata yet. */
   async #named({ topicPartitions }: Assignment): Promise<readonly TopicPartition[]> {
-    if (topicPartitions.some(({ topicId }) => this.#cluster.topicNameOf(topicId) === undefined))
-      await this.#cluster.refresh();
+    if (topicPartitions.some(({ topicId }) => this.#parts.cluster.topicNameOf(topicId) === undefined))
+      await this.#parts.cluster.refresh();
     const named = topicPartitions.map(({ topicId, partitions }) => {
-      const topic = this.#cluster.topicNameOf(topicId);
+      const topic = this.#parts.cluster.topicNameOf(topicId);
       if (topic === undefined)
         throw new SendonceError(`The assignment contains topic ID ${topicId}, which is not in the metadata yet.`, {
           code: 'TOPIC_UNKNOWN',
@@ -214,7 +192,7 @@ export class ConsumerMember implements GroupMember {
         });
       return { topic, partitions };
     });
-    const subscribed = new Set(this.#options.subscription.topics);
+    const subscribed = new Set(this.#parts.subscription.topics);
     return sanitizedPartitions(named.filter(({ topic }) => subscribed.has(topic)));
   }
 }

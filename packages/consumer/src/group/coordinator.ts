@@ -8,8 +8,7 @@ import {
   type ProtocolTransport,
 } from '@sendonce/kafka-protocol/transport';
 import { Condition } from '../time/condition.ts';
-import { groupActionFor, groupErrorText } from './group-errors.ts';
-import { GroupError } from './group-member.ts';
+import { type GroupAction, GroupError, groupActionFor, groupErrorText } from './group-errors.ts';
 
 /** Longer than a broker waits for the replicas of a commit. */
 const requestTimeoutMs = 7_000;
@@ -100,6 +99,13 @@ export class Coordinator {
     while (!isDelivered && pending > 0 && leftMs() > 0) await wakeUp.wait(leftMs());
     if (isDelivered) return;
     throw failure ?? new SendonceError('The group coordinator did not respond.', { code: 'GROUP', retriable: true });
+  }
+
+  /** The action for an error code in one of its responses. If it has moved, it is looked up again. */
+  actionFor(errorCode: number): GroupAction {
+    const action = groupActionFor(errorCode);
+    if (action === 'rediscover') this.forget();
+    return action;
   }
 
   forget(): void {

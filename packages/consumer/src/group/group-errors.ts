@@ -1,4 +1,5 @@
 import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
 
 /**
  * - `none`: success.
@@ -89,4 +90,18 @@ export function groupErrorText(errorCode: number): string {
   const name = protocolErrorName(errorCode);
   const known = advice.get(errorCode);
   return known === undefined ? `the broker returned ${name}.` : `the broker returned ${name}. ${known}`;
+}
+
+/** An error code from the group coordinator, with the action that it calls for. */
+export class GroupError extends SendonceError {
+  override readonly name = 'GroupError';
+  readonly errorCode: number;
+  readonly action: GroupAction;
+
+  constructor(errorCode: number, request: string) {
+    const action = groupActionFor(errorCode);
+    super(`${request}: ${groupErrorText(errorCode)}`, { code: 'GROUP', retriable: action !== 'refused' });
+    this.errorCode = errorCode;
+    this.action = action;
+  }
 }

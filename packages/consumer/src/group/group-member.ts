@@ -1,6 +1,7 @@
-import { SendonceError } from '@sendonce/kafka-protocol/common';
+import type { Runtime } from '@sendonce/kafka-protocol/common';
+import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { TopicPartition } from '../model/topic-partition.ts';
-import { type GroupAction, groupActionFor, groupErrorText } from './group-errors.ts';
+import type { Coordinator } from './coordinator.ts';
 
 /**
  * - `outside`: not in the group.
@@ -57,7 +58,10 @@ export interface MemberListener {
   onHeartbeat(): void;
 }
 
-export interface MemberOptions {
+export interface MemberParts {
+  readonly coordinator: Coordinator;
+  readonly cluster: ClusterView;
+  readonly runtime: Runtime;
   readonly driver?: (MemberListener & { readonly protocols: readonly string[] }) | undefined;
   readonly groupId: string;
   readonly groupInstanceId: string | null;
@@ -70,16 +74,12 @@ export interface MemberOptions {
 /** Group membership, by either protocol. */
 export interface GroupMember {
   readonly groupProtocol: GroupProtocol;
-  readonly groupId: string;
-  readonly groupInstanceId: string | null;
   readonly memberId: string;
   /** The generation, or the member epoch (KIP-848); -1 outside the group. */
   readonly generation: number;
   readonly state: MemberState;
   /** Whether partitions are kept during a rebalance. */
   readonly keepsPartitions: boolean;
-  /** Whether each assignment change must be acknowledged by another `join`. */
-  readonly confirms: boolean;
   /** Whether it has a reason of its own for another `join`, such as a changed subscription. */
   readonly mustRejoin: boolean;
   /** The partition counts behind the current assignment; empty unless this member is the leader. */
@@ -97,18 +97,4 @@ export interface GroupMember {
    * @throws if the coordinator has not confirmed it within `timeoutMs`.
    */
   leave(timeoutMs: number): Promise<void>;
-}
-
-/** An error code from the group coordinator, with the action that it calls for. */
-export class GroupError extends SendonceError {
-  override readonly name = 'GroupError';
-  readonly errorCode: number;
-  readonly action: GroupAction;
-
-  constructor(errorCode: number, request: string) {
-    const action = groupActionFor(errorCode);
-    super(`${request}: ${groupErrorText(errorCode)}`, { code: 'GROUP', retriable: action !== 'refused' });
-    this.errorCode = errorCode;
-    this.action = action;
-  }
 }

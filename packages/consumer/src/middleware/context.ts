@@ -17,7 +17,7 @@ export class HandlerContext implements MessageContext {
 
   /** Only transactions need it, so reading it marks the partition as committed by transactions. */
   get group(): GroupMetadata {
-    if (this.#partition.handling.worker?.isInOrder === false) {
+    if (this.#partition.handling.worker?.strategy.isInOrder === false) {
       throw new ConfigError(
         'With concurrency or messagesPerTransaction, a handler cannot commit offsets in a transaction: earlier messages that are still in progress would be skipped. Use handleBatch, or remove that option.',
         ['concurrency', 'messagesPerTransaction'],

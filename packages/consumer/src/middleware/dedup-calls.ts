@@ -1,5 +1,5 @@
 import type { ClusterView } from '../cluster/cluster-view.ts';
-import { positionBeforeRetryTopic, retryPrefix } from '../failure/dead-letter-record.ts';
+import { positionIn, retryPrefix } from '../failure/dead-letter-record.ts';
 import type { DedupOutcome, MessageDeduplicator, ReadPosition } from '../model/deduplicator.ts';
 import { readerOf } from '../partition/reading.ts';
 import type { StoreWatch } from '../store/store-watch.ts';
@@ -51,7 +51,7 @@ export class DedupCalls {
     }
     if (options.delays.some((delay) => delay.topic === topic)) {
       at.originalTopic = { header: `${retryPrefix}topic` };
-      at.originalPosition = (message) => positionBeforeRetryTopic(message, (name) => cluster.topicIdOf(name));
+      at.originalPosition = (message) => positionIn(message, retryPrefix, (name) => cluster.topicIdOf(name));
     }
     return at;
   }

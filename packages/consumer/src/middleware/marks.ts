@@ -64,7 +64,7 @@ function marksInMemory(next: Step, { observer, options }: MiddlewareParts): Step
       // The handler's own Kafka transaction has rolled back what it marked.
       if (delivery.partition.commits.isInTransactions) done.clear();
       if (messages.some(({ offset }) => !done.has(offset))) throw error;
-      const what = `handleBatch threw after it had marked all its messages as done, so they count as handled: ${await loggedReasonOf(error, options.redact)}`;
+      const what = `handleBatch threw after it had marked all its messages as done, so they count as handled: ${await loggedReasonOf(error, options.onFailure.redact)}`;
       const { topic, partition, offset } = messages[0]!;
       observer.warn(what, 'SENDONCE_FAILED_AFTER_DONE', { topic, partition, offset, err: error });
     } finally {

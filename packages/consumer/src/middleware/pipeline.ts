@@ -1,11 +1,10 @@
-import type { ClusterView } from '../cluster/cluster-view.ts';
 import type { ConsumerMessage } from '../model/message.ts';
-import type { StoreWatch } from '../store/store-watch.ts';
 import { callDirectly, callHandler, callPolicy, type PolicyCall } from './application.ts';
 import { attemptHooks } from './attempt-hooks.ts';
 import { decoding, renewedValues } from './decoding.ts';
+import type { DedupParts } from './dedup-calls.ts';
 import { deduplication } from './deduplication.ts';
-import type { Delivery, MiddlewareParts, Step } from './delivery.ts';
+import type { Delivery, Step } from './delivery.ts';
 import { HandlerLimit, handlerLimit } from './handler-limit.ts';
 import { type HandlerTrace, handlerTrace } from './handler-trace.ts';
 import { marks } from './marks.ts';
@@ -14,9 +13,7 @@ import { ownDeadLetterCheck, type PatternMatches, retryTopicCheck } from './topi
 import { TransactionQueue } from './transaction-queue.ts';
 import { transactions } from './transactions.ts';
 
-interface PipelineParts extends MiddlewareParts {
-  readonly cluster: ClusterView;
-  readonly storeWatch: StoreWatch;
+interface PipelineParts extends DedupParts {
   readonly subscription: PatternMatches;
   readonly trace: HandlerTrace;
 }

@@ -1,5 +1,6 @@
 import { once } from 'node:events';
 import { deadLetterPrefix, retryPrefix } from '../failure/dead-letter-record.ts';
+import { retryForever } from '../model/failure-policy.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { UnprocessableError } from '../model/unprocessable-error.ts';
 import type { Delivery, MiddlewareParts, Step } from './delivery.ts';
@@ -36,9 +37,9 @@ export interface PatternMatches {
  * dead-lettered again, for ever. The first one ends the subscription to that topic, and stays uncommitted.
  */
 export function ownDeadLetterCheck(next: Step, parts: MiddlewareParts & { subscription: PatternMatches }): Step {
-  const { patterns, mayHideDeadLetters, groupId } = parts.options;
+  const { patterns, onFailure, groupId } = parts.options;
   // Any producer can write these headers, so they are trusted only if the policy names no such topic.
-  if (patterns.length === 0 || !mayHideDeadLetters) return next;
+  if (patterns.length === 0 || onFailure === retryForever || onFailure.deadLetterTopic !== undefined) return next;
   const isOwn = ({ topic, headers }: ConsumerMessage): boolean =>
     headers.length > 0 &&
     headers.get(`${deadLetterPrefix}group`)?.toString() === groupId &&

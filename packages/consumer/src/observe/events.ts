@@ -111,10 +111,6 @@ export type ConsumerEvent =
       readonly lastedMs: number;
     };
 
-export interface EventHooks {
-  onEvent?: ((event: ConsumerEvent) => void) | undefined;
-}
-
 /** The simplest logger: it receives each line without its fields. See `AnyLogger` for the others. */
 export interface ConsumerLogger {
   info(message: string): void;

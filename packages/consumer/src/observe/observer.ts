@@ -1,11 +1,12 @@
-import { type AnyLogger, guarded, inOneLine, type LogDetails, log } from '@sendonce/kafka-protocol/common';
-import type { ConsumerEvent, EventHooks } from './events.ts';
+import { type AnyLogger, inOneLine, type LogDetails, log } from '@sendonce/kafka-protocol/common';
+import type { ConsumerEvent } from './events.ts';
 
 const lineMax = 2_000;
 
-export interface ObserverOptions {
+interface ObserverOptions {
   readonly groupId: string;
-  readonly hooks: EventHooks;
+  /** Never throws. */
+  readonly hooks: { onEvent(event: ConsumerEvent): void };
   readonly logger: AnyLogger | undefined;
 }
 
@@ -14,18 +15,14 @@ export interface ObserverOptions {
  * other members, so it is kept to one line (see `SECURITY.md`).
  */
 export class Observer {
-  readonly #groupId: string;
-  readonly #hooks: EventHooks;
-  readonly #logger: AnyLogger | undefined;
+  readonly #options: ObserverOptions;
 
-  constructor({ groupId, hooks, logger }: ObserverOptions) {
-    this.#groupId = groupId;
-    this.#hooks = hooks;
-    this.#logger = logger;
+  constructor(options: ObserverOptions) {
+    this.#options = options;
   }
 
   event(event: ConsumerEvent): void {
-    guarded(() => this.#hooks.onEvent?.(event));
+    this.#options.hooks.onEvent(event);
   }
 
   info(message: string, details: LogDetails = {}): void {
@@ -38,6 +35,6 @@ export class Observer {
   }
 
   #log(level: 'info' | 'warn', message: string, details: LogDetails): void {
-    log(this.#logger, level, inOneLine(message, lineMax), { groupId: this.#groupId, ...details });
+    log(this.#options.logger, level, inOneLine(message, lineMax), { groupId: this.#options.groupId, ...details });
   }
 }

@@ -19,13 +19,14 @@ interface SupervisorParts {
 
 /**
  * Keeps an internal error from ending the process (rule H1). It is reported, and the work is resumed after a backoff. Where resuming could
- * skip a message, the consumer is stopped instead.
+ * skip a message, the consumer is stopped instead. Closing it ends all background work.
  */
 export class Supervisor {
   /** For all of the consumer's parts: an error in one of its callbacks is reported, and the consumer is woken again. */
   readonly runtime: Runtime;
   readonly #parts: SupervisorParts;
   readonly #closing: Condition;
+  readonly #closeListeners: (() => void)[] = [];
   /** Errors since the last quiet period. */
   #failures = 0;
   #quietTimer: TimerHandle | null = null;
@@ -52,11 +53,29 @@ export class Supervisor {
     return this.#stopReason;
   }
 
+  get isClosed(): boolean {
+    return this.#isClosed;
+  }
+
+  /** Resolves after `ms`, or when it closes. */
+  sleep(ms: number): Promise<void> {
+    return this.#closing.wait(ms);
+  }
+
+  onClose(listener: () => void): void {
+    this.#closeListeners.push(listener);
+  }
+
+  /** For a task that nobody awaits. It must reset its "is running" flags in `finally`, so that the next wake-up can start it again. */
+  watch(task: Promise<unknown>): void {
+    task.catch((error: unknown) => this.#wakeAfter(error));
+  }
+
   /** Runs a callback, which may be async. */
   call(callback: () => unknown): void {
     try {
       const returned = callback();
-      if (returned instanceof Promise) returned.catch((error: unknown) => this.#wakeAfter(error));
+      if (returned instanceof Promise) this.watch(returned);
     } catch (error) {
       void this.#wakeAfter(error);
     }
@@ -101,6 +120,7 @@ export class Supervisor {
     this.#isClosed = true;
     this.#cancelTimer();
     this.#closing.notify();
+    for (const listener of this.#closeListeners) listener();
   }
 
   async #wakeAfter(error: unknown): Promise<void> {
@@ -113,7 +133,7 @@ export class Supervisor {
   }
 
   async #backOff(): Promise<void> {
-    if (!this.#isClosed) await this.#closing.wait(backoffMs(this.#failures, longestPauseMs, this.runtime));
+    if (!this.#isClosed) await this.sleep(backoffMs(this.#failures, longestPauseMs, this.runtime));
   }
 
   #cancelTimer(): void {

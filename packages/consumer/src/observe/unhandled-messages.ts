@@ -2,9 +2,11 @@ import type { Runtime, TimerHandle } from '@sendonce/kafka-protocol/common';
 import type { ConsumerMessage } from '../model/message.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import type { Observer } from './observer.ts';
+import type { Supervisor } from './supervisor.ts';
 
 const summaryAfterMs = 60_000;
 
+type UnhandledParts = { readonly runtime: Runtime; readonly observer: Observer; readonly supervisor: Supervisor };
 type Action = 'dead-lettered' | 'skipped';
 
 interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offset'> {
@@ -18,18 +20,16 @@ interface Unhandled extends Pick<ConsumerMessage, 'topic' | 'partition' | 'offse
  * a minute, so that every one is counted (rule H1).
  */
 export class UnhandledMessages {
-  readonly #runtime: Runtime;
-  readonly #observer: Observer;
+  readonly #parts: UnhandledParts;
   /** Runs for a minute after each line. */
   #timer: TimerHandle | null = null;
   #counts = new Map<Action, number>();
   /** The latest that is not logged yet. */
   #last: Unhandled | null = null;
-  #isClosed = false;
 
-  constructor({ runtime, observer }: { readonly runtime: Runtime; readonly observer: Observer }) {
-    this.#runtime = runtime;
-    this.#observer = observer;
+  constructor(parts: UnhandledParts) {
+    this.#parts = parts;
+    parts.supervisor.onClose(() => this.#summarize());
   }
 
   report({ topic, partition, offset }: ConsumerMessage, action: Action, error: unknown, reason: string): void {
@@ -41,14 +41,8 @@ export class UnhandledMessages {
     }
   }
 
-  /** Logs the pending summary. */
-  close(): void {
-    this.#isClosed = true;
-    if (this.#timer !== null) this.#runtime.cancel(this.#timer);
-    this.#summarize();
-  }
-
   #summarize(): void {
+    if (this.#timer !== null) this.#parts.runtime.cancel(this.#timer);
     const last = this.#last;
     const counts = Array.from(this.#counts, ([action, count]) => `${count} more ${action}`).join(' and ');
     this.#timer = null;
@@ -58,8 +52,9 @@ export class UnhandledMessages {
   }
 
   #warn(subject: string, { action, error, reason, ...at }: Unhandled): void {
-    if (!this.#isClosed) this.#timer = this.#runtime.schedule(summaryAfterMs, () => this.#summarize());
+    const { observer, runtime, supervisor } = this.#parts;
+    if (!supervisor.isClosed) this.#timer = runtime.schedule(summaryAfterMs, () => this.#summarize());
     const line = `${subject} at offset ${at.offset} of ${nameOf(at)} was ${action}: ${reason}`;
-    this.#observer.warn(line, 'SENDONCE_PUT_ASIDE', { ...at, err: error });
+    observer.warn(line, 'SENDONCE_PUT_ASIDE', { ...at, err: error });
   }
 }

@@ -5,7 +5,6 @@ import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import { fetchSourceOf, groupSource, sourceOf } from '../observe/error-sources.ts';
 import { CloseDeadlines } from '../time/close-deadlines.ts';
 import { Condition } from '../time/condition.ts';
-import { inBackground } from '../time/in-background.ts';
 import type { Committer } from './committer.ts';
 import type { MemoryBudget } from './memory-budget.ts';
 import { Partition } from './partition.ts';
@@ -49,7 +48,7 @@ export class AssignedPartitions {
   /** @throws {SendonceError} if it is not assigned, or is being revoked. */
   require(which: TopicPartition): Partition {
     const partition = this.#parts.partitions.get(nameOf(which));
-    if (partition?.isWorkedOn) return partition;
+    if (partition?.isActive) return partition;
     throw new SendonceError(
       `Partition ${nameOf(which)} is not assigned to this consumer. Check consumer.assignment first.`,
       { code: 'NOT_ASSIGNED' },
@@ -64,12 +63,12 @@ export class AssignedPartitions {
 
   /** `group` is this member's identity in the generation that assigned them. */
   take(taken: readonly TopicPartition[], group: GroupMetadata): void {
-    const { onChange, partitions, runtime, work } = this.#parts;
+    const { onChange, partitions, supervisor, work } = this.#parts;
     for (const each of taken) {
       const partition = new Partition(each, group, this.#parts);
       if (this.#isPaused) partition.setPaused(true);
       partitions.set(partition.name, partition);
-      inBackground(runtime, this.#commitStartOfNewTopic(partition));
+      supervisor.watch(this.#commitStartOfNewTopic(partition));
       // A handler from before the partition was lost may still be running, and a second must not
       // overlap it.
       const before = this.#working.get(partition.name) ?? Promise.resolve();
@@ -94,9 +93,9 @@ export class AssignedPartitions {
    * commits that are under way keep the old one, so none of them can attribute an old offset to the new topic.
    */
   replace(old: Partition, incarnation: Incarnation, awaitsAssignment: boolean): void {
-    const { isWorkedOn, name } = old;
+    const { isActive, name } = old;
     old.leave();
-    if (!isWorkedOn) return;
+    if (!isActive) return;
     for (const source of [sourceOf(old), fetchSourceOf(old)]) this.#parts.errors.ended(source);
     const ending = this.#working.get(name);
     this.take([old], old.group);
@@ -121,7 +120,7 @@ export class AssignedPartitions {
     const isDrained = await drain.wait(Promise.all(released.map(({ name }) => this.#working.get(name))), timeoutMs);
     const waitedMs = runtime.monotonicMs() - startMs;
     if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
-    if (!isDrained) for (const partition of released) partition.handling.worker?.countMarked();
+    if (!isDrained) for (const partition of released) partition.handling.worker?.strategy.countMarked?.();
     // Even if handlers used up the timeout, finished work is worth a short wait for its commit.
     const leftMs = Math.max(lastCommitMs, timeoutMs - waitedMs);
     await commit.wait(this.#commitAll(released, runtime.monotonicMs() + leftMs), leftMs);
@@ -145,12 +144,11 @@ export class AssignedPartitions {
 
   async #commitAll(partitions: readonly Partition[], endMs: number): Promise<void> {
     const { committer, runtime } = this.#parts;
-    const wakeUp = new Condition(runtime);
     for (;;) {
       const action = await committer.commit(partitions);
       if (action === 'none' || action === 'lost' || action === 'refused') return;
       if (Math.min(endMs - runtime.monotonicMs(), this.closeDeadlines.commit.leftMs) <= 0) return;
-      await wakeUp.wait(commitAgainMs);
+      await new Condition(runtime).wait(commitAgainMs);
     }
   }
 

@@ -2,8 +2,8 @@ import type { HandlingState } from './handling-state.ts';
 import type { Reading } from './reading.ts';
 
 interface Owner {
-  readonly isGone: boolean;
-  readonly isWorkedOn: boolean;
+  readonly state: string;
+  readonly isActive: boolean;
   readonly handling: HandlingState;
   wake(): void;
 }
@@ -50,15 +50,15 @@ export class CommitState {
    */
   get isDirty(): boolean {
     if (!this.isCommittable) return false;
-    const { handling, isWorkedOn } = this.#partition;
+    const { handling, isActive } = this.#partition;
     if (handling.handledTo !== this.#committedTo) return true;
-    return this.#renewal === 'evenIfRevoked' || (this.#renewal !== null && isWorkedOn);
+    return this.#renewal === 'evenIfRevoked' || (this.#renewal !== null && isActive);
   }
 
   /** False while a transaction may commit more, since an older offset written after it would rewind the group. */
   get isCommittable(): boolean {
-    const { handling, isGone } = this.#partition;
-    if (isGone || (handling.isBusy && this.#isInTransactions)) return false;
+    const { handling, state } = this.#partition;
+    if (state === 'gone' || (handling.isBusy && this.#isInTransactions)) return false;
     // Committing -1 would erase the group's offset.
     return handling.handledTo >= 0;
   }

@@ -1,13 +1,11 @@
 import { offsetCommit, protocolErrorCodes } from '@sendonce/kafka-protocol';
-import { SendonceError, type TimerHandle } from '@sendonce/kafka-protocol/common';
-import { type GroupAction, groupActionFor, groupErrorText } from '../group/group-errors.ts';
-import type { GroupMember } from '../group/group-member.ts';
+import { SendonceError } from '@sendonce/kafka-protocol/common';
+import { type GroupAction, groupErrorText } from '../group/group-errors.ts';
+import type { Membership } from '../group/membership.ts';
 import { fieldOf } from '../model/thrown.ts';
 import { groupByTopic, nameOf } from '../model/topic-partition.ts';
 import type { TransactionRunner } from '../model/transaction-runner.ts';
 import { sourceOf } from '../observe/error-sources.ts';
-import { Condition } from '../time/condition.ts';
-import { inBackground } from '../time/in-background.ts';
 import { encodeMetadata } from './commit-metadata.ts';
 import { confirmTopics } from './confirm-topics.ts';
 import type { Partition } from './partition.ts';
@@ -16,7 +14,7 @@ import { commitInTransaction } from './transactional-commit.ts';
 
 interface CommitterParts extends Parts {
   /** The coordinator accepts a commit only while the member's identity is current. */
-  readonly member: GroupMember;
+  readonly membership: Membership;
   readonly intervalMs: number | null;
   readonly transactions: TransactionRunner | undefined;
 }
@@ -46,8 +44,6 @@ const stoppedCodes: readonly unknown[] = ['PRODUCER_CLOSED', 'PRODUCER_FENCED'];
  */
 export class Committer {
   readonly #parts: CommitterParts;
-  readonly #wakeUp: Condition;
-  #renewal: TimerHandle | null = null;
   #committing: Promise<GroupAction> | null = null;
   #lastMs = Number.NEGATIVE_INFINITY;
   #isScheduled = false;
@@ -58,8 +54,7 @@ export class Committer {
 
   constructor(parts: CommitterParts) {
     this.#parts = parts;
-    this.#wakeUp = new Condition(parts.runtime);
-    if (parts.intervalMs !== null) this.#renewLater();
+    if (parts.intervalMs !== null) void parts.supervisor.keepRunning(() => this.#renew());
   }
 
   /** Schedules a commit. Called for each message, so it is free while one is already scheduled. */
@@ -92,25 +87,20 @@ export class Committer {
     }
   }
 
-  /** Ends the wait for the next scheduled commit. */
-  close(): void {
-    if (this.#renewal !== null) this.#parts.runtime.cancel(this.#renewal);
-    this.#wakeUp.notify();
-  }
-
   get #assigned(): Partition[] {
     return [...this.#parts.partitions.values()];
   }
 
-  #renewLater(): void {
-    const { partitions, runtime, transactions } = this.#parts;
-    this.#renewal = runtime.schedule(renewEveryMs, () => {
-      this.#renewLater();
+  async #renew(): Promise<void> {
+    const { partitions, supervisor, transactions } = this.#parts;
+    for (;;) {
+      await supervisor.sleep(renewEveryMs);
+      if (supervisor.isClosed) return;
       // A message that keeps failing in transactions keeps its partition from committing until it is revoked.
       for (const { commits, handling } of partitions.values())
         commits.renewIfUnchanged(transactions !== undefined && handling.isBusy);
       this.schedule();
-    });
+    }
   }
 
   /** A deleted topic's offset is void, and would be accepted once the topic is created again. */
@@ -122,13 +112,13 @@ export class Committer {
   }
 
   #commitLater(intervalMs: number): void {
-    inBackground(this.#parts.runtime, this.#commitSoon(intervalMs));
+    this.#parts.supervisor.watch(this.#commitSoon(intervalMs));
   }
 
   async #commitSoon(intervalMs: number): Promise<void> {
     this.#isScheduled = true;
     const waitMs = this.#lastMs + intervalMs - this.#parts.runtime.monotonicMs();
-    if (waitMs > 0) await this.#wakeUp.wait(waitMs);
+    if (waitMs > 0) await this.#parts.supervisor.sleep(waitMs);
     else await new Promise<void>((resolve) => this.#parts.runtime.endOfTurn(resolve));
     this.#isScheduled = false;
     const action = await this.commit(this.#assigned);
@@ -140,11 +130,8 @@ export class Committer {
   }
 
   async #transact(transactions: TransactionRunner, partitions: readonly Partition[]): Promise<GroupAction> {
-    const { errors, groupId, member } = this.#parts;
-    const memberOf = () => {
-      const { memberId, generation, groupInstanceId } = member;
-      return generation < 0 ? null : { groupId, memberId, generationId: generation, groupInstanceId };
-    };
+    const { errors, membership } = this.#parts;
+    const memberOf = () => (membership.current.generation < 0 ? null : membership.identity);
     try {
       if (memberOf() !== null) await commitInTransaction(transactions, partitions, memberOf);
       if (memberOf() === null) return 'lost';
@@ -154,7 +141,7 @@ export class Committer {
     } catch (error) {
       const isStopped = stoppedCodes.includes(fieldOf(error, 'code'));
       const blocked = partitions.filter(
-        ({ commits, hasWork, isWorkedOn }) => commits.committedTo < 0 && hasWork && isWorkedOn,
+        ({ commits, hasWork, isActive }) => commits.committedTo < 0 && hasWork && isActive,
       );
       for (const partition of blocked) this.#blocked.add(partition);
       for (const each of [source, ...blocked.map(sourceOf)]) errors.failed(each, error, isStopped ? 0 : graceMs);
@@ -163,8 +150,8 @@ export class Committer {
   }
 
   async #send(partitions: readonly Partition[]): Promise<GroupAction> {
-    const { coordinator, errors, groupId, member } = this.#parts;
-    const { memberId, generation, groupInstanceId } = member;
+    const { coordinator, errors, groupId, membership } = this.#parts;
+    const { memberId, generationId: generation, groupInstanceId } = membership.identity;
     // Without a generation it would be accepted as a standalone commit once the group is empty.
     if (generation < 0) return 'lost';
     const offsets = new Map(partitions.map((partition) => [partition.name, commitOf(partition)]));
@@ -189,13 +176,12 @@ export class Committer {
           if (committed === undefined) continue;
           // Repeated entries for a partition are ignored.
           offsets.delete(partitionName);
-          const action = errorCode === protocolErrorCodes.UNKNOWN_TOPIC_ID ? 'retry' : groupActionFor(errorCode);
+          const action = errorCode === protocolErrorCodes.UNKNOWN_TOPIC_ID ? 'retry' : coordinator.actionFor(errorCode);
           if (action === 'none') {
             committed.acknowledge();
             continue;
           }
           worst = action;
-          if (action === 'rediscover') coordinator.forget();
           const error = new SendonceError(groupErrorText(errorCode), { code: 'COMMIT', retriable: true });
           errors.failed(source, error, graceMs);
         }
@@ -204,7 +190,7 @@ export class Committer {
       if (worst === 'none' && this.#unacknowledgedIn !== generation) this.#unacknowledgedIn = null;
       // During a rejoin the group may be a generation ahead. Only the join response shows whether
       // the member is still in it.
-      const isRebalancing = member.state !== 'stable' || member.generation !== generation;
+      const isRebalancing = membership.current.state !== 'stable' || membership.current.generation !== generation;
       return worst === 'lost' && isRebalancing ? 'rejoin' : worst;
     } catch (error) {
       this.#unacknowledgedIn = generation;

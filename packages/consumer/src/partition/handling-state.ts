@@ -1,16 +1,20 @@
 import type { ConsumerMessage } from '../model/message.ts';
 import type { BatchBuffer } from './batch-buffer.ts';
 
-/** What the rest of the consumer needs of a partition's worker. */
-export interface PartitionWorker {
+/** What the rest of the consumer needs of the way in which a partition's messages are delivered. */
+export interface Strategy {
   /** False with `concurrency`, where a finished message does not imply that earlier ones have finished. */
   readonly isInOrder: boolean;
   /** Whether a handler has started on any message from `handledTo` on, which reading them again would repeat. */
   readonly hasStartedMessages: boolean;
+  /** Advances past the messages that a running `handleBatch` has marked as done. */
+  countMarked?(): void;
+}
+
+export interface PartitionWorker {
+  readonly strategy: Strategy;
   /** Gives back the records that it has not started, if it makes no progress. */
   evictIfStalled(nowMs: number): void;
-  /** Advances past the messages that a running `handleBatch` has marked as done. */
-  countMarked(): void;
 }
 
 export interface RunningTransaction {

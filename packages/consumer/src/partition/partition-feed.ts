@@ -70,7 +70,7 @@ export class PartitionFeed implements TopicPartition {
     const partition = this.#partition;
     const { buffer, fetching, handling } = partition;
     const isFetched = partition.state === 'running' && offset >= handling.handledTo && offset <= fetching.offset;
-    if (partition.isWorkedOn && !isFetched) {
+    if (partition.isActive && !isFetched) {
       partition.restart();
       partition.startAt({ offset, leaderEpoch: -1 });
     }

@@ -18,10 +18,7 @@ export interface PartitionLag extends CommittedOffset {
 
 /** The committed offsets of all partitions of `topics`, as the cached metadata knows them. */
 export async function committedOf(parts: Parts, topics: readonly string[]): Promise<CommittedOffset[]> {
-  const counts = parts.cluster.partitionCounts;
-  const all = topics.flatMap((topic) =>
-    Array.from({ length: counts.get(topic) ?? 0 }, (_, partition) => ({ topic, partition })),
-  );
+  const all = topics.flatMap((topic) => parts.cluster.partitionsOf(topic));
   const request = () => committedOffsets(parts, all, { isStable: false });
   // It shares its connection with commits, and fails with one that times out.
   const offsets = await request().catch(request);

@@ -89,12 +89,8 @@ export class Partition implements TopicPartition {
     return this.#state;
   }
 
-  get isWorkedOn(): boolean {
+  get isActive(): boolean {
     return this.#state === 'starting' || this.#state === 'running';
-  }
-
-  get isGone(): boolean {
-    return this.#state === 'gone';
   }
 
   /** Take it before reading messages, and check it after each wait. */
@@ -245,7 +241,7 @@ export class Partition implements TopicPartition {
 
   /** Begins the revocation and signals running handlers. */
   end(): void {
-    if (!this.isWorkedOn) return;
+    if (!this.isActive) return;
     this.#become('ending');
     this.#draining = this.#pass;
     this.#interrupt();
@@ -294,7 +290,7 @@ export class Partition implements TopicPartition {
     const { dueInMs, fetching, handling } = this;
     const { handledTo, worker } = handling;
     if (this.#state !== 'running' || handledTo >= fetching.offset) return;
-    if (this.isPaused && !worker?.hasStartedMessages) {
+    if (this.isPaused && !worker?.strategy.hasStartedMessages) {
       fetching.refetch(handledTo);
       handling.read(handledTo);
       // Its worker lets go of a partly handled batch.

@@ -7,6 +7,7 @@ import type { RetryTopic } from '../model/retry-topic.ts';
 import type { StartPosition } from '../model/topic-partition.ts';
 import type { Observer } from '../observe/observer.ts';
 import type { OngoingErrors } from '../observe/ongoing-errors.ts';
+import type { Supervisor } from '../observe/supervisor.ts';
 import type { Driver } from './driver.ts';
 import type { MemoryLimits } from './memory-budget.ts';
 import type { Partition } from './partition.ts';
@@ -30,6 +31,7 @@ export interface Parts extends MemoryLimits {
   readonly transport: ProtocolTransport;
   readonly observer: Observer;
   readonly errors: OngoingErrors;
+  readonly supervisor: Supervisor;
   readonly cluster: ClusterView;
   readonly coordinator: Coordinator;
   /** The assigned partitions by name. */

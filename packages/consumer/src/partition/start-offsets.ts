@@ -4,7 +4,7 @@ import type { ProtocolRequestOptions, ProtocolTransport } from '@sendonce/kafka-
 import type { ClusterView } from '../cluster/cluster-view.ts';
 import { areNamesakes } from '../cluster/topic-tag.ts';
 import type { Coordinator } from '../group/coordinator.ts';
-import { groupActionFor, groupErrorText } from '../group/group-errors.ts';
+import { groupErrorText } from '../group/group-errors.ts';
 import { groupByTopic, nameOf, type StartPosition, type TopicPartition } from '../model/topic-partition.ts';
 import { type CommitMetadata, decodeMetadata } from './commit-metadata.ts';
 import type { Position } from './leader-epochs.ts';
@@ -52,9 +52,7 @@ export async function committedOffsets(
   const response = version >= 8 ? body.groups[0]! : body;
   const found = new Map<string, GroupOffset>();
   const check = (errorCode: number): void => {
-    const action = groupActionFor(errorCode);
-    if (action === 'none') return;
-    if (action === 'rediscover') coordinator.forget();
+    if (coordinator.actionFor(errorCode) === 'none') return;
     throw new SendonceError(`Cannot fetch the group's committed offsets: ${groupErrorText(errorCode)}`, {
       code: 'OFFSETS_UNKNOWN',
       retriable: true,

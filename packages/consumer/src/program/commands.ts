@@ -2,7 +2,7 @@ import { platformRuntime } from '@sendonce/kafka-protocol/common';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { createProducer } from '@sendonce/producer-core';
 import { originOf } from '../failure/dead-letter-record.ts';
-import { missingTopicCodes } from '../failure/missing-topics.ts';
+import { existingTopics } from '../failure/missing-topics.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import { textOf } from '../observe/error-text.ts';
 import { readWithoutGroup } from '../tools/read-without-group.ts';
@@ -54,14 +54,8 @@ async function scan(
   try {
     await transport.connect(signal);
     const afterGroupId = isAll ? undefined : groupId;
-    for await (const page of readWithoutGroup({
-      transport,
-      topic,
-      afterGroupId,
-      runtime: platformRuntime,
-      onRetry,
-      signal,
-    })) {
+    const source = { transport, topic, afterGroupId, runtime: platformRuntime, onRetry, signal };
+    for await (const page of readWithoutGroup(source)) {
       session.onProgress();
       const shown: ConsumerMessage[] = [];
       for (const message of page) {
@@ -131,13 +125,7 @@ function originChecker(transport: ProtocolTransport): (message: ConsumerMessage)
   return async (message) => {
     const topic = originOf(message)?.topic;
     if (topic === undefined) return false;
-    if (!exists.has(topic)) {
-      const { topics } = await transport.metadata([topic], { allowAutoTopicCreation: false });
-      exists.set(
-        topic,
-        topics.some(({ errorCode }) => !missingTopicCodes.includes(errorCode)),
-      );
-    }
+    if (!exists.has(topic)) exists.set(topic, (await existingTopics(transport, [topic])).has(topic));
     return exists.get(topic)!;
   };
 }

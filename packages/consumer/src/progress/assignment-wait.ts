@@ -1,7 +1,7 @@
 import { consumerGroupDescribe, protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Coordinator } from '../group/coordinator.ts';
-import type { GroupMember } from '../group/group-member.ts';
-import type { Still } from './partition-progress.ts';
+import type { Membership } from '../group/membership.ts';
+import type { StandstillSample } from './partition-progress.ts';
 import type { Explanation } from './standstill.ts';
 
 const joining: Explanation = {
@@ -28,9 +28,9 @@ function countOf(assignment: {
 
 /** Explains why a consumer has no partitions, or may lack some. */
 export class AssignmentWait {
-  readonly #member: GroupMember;
+  readonly #membership: Membership;
   readonly #coordinator: Coordinator;
-  #still: Still | null = null;
+  #standstill: StandstillSample | null = null;
   /** A member lacks partitions that it is meant to have, or may have to give up some. */
   #isUnsettled = false;
   /** How many partitions this member was meant to have when the group was last described. */
@@ -40,31 +40,31 @@ export class AssignmentWait {
   #epoch = { generation: -1, sinceMs: 0 };
   #isDescribing = false;
 
-  constructor({ member, coordinator }: { readonly member: GroupMember; readonly coordinator: Coordinator }) {
-    this.#member = member;
+  constructor({ membership, coordinator }: { readonly membership: Membership; readonly coordinator: Coordinator }) {
+    this.#membership = membership;
     this.#coordinator = coordinator;
   }
 
   /** `null` while it has partitions and waits for no more. */
-  sample(assigned: number, nowMs: number): Still | null {
-    const before = this.#still;
+  sample(assigned: number, nowMs: number): StandstillSample | null {
+    const before = this.#standstill;
     const explanation = this.#explain(assigned);
-    const { generation } = this.#member;
+    const { generation } = this.#membership.current;
     if (generation !== this.#epoch.generation) this.#epoch = { generation, sinceMs: nowMs };
     // The rebalance began with the epoch, however late a description shows it.
     const beganMs = explanation === awaitingOthers ? this.#epoch.sinceMs : nowMs;
     const causeSinceMs = before !== null && before.cause === explanation?.cause ? before.causeSinceMs : beganMs;
     const sinceMs = Math.min(before?.sinceMs ?? nowMs, causeSinceMs);
-    this.#still = explanation && { ...explanation, sinceMs, causeSinceMs };
-    return this.#still;
+    this.#standstill = explanation && { ...explanation, sinceMs, causeSinceMs };
+    return this.#standstill;
   }
 
   #explain(assigned: number): Explanation | null {
-    if (this.#member.state !== 'stable') return joining;
+    if (this.#membership.current.state !== 'stable') return joining;
     if (this.#isUnsettled) return awaitingOthers;
     if (assigned > 0) return null;
     // The heartbeat response with its partitions may still be on its way.
-    return this.#targetCount > 0 && this.#member.groupProtocol === 'consumer' ? joining : unassigned;
+    return this.#targetCount > 0 && this.#membership.current.groupProtocol === 'consumer' ? joining : unassigned;
   }
 
   /**
@@ -72,13 +72,13 @@ export class AssignmentWait {
    * is requested in each epoch until the group has settled. Never rejects.
    */
   async describe(): Promise<void> {
-    const { groupId, groupProtocol, generation, memberId, state } = this.#member;
+    const { groupProtocol, generation, memberId, state } = this.#membership.current;
     if (groupProtocol !== 'consumer') this.#isUnsettled = false;
     if (groupProtocol !== 'consumer' || state !== 'stable' || generation === this.#settledIn || this.#isDescribing)
       return;
     this.#isDescribing = true;
     try {
-      const request = { groupIds: [groupId] };
+      const request = { groupIds: [this.#membership.identity.groupId] };
       const { body } = await this.#coordinator.request(consumerGroupDescribe, request, { connection: 'describe' });
       const [group] = body.groups;
       if (group?.errorCode !== protocolErrorCodes.NONE) return;

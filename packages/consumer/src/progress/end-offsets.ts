@@ -2,7 +2,6 @@ import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { nameOf, type TopicPartition } from '../model/topic-partition.ts';
 import type { Parts } from '../partition/parts.ts';
 import { listOffsetsAt } from '../partition/start-offsets.ts';
-import { inBackground } from '../time/in-background.ts';
 import type { PartitionProgress } from './partition-progress.ts';
 
 /** For 2,000 idle partitions that is 2.4 kB/s of requests and 4.4 kB/s of responses. */
@@ -30,11 +29,11 @@ export class EndOffsets {
 
   /** Calls `onFound` after each broker's response. A failure leaves the end offsets to expire. */
   lookUp(partitions: readonly Tracked[], onFound: OnFound): void {
-    const { cluster, runtime } = this.#parts;
+    const { cluster, runtime, supervisor } = this.#parts;
     const nowMs = runtime.monotonicMs();
     const due = partitions.filter(({ progress }) => nowMs - progress.endsAtMs >= lookUpEveryMs);
     for (const [brokerId, led] of Map.groupBy(due, (partition) => cluster.leaderOf(partition)))
-      if (!this.#busyBrokers.has(brokerId)) inBackground(runtime, this.#lookUpAt(brokerId, led, nowMs, onFound));
+      if (!this.#busyBrokers.has(brokerId)) supervisor.watch(this.#lookUpAt(brokerId, led, nowMs, onFound));
   }
 
   async #lookUpAt(brokerId: number, led: Tracked[], sentAtMs: number, onFound: OnFound): Promise<void> {

@@ -8,7 +8,7 @@ const endsExpireMs = 20_000;
 /** After its cause has ended, a partition gets so long to fetch and handle a message. */
 const resumeMs = 10_000;
 
-export interface Still extends Explanation {
+export interface StandstillSample extends Explanation {
   readonly sinceMs: number;
   /** Since when it has had this cause. */
   readonly causeSinceMs: number;
@@ -59,7 +59,7 @@ export class PartitionProgress {
   }
 
   /** Takes a sample, and returns the partition's standstill, if it has one. */
-  sample(facts: PartitionFacts, nowMs: number): Still | null {
+  sample(facts: PartitionFacts, nowMs: number): StandstillSample | null {
     const { position, lag, behindTransaction } = facts;
     // Finding its position, or losing it and finding the same one again, is no progress.
     if (position >= 0 && this.#position >= 0 && position !== this.#position) {

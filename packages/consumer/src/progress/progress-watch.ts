@@ -1,6 +1,6 @@
 import { SendonceError } from '@sendonce/kafka-protocol/common';
 import type { Fetcher } from '../fetch/fetcher.ts';
-import type { GroupMember } from '../group/group-member.ts';
+import type { Membership } from '../group/membership.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import {
   assignmentSource,
@@ -13,17 +13,15 @@ import {
 import { OngoingErrors } from '../observe/ongoing-errors.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { Parts } from '../partition/parts.ts';
-import { Condition } from '../time/condition.ts';
-import { inBackground } from '../time/in-background.ts';
 import { AssignmentWait } from './assignment-wait.ts';
 import { EndOffsets } from './end-offsets.ts';
-import { PartitionProgress, type Still } from './partition-progress.ts';
+import { PartitionProgress, type StandstillSample } from './partition-progress.ts';
 import { type PartitionSample, type ProgressSample, stallsOf } from './stalls.ts';
 import type { PartitionFacts } from './standstill.ts';
 
 const checkEveryMs = 5_000;
 
-type ProgressParts = Parts & { readonly fetcher: Fetcher; readonly member: GroupMember };
+type ProgressParts = Parts & { readonly fetcher: Fetcher; readonly membership: Membership };
 
 /**
  * Gathers the facts from which health is decided, and reports stalls (rule H1). It samples positions periodically, so it adds no cost per
@@ -35,56 +33,49 @@ export class ProgressWatch {
   readonly #stalls: OngoingErrors;
   readonly #endOffsets: EndOffsets;
   readonly #assignmentWait: AssignmentWait;
-  readonly #closing: Condition;
   /** By partition name, so that a standstill outlasts being revoked and assigned again. */
   readonly #progress = new Map<string, PartitionProgress>();
-  #isClosed = false;
 
   constructor(parts: ProgressParts) {
     this.#parts = parts;
     this.#stalls = new OngoingErrors(parts);
     this.#endOffsets = new EndOffsets(parts);
     this.#assignmentWait = new AssignmentWait(parts);
-    this.#closing = new Condition(parts.runtime);
   }
 
   async run(): Promise<void> {
+    const { supervisor } = this.#parts;
     this.sample();
-    while (!this.#isClosed) {
-      await this.#closing.wait(checkEveryMs);
-      if (!this.#isClosed) this.#check();
+    while (!supervisor.isClosed) {
+      await supervisor.sleep(checkEveryMs);
+      if (!supervisor.isClosed) this.#check();
     }
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#closing.notify();
   }
 
   /** Emits nothing, so hooks may call it. */
   sample(): ProgressSample {
-    const { partitions, runtime } = this.#parts;
+    const { partitions, runtime, supervisor } = this.#parts;
     const nowMs = runtime.monotonicMs();
     return {
       nowMs,
-      still: this.#isClosed ? null : this.#assignmentStill(nowMs),
+      standstill: supervisor.isClosed ? null : this.#assignmentStandstill(nowMs),
       partitions: Array.from(partitions.values(), (partition) => this.#sampleOf(partition, nowMs)),
     };
   }
 
   /** A member that is refused by its group, or whose topics are missing, is not merely waiting. */
-  #assignmentStill(nowMs: number): Still | null {
+  #assignmentStandstill(nowMs: number): StandstillSample | null {
     const { errors, partitions } = this.#parts;
-    const still = this.#assignmentWait.sample(partitions.size, nowMs);
-    if (still === null) return null;
+    const standstill = this.#assignmentWait.sample(partitions.size, nowMs);
+    if (standstill === null) return null;
     const isCause = (source: string): boolean =>
-      source === groupSource || (still.cause === 'unassigned' && locationOf(source).topic !== undefined);
+      source === groupSource || (standstill.cause === 'unassigned' && locationOf(source).topic !== undefined);
     const error = errors.all.find(({ source }) => isCause(source) && errors.isLasting(source));
-    return error === undefined ? still : { ...still, cause: 'error', reason: error.reason };
+    return error === undefined ? standstill : { ...standstill, cause: 'error', reason: error.reason };
   }
 
   #check(): void {
-    const { errors, fetcher, partitions, runtime } = this.#parts;
+    const { errors, fetcher, partitions, runtime, supervisor } = this.#parts;
     for (const name of this.#progress.keys()) if (!partitions.has(name)) this.#progress.delete(name);
     const sample = this.sample();
     const tracked = Array.from(partitions.values(), ({ topic, partition, name }) => ({
@@ -107,7 +98,7 @@ export class ProgressWatch {
         errors.ended(fetchSourceOf(partition));
       this.#sampleOf(partition, nowMs);
     });
-    inBackground(runtime, this.#assignmentWait.describe());
+    supervisor.watch(this.#assignmentWait.describe());
     this.#report(sample);
     errors.remind();
   }
@@ -119,7 +110,7 @@ export class ProgressWatch {
     for (const { source } of this.#stalls.all) {
       if (sources.has(source)) continue;
       // If an error has taken over, nothing has recovered.
-      if (errors.isLasting(source) || (source === assignmentSource && sample.still?.cause === 'error'))
+      if (errors.isLasting(source) || (source === assignmentSource && sample.standstill?.cause === 'error'))
         this.#stalls.forget(source);
       else this.#stalls.ended(source);
     }
@@ -162,7 +153,7 @@ export class ProgressWatch {
       dueInMs: partition.isWaiting ? partition.dueInMs : 0,
       ...fetcher.factsOf(partition, nowMs),
     };
-    const still = progress.sample(facts, nowMs);
+    const standstill = progress.sample(facts, nowMs);
     return {
       ...facts,
       topic: partition.topic,
@@ -170,7 +161,7 @@ export class ProgressWatch {
       isOfRetryTopic: partition.triesBefore > 0,
       hasLastingError: errors.isLasting(source) || errors.isLasting(fetchSource),
       movedAtMs: progress.movedAtMs,
-      still,
+      standstill,
     };
   }
 }

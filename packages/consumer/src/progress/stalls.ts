@@ -1,6 +1,6 @@
 import type { TopicPartition } from '../model/topic-partition.ts';
 import { assignmentSource, sourceOf } from '../observe/error-sources.ts';
-import type { Still } from './partition-progress.ts';
+import type { StandstillSample } from './partition-progress.ts';
 import type { PartitionFacts, StandstillCause } from './standstill.ts';
 
 export interface PartitionSample extends TopicPartition, PartitionFacts {
@@ -8,14 +8,14 @@ export interface PartitionSample extends TopicPartition, PartitionFacts {
   /** One of its errors has outlasted its grace period. */
   readonly hasLastingError: boolean;
   readonly movedAtMs: number;
-  readonly still: Still | null;
+  readonly standstill: StandstillSample | null;
 }
 
 /** The consumer's progress at one moment. */
 export interface ProgressSample {
   readonly nowMs: number;
   /** Set while it has no partitions, or waits for more. */
-  readonly still: Still | null;
+  readonly standstill: StandstillSample | null;
   readonly partitions: readonly PartitionSample[];
 }
 
@@ -54,37 +54,38 @@ const rules: Partial<Record<StandstillCause, Rule>> = {
   unknown: stuck,
 };
 
-function ruleFor(still: Still | null, nowMs: number): Rule | undefined {
-  const rule = still === null ? undefined : rules[still.cause];
-  return rule !== undefined && nowMs - still!.causeSinceMs >= rule.afterMs ? rule : undefined;
+function ruleFor(standstill: StandstillSample | null, nowMs: number): Rule | undefined {
+  const rule = standstill === null ? undefined : rules[standstill.cause];
+  return rule !== undefined && nowMs - standstill!.causeSinceMs >= rule.afterMs ? rule : undefined;
 }
 
-function partitionRule({ still, lag }: PartitionSample, nowMs: number): Rule | undefined {
+function partitionRule({ standstill, lag }: PartitionSample, nowMs: number): Rule | undefined {
   // It may just as well be idle.
-  return still?.cause === 'unknown' && lag === null ? undefined : ruleFor(still, nowMs);
+  return standstill?.cause === 'unknown' && lag === null ? undefined : ruleFor(standstill, nowMs);
 }
 
 /** Whether the partition is held up by a lasting problem of its own. */
 export function isBlocked(partition: PartitionSample, nowMs: number): boolean {
-  const { hasLastingError, still } = partition;
+  const { hasLastingError, standstill } = partition;
   // Errors that keep ending and returning never outlast their grace period.
-  if (hasLastingError || (still?.cause === 'error' && nowMs - still.causeSinceMs >= stuck.afterMs)) return true;
+  if (hasLastingError || (standstill?.cause === 'error' && nowMs - standstill.causeSinceMs >= stuck.afterMs))
+    return true;
   const rule = partitionRule(partition, nowMs);
   return rule !== undefined && rule.source === undefined;
 }
 
 /** One per source. */
-export function stallsOf({ nowMs, still, partitions }: ProgressSample): Stall[] {
+export function stallsOf({ nowMs, standstill, partitions }: ProgressSample): Stall[] {
   const stalls = new Map<string, Stall>();
-  const add = ({ code }: Rule, source: string, { sinceMs, reason }: Still): void => {
+  const add = ({ code }: Rule, source: string, { sinceMs, reason }: StandstillSample): void => {
     if (sinceMs < (stalls.get(source)?.sinceMs ?? Number.POSITIVE_INFINITY))
       stalls.set(source, { source, sinceMs, reason, code });
   };
-  const own = ruleFor(still, nowMs);
-  if (own !== undefined) add(own, own.source!, still!);
+  const own = ruleFor(standstill, nowMs);
+  if (own !== undefined) add(own, own.source!, standstill!);
   for (const partition of partitions) {
     const rule = partitionRule(partition, nowMs);
-    if (rule !== undefined) add(rule, rule.source ?? sourceOf(partition), partition.still!);
+    if (rule !== undefined) add(rule, rule.source ?? sourceOf(partition), partition.standstill!);
   }
   return [...stalls.values()];
 }

@@ -23,11 +23,11 @@ export class StartFinder {
   /** Partitions whose last lookup failed. */
   #failing: ReadonlySet<Partition> = new Set();
   #isFinding = false;
-  #isClosed = false;
 
   constructor(parts: Parts) {
     this.#parts = { ...parts, untagged: new WeakMap(), reported: new WeakSet() };
     this.#wakeUp = new Condition(parts.runtime);
+    parts.supervisor.onClose(() => this.#wakeUp.notify());
   }
 
   /** Runs until every partition has started. */
@@ -36,16 +36,16 @@ export class StartFinder {
       if (this.#isAnyNew) this.#wakeUp.notify();
       return;
     }
-    const { cluster, errors, runtime } = this.#parts;
+    const { cluster, errors, runtime, supervisor } = this.#parts;
     this.#isFinding = true;
     try {
       for (let failures = 0; ; ) {
         const starting = this.#starting;
-        if (starting.length === 0 || this.#isClosed) break;
+        if (starting.length === 0 || supervisor.isClosed) break;
         const timeoutMs = Math.min(maxTimeoutMs, initialTimeoutMs * 2 ** failures);
         const error = await findStarts({ ...this.#parts, timeoutMs }, starting);
         if (error === null) errors.ended(startSource);
-        else if (!this.#isClosed) errors.failed(startSource, error, graceMs);
+        else if (!supervisor.isClosed) errors.failed(startSource, error, graceMs);
         this.#failing = new Set(starting.filter(({ state }) => state === 'starting'));
         failures = this.#failing.size > 0 ? failures + 1 : 0;
         if (failures > 0 && !this.#isAnyNew) await this.#wakeUp.wait(backoffMs(failures, longestPauseMs, runtime));
@@ -57,11 +57,6 @@ export class StartFinder {
       this.#failing = new Set();
     }
     errors.ended(startSource);
-  }
-
-  close(): void {
-    this.#isClosed = true;
-    this.#wakeUp.notify();
   }
 
   get #starting(): Partition[] {

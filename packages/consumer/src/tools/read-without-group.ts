@@ -1,8 +1,10 @@
-import { fetch, protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
+import { protocolErrorCodes, protocolErrorName } from '@sendonce/kafka-protocol';
 import { type Runtime, SendonceError } from '@sendonce/kafka-protocol/common';
 import { decodeRecordBatch, loadAvailableCodecs, readBatchHeader } from '@sendonce/kafka-protocol/record-batch';
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { ClusterView } from '../cluster/cluster-view.ts';
+import { sendFetch } from '../fetch/fetch-request.ts';
+import { withoutSession } from '../fetch/fetch-session.ts';
 import { splitBatches } from '../fetch/split-batches.ts';
 import { Coordinator } from '../group/coordinator.ts';
 import { type ConsumerMessage, MessageHeaders } from '../model/message.ts';
@@ -27,11 +29,10 @@ interface Range extends TopicPartition {
   readonly to: number;
 }
 
-const fetchBytes = 1_048_576;
-const requestTimeoutMs = 30_000;
+const maxBytes = 1_048_576;
+const parameters = { maxWaitMs: 500, minBytes: 1, maxBytes, isolationLevel: 1, rackId: '' };
+const requestOptions = { timeoutMs: 30_000, connection: 'fetch' };
 const retryAfterMs = 250;
-/** Later versions name a topic by its id. */
-const versions = { min: 4, max: 12 };
 
 /**
  * Yields the committed messages that a topic has at the start, a fetch at a time and one partition after another. It joins no group and
@@ -74,10 +75,7 @@ async function rangesOf(
   { transport, topic, afterGroupId, runtime }: ReadOptions,
 ): Promise<Range[]> {
   await refresh(cluster, topic);
-  const partitions = Array.from({ length: cluster.partitionCounts.get(topic) ?? 0 }, (_, partition) => ({
-    topic,
-    partition,
-  }));
+  const partitions = cluster.partitionsOf(topic);
   const committed =
     afterGroupId === undefined
       ? undefined
@@ -105,21 +103,11 @@ async function fetchRange(
   const { topic, partition, from, to } = range;
   const leader = cluster.leaderOf(range);
   if (leader < 0) throw notRead(range, 'it has no leader');
-  const partitions = [{ partition, fetchOffset: BigInt(from), partitionMaxBytes: fetchBytes }];
-  const request = {
-    maxWaitMs: 500,
-    minBytes: 1,
-    maxBytes: fetchBytes,
-    isolationLevel: 1,
-    topics: [{ topic, partitions }],
-  };
-  const { body } = await transport.request(leader, fetch, request, {
-    timeoutMs: requestTimeoutMs,
-    connection: 'fetch',
-    versions,
-  });
-  const response = body.responses[0]?.partitions[0];
-  const errorCode = response?.errorCode ?? body.errorCode;
+  const owner = { name: nameOf(range) };
+  const target = { topic, partition, owner, topicId: undefined, fetchOffset: from, leaderEpoch: -1, maxBytes };
+  const fetched = await sendFetch(transport, leader, withoutSession([target]), parameters, false, requestOptions);
+  const response = fetched.of(target);
+  const errorCode = response?.errorCode ?? fetched.errorCode;
   if (errorCode === protocolErrorCodes.OFFSET_OUT_OF_RANGE) {
     // Retention has removed records meanwhile.
     const start = (await offsetsAt({ transport, cluster, isolation: 'read_committed' }, [range], 'earliest')).get(
@@ -131,8 +119,8 @@ async function fetchRange(
     const isRetriable = errorCode !== protocolErrorCodes.TOPIC_AUTHORIZATION_FAILED;
     throw notRead(range, `the broker returned ${protocolErrorName(errorCode)}`, isRetriable);
   }
-  const batches = (response?.records ?? []).flatMap(({ buffer, byteOffset, byteLength }) =>
-    splitBatches(Buffer.from(buffer, byteOffset, byteLength), response!.abortedTransactions ?? []),
+  const batches = (response?.records ?? []).flatMap((piece) =>
+    splitBatches(piece, response!.abortedTransactions ?? []),
   );
   const next = batches.at(-1)?.nextOffset ?? from;
   if (next <= from) throw notRead(range, `the broker returned no records from offset ${from}`);

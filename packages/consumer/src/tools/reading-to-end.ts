@@ -25,9 +25,8 @@ export async function endOffsets(source: Omit<Source, 'runtime'>): Promise<Map<s
   const { transport, topics, patterns, isolation } = source;
   const all = [...new Set([...topics, ...(await matchingTopics(transport, patterns))])];
   const cluster = new ClusterView(transport, all);
-  const partitions = [...(await cluster.countPartitions(all))].flatMap(([topic, count]) =>
-    Array.from({ length: count }, (_, partition) => ({ topic, partition })),
-  );
+  await cluster.countPartitions(all);
+  const partitions = all.flatMap((topic) => cluster.partitionsOf(topic));
   const fault = partitions.length === 0 && topics.length > 0 ? cluster.faultOf(topics[0]!) : null;
   if (fault !== null) throw new SendonceError(fault, { code: 'TOPIC_UNKNOWN' });
   const ends = await offsetsAt({ transport, cluster, isolation }, partitions, 'latest');
@@ -67,7 +66,7 @@ export class ReadingToEnd {
     this.#activeAtMs = source.runtime.monotonicMs();
   }
 
-  /** Whether the message is beyond the end. If so, its partition stops before it, whatever its handler goes on to do. */
+  /** Whether the message is beyond the end. If so, its partition stops before it, whatever its handler does next. */
   async stopsAt({ topic, partition, offset }: TopicPartition & { readonly offset: bigint }): Promise<boolean> {
     this.#activeAtMs = this.#source.runtime.monotonicMs();
     if (offset < this.#endOf({ topic, partition })) return false;

@@ -14,13 +14,14 @@ import {
 import type { ProtocolTransport } from '@sendonce/kafka-protocol/transport';
 import { forwarded } from '@sendonce/producer-core/transport';
 import { Consumer } from '../consumer.ts';
-import { originOf, recordAgain, recordBack, type TopicState } from '../failure/dead-letter-record.ts';
-import { missingTopicCodes } from '../failure/missing-topics.ts';
+import { originOf, recordAgain, recordBack } from '../failure/dead-letter-record.ts';
+import { existingTopics } from '../failure/missing-topics.ts';
 import { isTooLarge } from '../failure/move.ts';
 import type { Failure, FailureAction } from '../model/failure-policy.ts';
 import type { GroupMetadata, MessageContext } from '../model/handler.ts';
 import { type ConsumerMessage, deepCopyOf } from '../model/message.ts';
 import type { MovedRecord } from '../model/moved-record.ts';
+import { fieldOf } from '../model/thrown.ts';
 import { nameOf } from '../model/topic-partition.ts';
 import { textOf } from '../observe/error-text.ts';
 import { type ConsumerOptions, resolveOptions } from '../options.ts';
@@ -125,14 +126,10 @@ export async function replayDeadLetters(options: ReplayDeadLettersOptions): Prom
   try {
     await transport.connect(signal);
     const run = new Replay(given, await endsOf(transport, topic));
+    signal?.throwIfAborted();
     const abort = (): void => run.stop(signal?.reason);
     signal?.addEventListener('abort', abort);
-    try {
-      signal?.throwIfAborted();
-      return await run.end();
-    } finally {
-      signal?.removeEventListener('abort', abort);
-    }
+    return await run.end().finally(() => signal?.removeEventListener('abort', abort));
   } finally {
     await transport.close();
   }
@@ -233,7 +230,8 @@ class Replay {
     const what = `Cannot replay the message at offset ${message.offset} of ${nameOf(message)}: ${textOf(error)}`;
     const advice = 'Fix the cause, or exclude the message with select or a filter.';
     const refusal = new SendonceError(`${what} ${advice}`, { code: 'NOT_RETURNED', cause: error });
-    this.stop(outcomeOf(error) === undefined ? refusal : error);
+    // Only a transaction's own errors have an `outcome`, and they concern no particular message.
+    this.stop(fieldOf(error, 'outcome') === undefined ? refusal : error);
     return { outcome: 'retry' };
   }
 
@@ -279,7 +277,7 @@ class Replay {
       });
     } catch (error) {
       // A retry could duplicate the records.
-      if (outcomeOf(error) === 'unknown') this.stop(error);
+      if (fieldOf(error, 'outcome') === 'unknown') this.stop(error);
       throw refusal ?? error;
     }
   }
@@ -289,7 +287,8 @@ class Replay {
    * past it.
    */
   async #plan(deadLetters: readonly ConsumerMessage[]): Promise<{ records: MovedRecord[]; counts: ReturnedCounts }> {
-    const topics = await this.#topicsOf(deadLetters);
+    const origins = deadLetters.flatMap((message) => originOf(message)?.topic ?? []);
+    const topics = await existingTopics(this.#given.transport, new Set([...origins, this.#given.topic]));
     const counts = { returned: 0, left: 0, withoutOrigin: 0 };
     const records: MovedRecord[] = [];
     for (const message of deadLetters) {
@@ -318,23 +317,7 @@ class Replay {
       throw error;
     }
   }
-
-  /** The dead-letter topic and the original topics, omitting deleted ones. */
-  async #topicsOf(deadLetters: readonly ConsumerMessage[]): Promise<ReadonlyMap<string, TopicState>> {
-    const topics = new Set(
-      deadLetters.map((message) => originOf(message)?.topic).filter((topic) => topic !== undefined),
-    );
-    topics.add(this.#given.topic);
-    const metadata = await this.#given.transport.metadata([...topics], { allowAutoTopicCreation: false });
-    const there = metadata.topics.filter(({ errorCode }) => !missingTopicCodes.includes(errorCode));
-    return new Map(there.map(({ topic, partitions, topicId }) => [topic, { partitions: partitions.length, topicId }]));
-  }
 }
 
 const positionOf = ({ partition, offset }: ConsumerMessage): string => `${partition}:${offset}`;
 const hasOrigin = (message: ConsumerMessage): boolean => originOf(message) !== null;
-
-/** Only a transaction's own errors have an `outcome`, and they concern no particular message. */
-function outcomeOf(error: unknown): unknown {
-  return (error as { readonly outcome?: unknown } | null | undefined)?.outcome;
-}

@@ -100,8 +100,7 @@ export class BatchReader {
     const codecs = this.#codecs.filter(({ id }) => id === header.codecId).map(measured);
     try {
       const records = new RecordReader(bytes, header, { codecs, maxDecompressedBytes }, toMessage);
-      // The broker returns whole batches, even if the position is in the middle of one.
-      return new OpenBatch(records, first < readTo ? readTo : null, decompressedBytes);
+      return { records, from: first < readTo ? readTo : undefined, decompressedBytes };
     } catch (error) {
       // Codecs report an exceeded limit in different ways. A corrupt batch fails again when there is room.
       if (roomBytes >= maxDecompressedBytes || decompressedBytes > 0) throw error;
@@ -112,30 +111,10 @@ export class BatchReader {
 }
 
 /** A partly decoded batch. */
-export class OpenBatch {
+export interface OpenBatch {
+  readonly records: RecordReader<ConsumerMessage>;
+  /** The read position, if it is in the middle of the batch: the broker returns whole ones. */
+  readonly from: number | undefined;
   /** 0 for a batch without compression, whose messages are views of the fetched bytes. */
   readonly decompressedBytes: number;
-  readonly #records: RecordReader<ConsumerMessage>;
-  readonly #from: number | null;
-
-  constructor(records: RecordReader<ConsumerMessage>, from: number | null, decompressedBytes: number) {
-    this.decompressedBytes = decompressedBytes;
-    this.#records = records;
-    this.#from = from;
-  }
-
-  get memoryBytes(): number {
-    return this.#records.memoryBytes;
-  }
-
-  get isAtEnd(): boolean {
-    return this.#records.isAtEnd;
-  }
-
-  /** @throws {RecordBatchError} */
-  read(most: number): ConsumerMessage[] {
-    const messages = this.#records.read(most);
-    const from = this.#from;
-    return from === null ? messages : messages.filter(({ offset }) => offset >= from);
-  }
 }

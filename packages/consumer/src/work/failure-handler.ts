@@ -58,7 +58,7 @@ export class FailureHandler {
     this.#failingCount++;
     const isSettled = await this.#settle(message, failure, pass);
     // A seek resolves the error. A revocation does not: it passes to the next owner.
-    const isOver = isSettled || this.#partition.isWorkedOn;
+    const isOver = isSettled || this.#partition.isActive;
     if (--this.#failingCount === 0 && isOver) this.recovered();
     return isSettled;
   }
@@ -106,7 +106,7 @@ export class FailureHandler {
         this.#partition.resetToCommitted();
         return false;
       }
-      const reason = await loggedReasonOf(error, options.redact);
+      const reason = await loggedReasonOf(error, options.onFailure.redact);
       if (pass.isCancelled) return false;
       const result = isOutage
         ? { returned: { outcome: 'retry', afterMs: backoffMs(++waits, longestWaitMs, options.runtime) } }
@@ -174,7 +174,7 @@ export class FailureHandler {
     const slowCall = options.runtime.schedule(slowPolicyMs, () => {
       const what = `${failed} and is not dead-lettered yet: onFailure has not returned. Check that the topic it writes to exists and accepts writes.`;
       // A revoked partition's errors are left to its next owner.
-      if (this.#partition.isWorkedOn) this.#failed(what, 'NOT_PARKED', failure.error, offset);
+      if (this.#partition.isActive) this.#failed(what, 'NOT_PARKED', failure.error, offset);
     });
     for (let failures = 1; ; failures++) {
       let error: unknown;
@@ -191,7 +191,7 @@ export class FailureHandler {
         if (!this.#isInterrupted(pass, error)) this.#partition.resetToCommitted();
         return null;
       }
-      const what = `${failed}, and onFailure also failed: ${await loggedReasonOf(error, options.redact)}`;
+      const what = `${failed}, and onFailure also failed: ${await loggedReasonOf(error, options.onFailure.redact)}`;
       if (!(await this.block(what, 'NOT_PARKED', error, failures, pass, offset))) return null;
     }
   }

@@ -3,7 +3,7 @@ import type { Pipeline } from '../middleware/pipeline.ts';
 import type { ConsumerMessage } from '../model/message.ts';
 import type { ResolvedOptions } from '../options.ts';
 import type { Committer } from '../partition/committer.ts';
-import type { PartitionWorker } from '../partition/handling-state.ts';
+import type { Strategy } from '../partition/handling-state.ts';
 import type { Partition } from '../partition/partition.ts';
 import type { TimeSlicer } from '../time/time-slicer.ts';
 import type { FailureHandler } from './failure-handler.ts';
@@ -29,7 +29,7 @@ export interface HandlingParts {
 }
 
 /** A strategy for delivering a partition's messages to the handler. */
-export interface Handling extends Pick<PartitionWorker, 'isInOrder' | 'hasStartedMessages'> {
+export interface Handling extends Strategy {
   /** The maximum number of messages per `take`. */
   readonly wanted: number;
   /** As many as one handler call takes. While memory is tight, more are read only if they are small. */
@@ -43,5 +43,4 @@ export interface Handling extends Pick<PartitionWorker, 'isInOrder' | 'hasStarte
   take(messages: readonly ConsumerMessage[], nextOffset: number, memoryBytes: number): Promise<void>;
   /** For handlers that outlive `take`: resolves once all have finished. */
   end?(): Promise<void>;
-  countMarked?(): void;
 }

@@ -1,5 +1,5 @@
-import type { RecordBatchError } from '@sendonce/kafka-protocol/record-batch';
 import type { ConsumerMessage } from '../model/message.ts';
+import { fieldOf } from '../model/thrown.ts';
 import { textOf } from '../observe/error-text.ts';
 import type { Committer } from '../partition/committer.ts';
 import type { FetchedBatch } from '../partition/fetched-batch.ts';
@@ -38,7 +38,7 @@ function unreadable({ baseOffset, nextOffset }: FetchedBatch, error: unknown): U
 }
 
 function adviceOn(error: unknown): string {
-  const isTooLarge = (error as Partial<RecordBatchError> | null)?.code === 'DECOMPRESSED_TOO_LARGE';
+  const isTooLarge = fieldOf(error, 'code') === 'DECOMPRESSED_TOO_LARGE';
   return isTooLarge ? '. Raise maxDecompressedBytes, or skip these offsets with seek().' : '';
 }
 
@@ -74,35 +74,27 @@ export class Worker implements PartitionWorker {
     parts.partition.handling.attach(this);
   }
 
-  get isInOrder(): boolean {
-    return this.#parts.strategy.isInOrder;
-  }
-
-  get hasStartedMessages(): boolean {
-    return this.#parts.strategy.hasStartedMessages;
-  }
-
-  countMarked(): void {
-    this.#parts.strategy.countMarked?.();
+  get strategy(): Handling {
+    return this.#parts.strategy;
   }
 
   /** Resolves once the partition is revoked and its handlers have finished. */
   async run(): Promise<void> {
     const { partition } = this.#parts;
-    while (partition.isWorkedOn) {
+    while (partition.isActive) {
       await this.#deliver();
       if (partition.fetching.isSuspended) this.#parts.onRoom();
       partition.fetching.resume();
-      if (partition.isWorkedOn && this.#next === undefined) await partition.wait(partition.dueInMs);
+      if (partition.isActive && this.#next === undefined) await partition.wait(partition.dueInMs);
     }
-    await this.#parts.strategy.end?.();
+    await this.strategy.end?.();
   }
 
   /** Works until no batch is due. It does not wait for more: a suspended function keeps its last messages alive. */
   async #deliver(): Promise<void> {
     const { partition, strategy, failureHandler, committer, onRoom } = this.#parts;
     const { commits, handling } = partition;
-    while (partition.isWorkedOn) {
+    while (partition.isActive) {
       const { pass } = partition;
       if (pass !== this.#pass) {
         this.#pass = pass;
@@ -159,7 +151,7 @@ export class Worker implements PartitionWorker {
     const { buffer } = partition;
     const { handledTo, readTo } = partition.handling;
     if ((this.#delivering === null && readTo <= handledTo) || !this.#stall.expires(handledTo, nowMs)) return;
-    const pinnedBytes = pinnedBytesOf([...(this.#delivering ?? []), ...(this.#parts.strategy.unfinished ?? [])]);
+    const pinnedBytes = pinnedBytesOf([...(this.#delivering ?? []), ...(this.strategy.unfinished ?? [])]);
     const { fetchedBytes, decompressedBytes } = buffer.account;
     if (fetchedBytes + decompressedBytes - pinnedBytes <= buffer.budget.shareBytes) return;
     this.#current = null;
@@ -212,7 +204,7 @@ export class Worker implements PartitionWorker {
       if (messages.length >= needed && tightBytes > budget.shareBytes / 2) break;
       const batch = this.#current?.batch ?? partition.next;
       if (batch === undefined) break;
-      const countedBytes = this.#current?.open?.memoryBytes ?? 0;
+      const countedBytes = this.#current?.open?.records.memoryBytes ?? 0;
       try {
         if (this.#current === null) {
           if (nextOffset >= 0 && !batch.isSkipped && this.#parts.reader.missingCodec(batch) !== null) break;
@@ -224,13 +216,14 @@ export class Worker implements PartitionWorker {
         }
         const { open } = this.#current;
         const { isTight } = budget;
-        const more = open?.read(Math.max(1, (isTight ? needed : wanted) - messages.length)) ?? [];
+        let more = open?.records.read(Math.max(1, (isTight ? needed : wanted) - messages.length)) ?? [];
+        if (open?.from !== undefined) more = more.filter(({ offset }) => offset >= open.from!);
         if (isTight) tightBytes += sizeOf(more);
-        memoryBytes += (open?.memoryBytes ?? 0) - countedBytes;
+        memoryBytes += (open?.records.memoryBytes ?? 0) - countedBytes;
         // With many small batches, a new array for each would dominate the cost.
         if (messages.length === 0) messages = more;
         else for (const message of more) messages.push(message);
-        const isAtEnd = open?.isAtEnd ?? true;
+        const isAtEnd = open?.records.isAtEnd ?? true;
         const last = more.at(-1);
         if (isAtEnd) nextOffset = batch.nextOffset;
         else if (last !== undefined) nextOffset = Number(last.offset) + 1;

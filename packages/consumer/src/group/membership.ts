@@ -1,0 +1,120 @@
+import { consumerGroupDescribe, describeGroups, protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { ProtocolError } from '@sendonce/kafka-protocol/common';
+import type { GroupMetadata } from '../model/handler.ts';
+import type { TopicPartition } from '../model/topic-partition.ts';
+import { ClassicMember } from './classic-member.ts';
+import { ConsumerMember } from './consumer-member.ts';
+import { GroupError } from './group-errors.ts';
+import type { GroupMember, GroupProtocol, MemberParts } from './group-member.ts';
+
+interface DescribedGroup {
+  readonly errorCode: number;
+  readonly members: readonly unknown[];
+}
+
+interface MembershipOptions extends Omit<MemberParts, 'groupInstanceId' | 'rebalanceTimeoutMs'> {
+  readonly groupProtocol: GroupProtocol | 'auto';
+  readonly groupInstanceId: string | undefined;
+  readonly drainTimeoutMs: number;
+}
+
+/** Added to `drainTimeoutMs` for the rebalance timeout: time to notice the rebalance and to commit. */
+const rebalanceGraceMs = 30_000;
+
+/**
+ * Membership by the protocol of the `groupProtocol` option.
+ *
+ * `'auto'` uses KIP-848 where the broker supports it, and otherwise the classic protocol (rule H5). A group
+ * with classic members is joined as classic, since the first KIP-848 member would convert the whole
+ * group. It never switches back from classic.
+ *
+ * With several topics it starts an empty group as classic: none of the broker's assignors balances both each topic and the totals.
+ */
+export class Membership {
+  readonly #parts: MemberParts;
+  readonly #isAuto: boolean;
+  #current: GroupMember;
+  #hasLeft = false;
+
+  constructor({ groupProtocol, groupInstanceId, drainTimeoutMs, ...parts }: MembershipOptions) {
+    const rebalanceTimeoutMs = drainTimeoutMs + rebalanceGraceMs;
+    this.#parts = { ...parts, groupInstanceId: groupInstanceId ?? null, rebalanceTimeoutMs };
+    this.#isAuto = groupProtocol === 'auto';
+    this.#current = new (groupProtocol === 'classic' ? ClassicMember : ConsumerMember)(this.#parts);
+  }
+
+  /** A join may replace it. */
+  get current(): Omit<GroupMember, 'join' | 'heartbeat' | 'leave'> {
+    return this.#current;
+  }
+
+  /** Its `generationId` is -1 outside the group. */
+  get identity(): GroupMetadata {
+    const { groupId, groupInstanceId } = this.#parts;
+    return { groupId, memberId: this.#current.memberId, generationId: this.#current.generation, groupInstanceId };
+  }
+
+  async join(owned: readonly TopicPartition[], loseAll: (reason: string) => void): Promise<readonly TopicPartition[]> {
+    const isOpen = this.#mayFallBack && this.#current.generation < 0;
+    if (isOpen && (await this.#prefersClassic())) this.#current = new ClassicMember(this.#parts);
+    if (this.#hasLeft) return [];
+    try {
+      return await this.#current.join(owned, loseAll);
+    } catch (error) {
+      if (!this.#needsClassic(error)) throw error;
+      if (owned.length > 0) loseAll('the coordinator no longer supports the consumer group protocol (KIP-848).');
+      this.#current = new ClassicMember(this.#parts);
+      return this.join([], loseAll);
+    }
+  }
+
+  async heartbeat(owned: readonly TopicPartition[]): Promise<boolean> {
+    try {
+      return await this.#current.heartbeat(owned);
+    } catch (error) {
+      // KIP-848 was disabled on the broker. The next join gets the same error and falls back.
+      if (this.#needsClassic(error)) return true;
+      throw error;
+    }
+  }
+
+  leave(timeoutMs: number): Promise<void> {
+    this.#hasLeft = true;
+    return this.#current.leave(timeoutMs);
+  }
+
+  get #mayFallBack(): boolean {
+    return this.#isAuto && this.#current.groupProtocol === 'consumer';
+  }
+
+  #needsClassic(error: unknown): boolean {
+    const isUnsupported = error instanceof GroupError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION;
+    return isUnsupported && this.#mayFallBack;
+  }
+
+  async #prefersClassic(): Promise<boolean> {
+    const { coordinator, groupId, subscription } = this.#parts;
+    try {
+      const classic = await coordinator.request(describeGroups, { groups: [groupId] });
+      if (this.#hasMembers(classic.body.groups[0], 'DescribeGroups')) return true;
+      const { mainTopics, hasPatterns } = subscription;
+      if (mainTopics.length < 2 && !hasPatterns) return false;
+      const { body } = await coordinator.request(consumerGroupDescribe, { groupIds: [groupId] });
+      return !this.#hasMembers(body.groups[0], 'ConsumerGroupDescribe');
+    } catch (error) {
+      if (error instanceof ProtocolError && error.errorCode === protocolErrorCodes.UNSUPPORTED_VERSION) return true;
+      throw error;
+    }
+  }
+
+  /**
+   * Each request describes only groups of its own protocol. If it is denied, the join is denied too and reports why.
+   * @throws {GroupError} while the coordinator is unavailable.
+   */
+  #hasMembers(group: DescribedGroup | undefined, request: string): boolean {
+    if (group === undefined) return false;
+    const action = this.#parts.coordinator.actionFor(group.errorCode);
+    if (action === 'rediscover' || action === 'retry') throw new GroupError(group.errorCode, request);
+    return group.members.length > 0;
+  }
+}
