@@ -46,7 +46,7 @@ export class GroupLoop {
 
   async #stayInGroup(): Promise<void> {
     const { errors, onJoined, runtime, sessionTimeoutMs, supervisor } = this.#parts;
-    for (let failures = 0; !this.#isClosing; ) {
+    for (let failures = 0; this.#mayJoin; ) {
       if (this.#fencedBy !== null) {
         errors.failed(groupSource, this.#fencedBy);
         await this.#wakeUp.wait(longestPauseMs);
@@ -59,8 +59,8 @@ export class GroupLoop {
         onJoined();
         while (!this.#isClosing && !this.#isRejoinDue) await this.#wakeUp.wait();
       } catch (error) {
-        if (this.#isClosing) break;
         this.#handleGroupError(error);
+        if (!this.#mayJoin) break;
         const isRefused = error instanceof GroupError && error.action === 'refused';
         errors.failed(groupSource, error, isRefused ? 0 : sessionTimeoutMs);
         const longestMs = isRefused ? longestPauseMs : longestRetryMs;
@@ -75,6 +75,13 @@ export class GroupLoop {
     this.#wakeUp.notify();
   }
 
+  /** A closing member still completes a join that it has begun: until then it sends no heartbeats, and its commits may be rejected. */
+  get #mayJoin(): boolean {
+    const { membership, partitions } = this.#parts;
+    const { state } = membership.current;
+    return !this.#isClosing || (partitions.size > 0 && (state === 'joining' || state === 'syncing'));
+  }
+
   /** Joins the group and applies the assignment. */
   async #join(): Promise<void> {
     const { assigned, cluster, drainTimeoutMs, errors, membership, observer, partitions, runtime, subscription } =
@@ -82,7 +89,7 @@ export class GroupLoop {
     this.#isRejoinDue = false;
     if (!membership.current.keepsPartitions) await assigned.release(assigned.list, drainTimeoutMs);
     if (subscription.hasPatterns) await this.#topics.matchBeforeJoin();
-    if (this.#isClosing) return;
+    if (!this.#mayJoin) return;
     const assignment = await membership.join(assigned.list, (reason) => assigned.lose(reason));
     this.#confirmedAtMs = runtime.monotonicMs();
     if (this.#isClosing) return;

@@ -1,3 +1,4 @@
+import { consumerGroupHeartbeat, joinGroup } from '@sendonce/kafka-protocol';
 import { protocolErrorCodes } from '@sendonce/producer-core/transport';
 import { describe, expect, test } from 'vitest';
 import { type CloseOptions, type Consumer, retryThenDeadLetter, retryTopicsThenDeadLetter } from '../index.ts';
@@ -77,6 +78,39 @@ describe.each(groupProtocols)('with the %s protocol', (groupProtocol) => {
       const second = await group.consume({ groupProtocol, handle });
       await group.pause(5_000);
       expect(second.assignment).toHaveLength(1);
+    });
+  });
+
+  test('H5: a member that closes after a failed join stays in its group until its handlers have finished', async () => {
+    const group = new SimulatedGroup(2);
+    await group.play(async () => {
+      const transport = group.cluster.transport();
+      const joinKey = (groupProtocol === 'classic' ? joinGroup : consumerGroupHeartbeat).key;
+      let closing: Promise<number> | undefined;
+      let isArmed = false;
+      const first = await group.consume({
+        groupProtocol,
+        drainTimeoutMs: 120_000,
+        handle: () => group.pause(70_000),
+        transport: changedTransport(transport, {
+          request: async (brokerId, request, body, options) => {
+            const response = await transport.request(brokerId, request, body, options);
+            // An ordinary heartbeat has no rebalance timeout.
+            if (!isArmed || request.key !== joinKey || !('rebalanceTimeoutMs' in (body as object))) return response;
+            isArmed = false;
+            closing = durationOfClose(group, first);
+            throw new Error('The response was lost.');
+          },
+        }),
+      });
+      await group.send(['x']);
+      await group.pause(5_000);
+      isArmed = true;
+      await group.consume({ groupProtocol, handle });
+      await group.until(() => closing !== undefined);
+      expect(await closing).toBeLessThan(70_000);
+      expect(group.committed()).toBe(1);
+      expect(group.eventsOf('partitions-lost')).toEqual([]);
     });
   });
 
