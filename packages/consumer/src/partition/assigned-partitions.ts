@@ -30,7 +30,7 @@ export class AssignedPartitions {
   /** They also cut short a revocation that is in progress. */
   readonly closeDeadlines: CloseDeadlines;
   /** Running workers by partition name, including those of lost partitions. */
-  readonly #working = new Map<string, Promise<void>>();
+  readonly #working = new Map<string, { readonly partition: Partition; readonly ended: Promise<void> }>();
   /** Already reported: a rebalance and `close` may wait for the same partition. */
   readonly #undrained = new WeakSet<Partition>();
   /** Whether partitions start paused. */
@@ -71,11 +71,12 @@ export class AssignedPartitions {
       supervisor.watch(this.#commitStartOfNewTopic(partition));
       // A handler from before the partition was lost may still be running, and a second must not
       // overlap it.
-      const before = this.#working.get(partition.name) ?? Promise.resolve();
-      const working = before.then(() => work(partition));
-      this.#working.set(partition.name, working);
-      working.then(() => {
-        if (this.#working.get(partition.name) === working) this.#working.delete(partition.name);
+      const before = this.#working.get(partition.name);
+      if (before !== undefined) partition.handling.follow(before.partition.handling);
+      const ended = (before?.ended ?? Promise.resolve()).then(() => work(partition));
+      this.#working.set(partition.name, { partition, ended });
+      ended.then(() => {
+        if (this.#working.get(partition.name)?.ended === ended) this.#working.delete(partition.name);
       });
     }
     if (taken.length > 0) onChange();
@@ -97,7 +98,7 @@ export class AssignedPartitions {
     old.leave();
     if (!isActive) return;
     for (const source of [sourceOf(old), fetchSourceOf(old)]) this.#parts.errors.ended(source);
-    const ending = this.#working.get(name);
+    const ending = this.#working.get(name)?.ended;
     this.take([old], old.group);
     const partition = this.#parts.partitions.get(name)!;
     partition.succeed(old, incarnation, awaitsAssignment);
@@ -117,7 +118,8 @@ export class AssignedPartitions {
     const startMs = runtime.monotonicMs();
     const isAwaited = Math.min(timeoutMs, drain.leftMs) > 0;
     for (const partition of released) partition.end();
-    const isDrained = await drain.wait(Promise.all(released.map(({ name }) => this.#working.get(name))), timeoutMs);
+    const ending = released.map(({ name }) => this.#working.get(name)?.ended);
+    const isDrained = await drain.wait(Promise.all(ending), timeoutMs);
     const waitedMs = runtime.monotonicMs() - startMs;
     if (!isDrained && isAwaited) this.#reportUndrained(released, waitedMs);
     if (!isDrained) for (const partition of released) partition.handling.worker?.strategy.countMarked?.();

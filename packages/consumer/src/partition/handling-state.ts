@@ -32,6 +32,7 @@ export class HandlingState {
   readonly #buffer: BatchBuffer;
   readonly #calls: Record<CallStage, number> = { awaitingSlot: 0, holdingSlot: 0, dedup: 0, handler: 0 };
   #worker: PartitionWorker | null = null;
+  #predecessor: HandlingState | null = null;
   #transaction: RunningTransaction | null = null;
   #isBusy = false;
   #readTo = -1;
@@ -45,6 +46,11 @@ export class HandlingState {
   /** `null` while a handler from an earlier assignment keeps it from starting. */
   get worker(): PartitionWorker | null {
     return this.#worker;
+  }
+
+  /** Whose calls the partition waits for: its own, or those of an earlier assignment. */
+  get current(): HandlingState {
+    return this.#predecessor?.current ?? this;
   }
 
   /** The transaction that the consumer runs for its messages. */
@@ -76,8 +82,13 @@ export class HandlingState {
     return this.#handledTo;
   }
 
+  follow(predecessor: HandlingState): void {
+    this.#predecessor = predecessor;
+  }
+
   attach(worker: PartitionWorker): void {
     this.#worker = worker;
+    this.#predecessor = null;
   }
 
   beginDelivery(): void {

@@ -130,7 +130,8 @@ export class ProgressWatch {
     this.#progress.set(partition.name, progress);
     progress.noteFetched(partition.fetching.ends, nowMs);
     const { state, buffer, commits, handling } = partition;
-    const { handledTo: position, transaction } = handling;
+    const { handledTo: position } = handling;
+    const { transaction, isWaitingForSlot, isWaitingForStore } = handling.current;
     const [source, fetchSource] = [sourceOf(partition), fetchSourceOf(partition)];
     const isWaitingForCommit = commits.holdsMessages || (commits.isInTransactions && commits.committedTo < 0);
     const facts: PartitionFacts = {
@@ -143,10 +144,10 @@ export class ProgressWatch {
       fetchError: errors.find(fetchSource)?.reason,
       startError: errors.find(startSource)?.reason,
       isInHandler: handling.isBusy || (state === 'running' && handling.readTo > position),
-      isWaitingForStore: handling.isWaitingForStore,
+      isWaitingForStore,
       transactionPhase: transaction?.phase,
       producerError: transaction?.phase === 'queued' ? undefined : transaction?.producerError(),
-      isWaitingForSlot: handling.isWaitingForSlot,
+      isWaitingForSlot,
       isWaitingForPredecessor: handling.worker === null,
       isWaitingForCommit: isWaitingForCommit === true && partition.hasWork,
       isWaitingToDecompress: buffer.budget.isWaitingToDecompress(buffer.account),

@@ -80,7 +80,7 @@ export interface PartitionFacts extends FetchFacts {
   /** Why the producer of its transaction cannot write. */
   readonly producerError: string | undefined;
   readonly isWaitingForSlot: boolean;
-  /** A handler from its previous assignment to this consumer is still running. */
+  /** A call from its previous assignment to this consumer is still running. The store, transaction and slot facts then describe that call. */
   readonly isWaitingForPredecessor: boolean;
   readonly isWaitingForCommit: boolean;
   readonly isWaitingToDecompress: boolean;
@@ -122,8 +122,6 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
     return startError === undefined
       ? because('starting', 'The start offset of the partition is being looked up.')
       : because('error', startError);
-  if (facts.isWaitingForPredecessor)
-    return because('handler', 'A handler has not returned since before the partition was assigned again.');
   if (facts.isWaitingForSlot)
     return because('handler-limit', 'Other partitions use all of maxConcurrentHandlers. Raise it, or add consumers.');
   const ofTransaction = explainTransaction(facts);
@@ -133,6 +131,8 @@ export function explain(facts: PartitionFacts, mayBeHeldBack: boolean): Explanat
       'dedup-store',
       `The message at offset ${position} waits for the deduplication store. Check that it responds, and has a free connection and no lock on the key.`,
     );
+  if (facts.isWaitingForPredecessor)
+    return because('handler', 'A handler has not returned since before the partition was assigned again.');
   if (facts.isInHandler)
     return because('handler', `A handler has not returned, blocking the partition at offset ${position}.`);
   if (dueInMs > 0) return because('retry-delay', `The next retry is due in ${Math.ceil(dueInMs / 1_000)} s.`);

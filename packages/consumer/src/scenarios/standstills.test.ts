@@ -338,6 +338,35 @@ describe('H1: health names the cause of a standstill:', () => {
     });
   });
 
+  test.each([
+    ['commit', 'start offset'],
+    ['transaction', 'message'],
+  ])('the %s of a %s from before the topic was recreated, and not a handler', async (cause, stuck) => {
+    const group = new SimulatedGroup(1);
+    await group.play(async () => {
+      const producer = await transactionalProducer(group);
+      const loseCommits = () => group.cluster.faults.loseRequest({ api: 'txnOffsetCommit', times: always });
+      await group.send(['old']);
+      if (stuck === 'start offset') loseCommits();
+      const consumer = await group.consume({
+        groupProtocol: 'classic',
+        transactions: producer,
+        handle: ({ value }) => void (String(value) === 'old' && loseCommits()),
+      });
+      await group.pause(5_000);
+      group.cluster.deleteTopic('payments');
+      group.cluster.createTopic('payments', {});
+      await group.send(['new']);
+      await group.pause(20_000);
+      const found = causes(consumer);
+      group.cluster.faults.clear();
+      await group.until(() => group.committed() === 1 && consumer.health().lag === 0);
+      await producer.close();
+      expect(group.eventsOf('topic-recreated')).toHaveLength(1);
+      expect(found).toEqual([cause]);
+    });
+  });
+
   test('a handler that does not return, while other partitions wait for its transactional producer', async () => {
     const group = new SimulatedGroup(2);
     await group.play(async () => {

@@ -92,7 +92,7 @@ export class Worker implements PartitionWorker {
 
   /** Works until no batch is due. It does not wait for more: a suspended function keeps its last messages alive. */
   async #deliver(): Promise<void> {
-    const { partition, strategy, failureHandler, committer, onRoom } = this.#parts;
+    const { partition, strategy, failureHandler, onRoom } = this.#parts;
     const { commits, handling } = partition;
     while (partition.isActive) {
       const { pass } = partition;
@@ -106,7 +106,7 @@ export class Worker implements PartitionWorker {
       const error = this.#current === null ? await this.#prepare(batch) : null;
       // The start position cannot be committed once a transaction is open. If that transaction
       // failed, a successor would start at a later log end.
-      if (commits.isInTransactions && commits.committedTo < 0 && (await committer.commit([partition])) !== 'none') {
+      if (commits.isInTransactions && commits.committedTo < 0 && !(await this.#commitStart(pass))) {
         if (!pass.isCancelled) await partition.wait(commitPauseMs);
         continue;
       }
@@ -142,6 +142,16 @@ export class Worker implements PartitionWorker {
       }
       this.#delivering = null;
       onRoom();
+    }
+  }
+
+  /** Resolves with whether it succeeded. A cancelled pass stops waiting, or a revocation would take the commit for a running handler. */
+  async #commitStart(pass: Pass): Promise<boolean> {
+    const { committer, partition } = this.#parts;
+    const committing = committer.commit([partition]);
+    for (;;) {
+      const action = await Promise.race([committing, partition.wait()]);
+      if (action !== undefined || pass.isCancelled) return action === 'none';
     }
   }
 
