@@ -1,0 +1,34 @@
+import { expect, it } from 'vitest';
+import { committable, conflict, inProgress, isCommittable, isUnprocessable, type Outcome } from './outcome.ts';
+
+const key = Buffer.from('k');
+const source = { topic: 'payments', partition: 2, offset: 7n };
+const first = { processedAt: new Date(0), source, note: null, result: undefined };
+const error = new Error('failed');
+
+it.each<[string, 'committed' | 'dead-lettered' | 'retried', Outcome]>([
+  ['a processed message', 'committed', { status: 'processed', key, result: 1, attempt: 1 }],
+  ['a duplicate', 'committed', { status: 'duplicate', key, first }],
+  ['a conflict', 'dead-lettered', conflict(key, first)],
+  ['a message without a key', 'dead-lettered', { status: 'failed', key: null, reason: 'message', error }],
+  ['a message in progress', 'retried', inProgress(key)],
+  ['a failure of the handler', 'retried', { status: 'failed', key, reason: 'handler', error }],
+  ['a failure of the store', 'retried', { status: 'failed', key, reason: 'store', error }],
+])('D2: %s may be %s', (_, action, outcome) => {
+  expect(isCommittable(outcome)).toBe(action === 'committed');
+  expect(isUnprocessable(outcome)).toBe(action === 'dead-lettered');
+  if ('error' in outcome) expect(() => committable(outcome)).toThrow(outcome.error as Error);
+  else expect(committable(outcome)).toBe(outcome);
+});
+
+it('a conflict and a key in progress have their own status', () => {
+  expect([conflict(key, first).status, inProgress(key).status]).toEqual(['conflict', 'in-progress']);
+});
+
+it.each([
+  [source, 'processed (payments-2, offset 7);'],
+  [{ topic: 'payments', partition: null, offset: null }, 'processed (payments-?, offset ?);'],
+  [{ topic: null, partition: null, offset: null }, 'processed;'],
+])('a conflict names what is known of the first message’s position (%#)', (source, text) => {
+  expect(conflict(key, { ...first, source }).error.message).toContain(text);
+});

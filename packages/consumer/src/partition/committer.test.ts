@@ -1,0 +1,418 @@
+import { protocolErrorCodes } from '@sendonce/kafka-protocol';
+import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
+import { describe, expect, test } from 'vitest';
+import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
+import { CommitState } from './commit-state.ts';
+import { Committer } from './committer.ts';
+import type { Partition } from './partition.ts';
+import type { Reading } from './reading.ts';
+
+/** What a committer reads of a partition, with a real commit state. Its first five messages are handled. */
+class StubPartition {
+  readonly topic: string;
+  readonly partition: number;
+  readonly name: string;
+  readonly topicTag = null;
+  readonly handling = { handledTo: 5, isBusy: false };
+  readonly fetching = { epochs: { before: () => 2 } };
+  readonly commits = new CommitState(this as unknown as Partition);
+  topicId: string | undefined;
+  isGone = false;
+  isWorkedOn = true;
+  hasWork = true;
+  isConfirmed = true;
+  wakeUps = 0;
+
+  constructor(partition = 0, topic = 'payments') {
+    this.topic = topic;
+    this.partition = partition;
+    this.name = `${topic}-${partition}`;
+  }
+
+  wake(): void {
+    this.wakeUps++;
+  }
+
+  isTopicUnconfirmed(): boolean {
+    return !this.isConfirmed;
+  }
+
+  confirmTopic(): void {
+    this.isConfirmed = true;
+  }
+}
+
+interface Entry {
+  readonly partitionIndex: number;
+  readonly committedOffset: bigint;
+}
+
+type ErrorName = keyof typeof protocolErrorCodes;
+
+/** A committer of two partitions. Each OffsetCommit or transaction takes 10 ms. */
+function setUp({ intervalMs = 0 as number | null, inTransactions = false } = {}) {
+  const runtime = createSimulatedRuntime({ seed: 1 });
+  const startMs = runtime.monotonicMs();
+  const pause = (ms: number) => new Promise<void>((resolve) => void runtime.schedule(ms, resolve));
+  const [first, second] = [new StubPartition(0), new StubPartition(1)];
+  const member = { memberId: 'm', generation: 1, groupInstanceId: null, state: 'stable' };
+  const broker = {
+    /** What the next commits throw. */
+    failure: null as Error | null,
+    /** The response's entries, in place of a success for each partition. */
+    response: null as [partition: number, error: ErrorName][] | null,
+    isTopicMissing: false,
+    coordinatorLookups: 0,
+    maxVersion: 0,
+    /** As `partition:offset`. */
+    commits: [] as string[],
+    startedAtMs: [] as number[],
+    /** The last call of `consumed` in a transaction. */
+    consumed: {},
+  };
+  /** The sources that have an error, with its grace period. */
+  const errors = new Map<string, number>();
+  const begin = (): Promise<void> => {
+    broker.startedAtMs.push(runtime.monotonicMs() - startMs);
+    return pause(10);
+  };
+  const request = async (
+    _: unknown,
+    { topics }: { topics: { name: string; topicId?: string; partitions: Entry[] }[] },
+    { versions: { max } }: { versions: { max: number } },
+  ) => {
+    const entries = topics.flatMap(({ partitions }) => partitions);
+    broker.maxVersion = max;
+    broker.commits.push(...entries.map((entry) => `${entry.partitionIndex}:${entry.committedOffset}`));
+    await begin();
+    if (broker.failure !== null) throw broker.failure;
+    const responses = topics.map(({ name, topicId, partitions }) => ({
+      ...(max < 10 ? { name } : { topicId }),
+      partitions: (broker.response ?? partitions.map(({ partitionIndex }) => [partitionIndex, 'NONE'] as const)).map(
+        ([partitionIndex, error]) => ({ partitionIndex, errorCode: protocolErrorCodes[error] }),
+      ),
+    }));
+    return { version: max, body: { topics: responses } };
+  };
+  const consumed: OffsetTransaction['consumed'] = (group, messages) => {
+    broker.consumed = { group, messages };
+    broker.commits.push(...messages.map(({ partition, nextOffset }) => `${partition}:${nextOffset}`));
+  };
+  const transactions: TransactionRunner = {
+    async transaction(work) {
+      await begin();
+      await work({ consumed } as OffsetTransaction);
+      if (broker.failure !== null) throw broker.failure;
+    },
+  };
+  const committer = new Committer({
+    groupId: 'ledger',
+    runtime,
+    member,
+    intervalMs,
+    transactions: inTransactions ? transactions : undefined,
+    partitions: new Map([first, second].map((each) => [each.name, each])),
+    cluster: { isMissing: () => broker.isTopicMissing, refreshAnew: async () => {} },
+    coordinator: { request, forget: () => broker.coordinatorLookups++ },
+    errors: {
+      find: (source: string) => errors.has(source),
+      failed: (source: string, _: unknown, graceMs: number) => errors.set(source, graceMs),
+      ended: (source: string) => errors.delete(source),
+    },
+  } as never);
+  const start = (partitions = [first, second]) => committer.commit(partitions as unknown as Partition[]);
+  const commit = (partitions = [first, second]) => runtime.runUntilSettled(start(partitions));
+  const advance = (ms: number) => runtime.runUntilSettled(pause(ms));
+  return { committer, first, second, member, broker, errors, start, commit, advance };
+}
+
+describe('a partition’s commit state', () => {
+  test('H2: no commit is due without a position, or for a partition that is gone', () => {
+    const partition = new StubPartition();
+    const { commits, handling } = partition;
+    expect([commits.committedTo, commits.isDirty]).toEqual([-1, true]);
+    commits.committed(3);
+    handling.handledTo = -1;
+    expect(commits.isDirty).toBe(false);
+    handling.handledTo = 0;
+    expect(commits.isDirty).toBe(true);
+    partition.isGone = true;
+    expect(commits.isDirty).toBe(false);
+  });
+
+  test.each([
+    ['has not run yet', () => {}, true],
+    ['uses transactions', (commits: CommitState) => commits.useTransactions(), true],
+    ['uses none', (commits: CommitState) => commits.noteDelivered(), false],
+  ])('whether messages wait for a commit in flight, if the handler %s', (_, prepare, waits) => {
+    const partition = new StubPartition();
+    const { commits } = partition;
+    prepare(commits);
+    expect(commits.holdsMessages).toBe(false);
+    commits.begin();
+    expect(commits.holdsMessages).toBe(waits);
+    commits.end();
+    expect([commits.holdsMessages, partition.wakeUps]).toEqual([false, waits ? 1 : 0]);
+  });
+
+  test('nothing is committed beside a handler that has used transactions', () => {
+    const { commits, handling } = new StubPartition();
+    handling.isBusy = true;
+    expect(commits.isDirty).toBe(true);
+    commits.useTransactions();
+    commits.noteDelivered();
+    expect(commits.isDirty).toBe(false);
+  });
+
+  test.each([undefined, true])('a revocation waits for a renewal only on request (%s)', (evenIfRevoked) => {
+    const partition = new StubPartition();
+    const { commits } = partition;
+    commits.committed(5);
+    commits.renew(evenIfRevoked);
+    expect(commits.isDirty).toBe(true);
+    partition.isWorkedOn = false;
+    expect(commits.isDirty).toBe(evenIfRevoked === true);
+  });
+
+  test('a new reading is committed even at the same offset, and the initial count is kept', () => {
+    const { commits } = new StubPartition();
+    const reading = {} as Reading;
+    commits.committed(5);
+    commits.noteInitialCount(3);
+    commits.beginReading(reading);
+    expect(commits).toMatchObject({ isDirty: true, committedTo: -1, reading, initialCount: 3 });
+  });
+});
+
+describe.each([false, true])('a commit (in a transaction: %s)', (inTransactions) => {
+  test('waits for the one in flight, and then has the latest offset', async () => {
+    const { first, broker, start, commit, advance } = setUp({ inTransactions });
+    void start([first]);
+    await advance(5);
+    expect(first.commits.holdsMessages).toBe(true);
+    first.handling.handledTo = 6;
+    await commit();
+    expect([broker.startedAtMs, first.commits.holdsMessages]).toEqual([[0, 10], false]);
+    expect(broker.commits).toEqual(inTransactions ? ['0:6', '1:5'] : ['0:5', '0:6', '1:5']);
+  });
+
+  test('is not sent outside the group', async () => {
+    const { member, broker, commit } = setUp({ inTransactions });
+    member.generation = -1;
+    expect([await commit(), broker.startedAtMs]).toEqual(['lost', []]);
+    member.generation = 0;
+    expect([await commit(), broker.commits]).toEqual(['none', ['0:5', '1:5']]);
+  });
+
+  test('is not sent for a deleted topic', async () => {
+    const { broker, commit } = setUp({ inTransactions });
+    broker.isTopicMissing = true;
+    expect([await commit(), broker.commits]).toEqual(['none', []]);
+  });
+
+  test('that fails is repeated every 100 ms, and reported until it succeeds', async () => {
+    const { committer, first, broker, errors, advance } = setUp({ inTransactions });
+    broker.failure = new Error('timed out');
+    committer.schedule();
+    await advance(150);
+    expect([first.commits.committedTo, errors.get('committing')]).toEqual([-1, 10_000]);
+    broker.failure = null;
+    await advance(5_000);
+    expect([first.commits.committedTo, errors.size, broker.startedAtMs]).toEqual([5, 0, [0, 110, 220]]);
+  });
+
+  test('renews an offset during a revocation only for a handler that is stuck in transactions', async () => {
+    const { first, second, broker, commit, advance } = setUp({ inTransactions });
+    await commit();
+    first.handling.isBusy = true;
+    for (const each of [first, second]) each.isWorkedOn = false;
+    await advance(50_000);
+    expect(broker.commits.slice(2)).toEqual(inTransactions ? ['0:5'] : []);
+  });
+
+  test('renews an offset that has not changed for 20 seconds, until the committer is closed', async () => {
+    const { committer, first, broker, commit, advance } = setUp({ inTransactions });
+    await commit();
+    await advance(30_000);
+    first.handling.handledTo = 6;
+    await commit();
+    await advance(20_000);
+    committer.close();
+    await advance(100_000);
+    expect(broker.commits).toEqual(['0:5', '1:5', '0:6', '1:5']);
+  });
+});
+
+describe('a plain commit', () => {
+  test('is never sent with an interval of null', async () => {
+    const { committer, broker, commit, advance } = setUp({ intervalMs: null });
+    committer.schedule();
+    await advance(60_000);
+    expect([await commit(), broker.commits]).toEqual(['none', []]);
+  });
+
+  test('follows the previous one after the interval, or at once on close', async () => {
+    const { committer, first, broker, advance } = setUp({ intervalMs: 1_000 });
+    for (const pauseMs of [500, 1_000, 0]) {
+      first.handling.handledTo++;
+      committer.schedule();
+      await advance(pauseMs);
+    }
+    committer.close();
+    await advance(100);
+    expect(broker.startedAtMs).toEqual([0, 1_010, 1_500]);
+  });
+
+  test('first confirms the topic of a partition that has something to commit', async () => {
+    const { first, second, commit } = setUp();
+    second.commits.committed(5);
+    second.isConfirmed = false;
+    await commit();
+    expect(second.isConfirmed).toBe(false);
+    second.handling.handledTo++;
+    await commit();
+    expect([second.isConfirmed, first.commits.isDirty]).toEqual([true, false]);
+  });
+
+  test.each([
+    ['UNKNOWN_TOPIC_ID', 'retry', 0],
+    ['NOT_COORDINATOR', 'rediscover', 1],
+    ['UNKNOWN_MEMBER_ID', 'lost', 0],
+  ] as const)('counts only for the partitions that it succeeded for (%s)', async (error, action, lookups) => {
+    const { first, second, broker, errors, commit } = setUp();
+    broker.response = [
+      [7, 'NONE'],
+      [0, error],
+      [0, 'NONE'],
+      [1, 'NONE'],
+    ];
+    expect([await commit(), broker.coordinatorLookups]).toEqual([action, lookups]);
+    expect([first.commits.isDirty, second.commits.isDirty, errors.has('committing')]).toEqual([true, false, true]);
+  });
+
+  test.each([
+    [undefined, 9],
+    ['id', 10],
+  ])('uses topic IDs only if they are known (%s)', async (topicId, maxVersion) => {
+    const { first, broker, commit } = setUp();
+    const other = new StubPartition(0, 'refunds');
+    first.topicId = topicId;
+    other.topicId = topicId && `other ${topicId}`;
+    await commit([first, other]);
+    expect([broker.maxVersion, first.commits.committedTo, other.commits.committedTo]).toEqual([maxVersion, 5, 5]);
+  });
+
+  test.each([{ state: 'joining' }, { generation: 2 }])(
+    'that is refused during a rebalance does not lose the partitions (%o)',
+    async (change) => {
+      const { member, broker, start, advance } = setUp();
+      broker.response = [[0, 'ILLEGAL_GENERATION']];
+      const action = start();
+      Object.assign(member, change);
+      await advance(20);
+      expect(await action).toBe('rejoin');
+    },
+  );
+
+  test('that succeeds during a rebalance does not ask for a rejoin', async () => {
+    const { member, commit } = setUp();
+    member.state = 'joining';
+    expect(await commit()).toBe('none');
+  });
+
+  test('does not count for a reading that began while it was in flight', async () => {
+    const { first, second, start, advance } = setUp();
+    void start();
+    first.commits.beginReading({} as Reading);
+    await advance(20);
+    expect([first.commits.isDirty, second.commits.isDirty]).toEqual([true, false]);
+  });
+
+  test('that failed is reported until no assigned partition needs a commit', async () => {
+    const { first, second, broker, errors, commit } = setUp();
+    broker.failure = new Error('timed out');
+    expect(await commit()).toBe('retry');
+    first.isGone = true;
+    await commit([first]);
+    expect(errors.has('committing')).toBe(true);
+    second.isGone = true;
+    await commit([first]);
+    expect(errors.has('committing')).toBe(false);
+  });
+
+  test('without a response has offsets of transactions repeated every second, until a later generation commits', async () => {
+    const { committer, first, member, broker, commit, advance } = setUp();
+    first.commits.useTransactions();
+    broker.failure = new Error('timed out');
+    await commit();
+    broker.failure = null;
+    await commit();
+    broker.commits = [];
+    committer.schedule();
+    await advance(1_500);
+    expect(broker.commits).toEqual(['0:5', '0:5']);
+    member.generation++;
+    broker.response = [[0, 'REBALANCE_IN_PROGRESS']];
+    await advance(1_000);
+    broker.response = null;
+    await advance(10_000);
+    expect(broker.commits).toHaveLength(4);
+  });
+});
+
+describe('a commit in a transaction', () => {
+  const failure = (fields: object): Error => Object.assign(new Error('failed'), fields);
+
+  test('has the member’s identity, by which the coordinator fences it', async () => {
+    const { first, broker, commit } = setUp({ inTransactions: true });
+    await commit([first]);
+    expect(broker.consumed).toMatchObject({
+      group: { groupId: 'ledger', memberId: 'm', generationId: 1 },
+      messages: [{ topic: 'payments', partition: 0, offset: 4n, leaderEpoch: 2, timestamp: -1, value: null }],
+    });
+  });
+
+  test('leaves out a partition that was revoked while it waited for the producer', async () => {
+    const { first, broker, start, advance } = setUp({ inTransactions: true });
+    void start();
+    first.isGone = true;
+    await advance(20);
+    expect(broker.commits).toEqual(['1:5']);
+  });
+
+  test('commits nothing if the member left the group while it waited', async () => {
+    const { member, broker, start, advance } = setUp({ inTransactions: true });
+    const action = start();
+    member.generation = -1;
+    await advance(20);
+    expect([await action, broker.commits]).toEqual(['lost', []]);
+  });
+
+  test.each([
+    ['unknown', -1],
+    ['aborted', 3],
+  ])('whose outcome is %s leaves the committed offset at %i', async (outcome, committedTo) => {
+    const { first, broker, commit } = setUp({ inTransactions: true });
+    first.commits.committed(3);
+    broker.failure = failure({ outcome });
+    expect([await commit(), first.commits.committedTo]).toEqual(['retry', committedTo]);
+  });
+
+  test.each(['PRODUCER_CLOSED', 'PRODUCER_FENCED'])(
+    'reports %s at once, also for a partition that waits for its first commit',
+    async (code) => {
+      const { second, broker, errors, commit } = setUp({ inTransactions: true });
+      second.commits.committed(0);
+      broker.failure = failure({ code });
+      expect(await commit()).toBe('refused');
+      expect(Object.fromEntries(errors)).toEqual({ committing: 0, 'partition payments-0': 0 });
+    },
+  );
+
+  test('that succeeds does not end the error of a partition’s handler', async () => {
+    const { errors, commit } = setUp({ inTransactions: true });
+    errors.set('partition payments-0', 0);
+    await commit();
+    expect(errors.size).toBe(1);
+  });
+});
