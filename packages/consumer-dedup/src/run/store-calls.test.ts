@@ -185,6 +185,11 @@ describe('a shared transaction', () => {
     expect(maintain).toHaveBeenCalledOnce();
   });
 
+  it('commits with a store that cannot keep notes, and a repeat still gets the first message’s note', async () => {
+    const { outcomes } = await setUp({ hooks: { onMessage: () => ({ note: 'trace' }) } }).share('a a');
+    expect(outcomes).toMatchObject([{ status: 'processed' }, { status: 'duplicate', first: { note: 'trace' } }]);
+  });
+
   it('D7: runs no further handler after one has failed', async () => {
     const { share, calls } = setUp();
     const error = new Error('poison');
