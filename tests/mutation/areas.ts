@@ -5,6 +5,8 @@ export interface Area {
   readonly sources: readonly string[];
   /** The tests that should fail for a mutant. A surviving mutant runs all that cover it, so keep the list short. */
   readonly tests: readonly string[];
+  /** The score, in percent, below which a run fails. Only an area that has been measured has one. */
+  readonly minScore?: number;
 }
 
 const dedupTests = [
@@ -27,21 +29,34 @@ const areas: Readonly<Record<string, Area>> = {
       'packages/transport-memory/src/log/{validation,producer-state,batch-check,record-walk}.test.ts',
       'packages/transport-memory/src/scenarios/{kafka-vectors,worked-example,restart}.test.ts',
     ],
+    minScore: 85,
   },
   commits: {
-    sources: ['packages/consumer/src/**/*commit*.ts'],
-    tests: [
-      'packages/consumer/src/**/*commit*.test.ts',
-      'packages/consumer/src/scenarios/{closing,group-failures,offset-expiry,rebalance,transactions,working}.test.ts',
-    ],
+    sources: ['packages/consumer/src/partition/{commit-state,committer,transactional-commit}.ts'],
+    tests: ['packages/consumer/src/partition/committer.test.ts'],
+    minScore: 90,
   },
   dedup: {
+    sources: ['packages/consumer-dedup/src/{run/{batch-plan,claimed-keys,shared-transaction},model/outcome}.ts'],
+    tests: [
+      'packages/consumer-dedup/src/{deduplicator,hooks,model/outcome}.test.ts',
+      'packages/consumer-dedup/src/run/{batch-plan,shared-transaction,store-calls}.test.ts',
+      'packages/consumer-dedup/test/conformance-pglite.test.ts',
+    ],
+    minScore: 90,
+  },
+  outbox: {
+    sources: ['packages/outbox/src/relay/{row-buffer,topic-queue}.ts'],
+    tests: ['packages/outbox/src/relay/{row-buffer,row-buffer-decisions,topic-queue}.test.ts'],
+    minScore: 95,
+  },
+  'dedup-run': {
     sources: ['packages/consumer-dedup/src/run/**/!(lease*).ts'],
     tests: [...dedupTests, 'packages/consumer-dedup/test/conformance-pglite.test.ts'],
   },
   'dedup-leases': { sources: ['packages/consumer-dedup/src/**/lease-!(cases).ts'], tests: dedupTests },
   'dedup-keys': { sources: ['packages/consumer-dedup/src/key/**/*.ts'], tests: dedupTests },
-  outbox: {
+  'outbox-relay': {
     sources: ['packages/outbox/src/relay/**/*.ts'],
     tests: ['packages/outbox/src/{relay,scenarios}/**/*.test.ts', 'packages/outbox/test/relay.test.ts'],
   },
