@@ -1,7 +1,9 @@
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { describe, expect, test } from 'vitest';
+import { groupActionFor } from '../group/group-errors.ts';
 import type { OffsetTransaction, TransactionRunner } from '../model/transaction-runner.ts';
+import { Condition } from '../time/condition.ts';
 import { CommitState } from './commit-state.ts';
 import { Committer } from './committer.ts';
 import type { Partition } from './partition.ts';
@@ -17,8 +19,8 @@ class StubPartition {
   readonly fetching = { epochs: { before: () => 2 } };
   readonly commits = new CommitState(this as unknown as Partition);
   topicId: string | undefined;
-  isGone = false;
-  isWorkedOn = true;
+  state = 'active';
+  isActive = true;
   hasWork = true;
   isConfirmed = true;
   wakeUps = 0;
@@ -55,14 +57,30 @@ function setUp({ intervalMs = 0 as number | null, inTransactions = false } = {})
   const startMs = runtime.monotonicMs();
   const pause = (ms: number) => new Promise<void>((resolve) => void runtime.schedule(ms, resolve));
   const [first, second] = [new StubPartition(0), new StubPartition(1)];
-  const member = { memberId: 'm', generation: 1, groupInstanceId: null, state: 'stable' };
+  const member = { generation: 1, state: 'stable' };
+  const membership = {
+    current: member,
+    get identity() {
+      return { groupId: 'ledger', memberId: 'm', generationId: member.generation, groupInstanceId: null };
+    },
+  };
+  const closing = new Condition(runtime);
+  const supervisor = {
+    isClosed: false,
+    keepRunning: (task: () => Promise<void>) => task(),
+    watch: () => {},
+    sleep: (ms: number) => closing.wait(ms),
+  };
+  const close = (): void => {
+    supervisor.isClosed = true;
+    closing.notify();
+  };
   const broker = {
     /** What the next commits throw. */
     failure: null as Error | null,
     /** The response's entries, in place of a success for each partition. */
     response: null as [partition: number, error: ErrorName][] | null,
     isTopicMissing: false,
-    coordinatorLookups: 0,
     maxVersion: 0,
     /** As `partition:offset`. */
     commits: [] as string[],
@@ -108,12 +126,13 @@ function setUp({ intervalMs = 0 as number | null, inTransactions = false } = {})
   const committer = new Committer({
     groupId: 'ledger',
     runtime,
-    member,
+    membership,
+    supervisor,
     intervalMs,
     transactions: inTransactions ? transactions : undefined,
     partitions: new Map([first, second].map((each) => [each.name, each])),
     cluster: { isMissing: () => broker.isTopicMissing, refreshAnew: async () => {} },
-    coordinator: { request, forget: () => broker.coordinatorLookups++ },
+    coordinator: { request, actionFor: groupActionFor },
     errors: {
       find: (source: string) => errors.has(source),
       failed: (source: string, _: unknown, graceMs: number) => errors.set(source, graceMs),
@@ -123,7 +142,7 @@ function setUp({ intervalMs = 0 as number | null, inTransactions = false } = {})
   const start = (partitions = [first, second]) => committer.commit(partitions as unknown as Partition[]);
   const commit = (partitions = [first, second]) => runtime.runUntilSettled(start(partitions));
   const advance = (ms: number) => runtime.runUntilSettled(pause(ms));
-  return { committer, first, second, member, broker, errors, start, commit, advance };
+  return { committer, first, second, member, broker, errors, start, commit, advance, close };
 }
 
 describe('a partition’s commit state', () => {
@@ -136,7 +155,7 @@ describe('a partition’s commit state', () => {
     expect(commits.isDirty).toBe(false);
     handling.handledTo = 0;
     expect(commits.isDirty).toBe(true);
-    partition.isGone = true;
+    partition.state = 'gone';
     expect(commits.isDirty).toBe(false);
   });
 
@@ -170,7 +189,7 @@ describe('a partition’s commit state', () => {
     commits.committed(5);
     commits.renew(evenIfRevoked);
     expect(commits.isDirty).toBe(true);
-    partition.isWorkedOn = false;
+    partition.isActive = false;
     expect(commits.isDirty).toBe(evenIfRevoked === true);
   });
 
@@ -225,19 +244,19 @@ describe.each([false, true])('a commit (in a transaction: %s)', (inTransactions)
     const { first, second, broker, commit, advance } = setUp({ inTransactions });
     await commit();
     first.handling.isBusy = true;
-    for (const each of [first, second]) each.isWorkedOn = false;
+    for (const each of [first, second]) each.isActive = false;
     await advance(50_000);
     expect(broker.commits.slice(2)).toEqual(inTransactions ? ['0:5'] : []);
   });
 
-  test('renews an offset that has not changed for 20 seconds, until the committer is closed', async () => {
-    const { committer, first, broker, commit, advance } = setUp({ inTransactions });
+  test('renews an offset that has not changed for 20 seconds, until the consumer is closed', async () => {
+    const { first, broker, commit, advance, close } = setUp({ inTransactions });
     await commit();
     await advance(30_000);
     first.handling.handledTo = 6;
     await commit();
     await advance(20_000);
-    committer.close();
+    close();
     await advance(100_000);
     expect(broker.commits).toEqual(['0:5', '1:5', '0:6', '1:5']);
   });
@@ -252,13 +271,13 @@ describe('a plain commit', () => {
   });
 
   test('follows the previous one after the interval, or at once on close', async () => {
-    const { committer, first, broker, advance } = setUp({ intervalMs: 1_000 });
+    const { committer, first, broker, advance, close } = setUp({ intervalMs: 1_000 });
     for (const pauseMs of [500, 1_000, 0]) {
       first.handling.handledTo++;
       committer.schedule();
       await advance(pauseMs);
     }
-    committer.close();
+    close();
     await advance(100);
     expect(broker.startedAtMs).toEqual([0, 1_010, 1_500]);
   });
@@ -275,10 +294,10 @@ describe('a plain commit', () => {
   });
 
   test.each([
-    ['UNKNOWN_TOPIC_ID', 'retry', 0],
-    ['NOT_COORDINATOR', 'rediscover', 1],
-    ['UNKNOWN_MEMBER_ID', 'lost', 0],
-  ] as const)('counts only for the partitions that it succeeded for (%s)', async (error, action, lookups) => {
+    ['UNKNOWN_TOPIC_ID', 'retry'],
+    ['NOT_COORDINATOR', 'rediscover'],
+    ['UNKNOWN_MEMBER_ID', 'lost'],
+  ] as const)('counts only for the partitions that it succeeded for (%s)', async (error, action) => {
     const { first, second, broker, errors, commit } = setUp();
     broker.response = [
       [7, 'NONE'],
@@ -286,7 +305,7 @@ describe('a plain commit', () => {
       [0, 'NONE'],
       [1, 'NONE'],
     ];
-    expect([await commit(), broker.coordinatorLookups]).toEqual([action, lookups]);
+    expect(await commit()).toBe(action);
     expect([first.commits.isDirty, second.commits.isDirty, errors.has('committing')]).toEqual([true, false, true]);
   });
 
@@ -332,10 +351,10 @@ describe('a plain commit', () => {
     const { first, second, broker, errors, commit } = setUp();
     broker.failure = new Error('timed out');
     expect(await commit()).toBe('retry');
-    first.isGone = true;
+    first.state = 'gone';
     await commit([first]);
     expect(errors.has('committing')).toBe(true);
-    second.isGone = true;
+    second.state = 'gone';
     await commit([first]);
     expect(errors.has('committing')).toBe(false);
   });
@@ -375,7 +394,7 @@ describe('a commit in a transaction', () => {
   test('leaves out a partition that was revoked while it waited for the producer', async () => {
     const { first, broker, start, advance } = setUp({ inTransactions: true });
     void start();
-    first.isGone = true;
+    first.state = 'gone';
     await advance(20);
     expect(broker.commits).toEqual(['1:5']);
   });
