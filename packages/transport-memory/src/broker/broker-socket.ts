@@ -125,7 +125,7 @@ export class BrokerSocket {
   #respond(envelope: Envelope, reply: ClusterReply): void {
     const { request, plan } = envelope;
     if (plan !== null) {
-      const wasDone = plan.errors.some(({ when }) => when === 'after');
+      const wasDone = plan.answers.some(({ when }) => when === 'after');
       plan.wasRefused = !wasDone && hasError(reply, storedAllTheSame);
     }
     const client = this.#client;

@@ -220,7 +220,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
       return;
     }
     for (const { topic, partition } of namedBy(request)) this.#findPartition(topic, partition)?.cleaner.runDueChecks();
-    const failure = request.api === 'produce' ? undefined : plan?.errors.find(({ where }) => where === null);
+    const failure = request.api === 'produce' ? undefined : plan?.answers.find(({ where }) => where === null);
     const fail = (injected: InjectedError): ClusterReply => {
       this.#reportInjected(injected, request);
       return { api: 'error', errorCode: injected.errorCode };
@@ -387,7 +387,7 @@ export class Broker implements BrokerProcess, SocketBroker, CoordinatorProcess {
 }
 
 function injectedErrorFor(plan: FaultPlan, topic: string, partition: number | null): InjectedError | undefined {
-  return plan.errors.find(({ where }) => where?.topic === topic && where.partition === partition);
+  return plan.answers.find(({ where }) => where?.topic === topic && where.partition === partition);
 }
 
 function refusedResult({ topic, partition }: PartitionName, errorCode: number): PartitionResult {

@@ -33,7 +33,7 @@ export interface FaultPlan {
   replyDelayMs: number;
   holder: ReplyHolder | null;
   kill: 'before' | 'after' | null;
-  readonly errors: InjectedError[];
+  readonly answers: InjectedError[];
   /** Set if the broker rejected all or part of the request. */
   wasRefused: boolean;
 }
@@ -49,7 +49,7 @@ export function emptyPlan(): FaultPlan {
     replyDelayMs: 0,
     holder: null,
     kill: null,
-    errors: [],
+    answers: [],
     wasRefused: false,
   };
 }

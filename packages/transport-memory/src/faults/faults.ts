@@ -379,8 +379,8 @@ export class Faults {
 }
 
 function planErrors(plan: FaultPlan, targets: readonly FaultTarget[], error: Omit<InjectedError, 'where'>): void {
-  if (targets.length === 0) plan.errors.push({ ...error, where: null });
-  for (const where of targets) plan.errors.push({ ...error, where });
+  if (targets.length === 0) plan.answers.push({ ...error, where: null });
+  for (const where of targets) plan.answers.push({ ...error, where });
 }
 
 const readErrorCode: FieldReader<number> = (given, field) => {
