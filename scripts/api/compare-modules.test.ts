@@ -42,6 +42,7 @@ const breaking: readonly (readonly [string, string])[] = [
 
 const compatible: readonly string[] = [
   '«→export function X(): void»',
+  'export function X(): «never→string»',
   'export interface X«→<T = string>» { a: «string→T» }',
   'export function X(a: string«→ | number», «→b?: 1»): void',
   '«→export function X(a: number): 1;» export function X(a: string): void',

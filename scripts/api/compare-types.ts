@@ -306,6 +306,8 @@ export class TypeComparison {
     if (direction === 'output' && requiredParameters(current) > requiredParameters(released))
       breaks.push({ at, problem: 'requires more arguments' });
     const [old, now] = [checker.getReturnTypeOfSignature(released)!, checker.getReturnTypeOfSignature(current)!];
+    // A function that always threw may begin to work.
+    if (direction === 'output' && old.flags & TypeFlags.Never) return breaks;
     return [...breaks, ...this.#compare(old, now, direction, `${at}()`)];
   }
 }

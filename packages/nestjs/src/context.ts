@@ -54,6 +54,11 @@ export class SendonceContext<Claim = unknown> extends KafkaContext {
     this.#context = context;
   }
 
+  /** Its `commitOffsets` does nothing, since the offset is committed when the handler succeeds. Its other methods throw. */
+  override getConsumer(): ReturnType<KafkaContext['getConsumer']> {
+    return super.getConsumer();
+  }
+
   /** The second argument of a consumer's handler: `attempt`, `signal`, and the deduplicator's `client` or the transaction's `tx`. */
   getMessageContext(): MessageContext & Claim {
     return this.#context;
