@@ -35,9 +35,19 @@ export function toKafkajsError(thrown: unknown, context?: ErrorContext): unknown
   if (!(thrown instanceof SendonceError)) return thrown;
   const error = thrown instanceof SendBatchError ? firstFailure(thrown) : thrown;
   const translated = Object.assign(translate(error, context), { cause: error });
+  // A consumer whose handler throws this restarts only if the last cause is retriable. A socket's error does not say.
+  const last = lastCauseOf(error);
+  if (Reflect.get(translated, 'retriable') && !('retriable' in last))
+    Reflect.defineProperty(last, 'retriable', { value: true, writable: true, configurable: true });
   if (!error.retriable || context?.retries === undefined || !Reflect.get(translated, 'retriable')) return translated;
   const details = { retryCount: context.retries, retryTime: context.retryTimeMs ?? 0 };
   return new errors.KafkaJSNumberOfRetriesExceeded(translated, details);
+}
+
+export function lastCauseOf(error: Error): Error & { readonly retriable?: boolean } {
+  const chain = new Set([error]);
+  for (const { cause } of chain) if (cause) chain.add(Object(cause));
+  return [...chain].at(-1)!;
 }
 
 /** A failure that may have been written says more about the call than one that was not. */

@@ -1,5 +1,6 @@
 /** kafkajs's rules for an error that a handler throws. */
 
+import { lastCauseOf } from '../errors.ts';
 import { errors } from '../original.ts';
 import type { RetryPolicy } from './config.ts';
 
@@ -43,7 +44,5 @@ export function crashFor(error: Crash, policy: RetryPolicy, retryCount: number, 
 }
 
 export function isRestartable(crash: Crash): boolean {
-  const chain = new Set<Crash>([crash]);
-  for (const { cause } of chain) if (cause) chain.add(cause as Crash);
-  return crash.name === 'KafkaJSNumberOfRetriesExceeded' || [...chain].at(-1)!.retriable === true;
+  return crash.name === 'KafkaJSNumberOfRetriesExceeded' || lastCauseOf(crash).retriable === true;
 }
