@@ -3,7 +3,7 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { protocolErrorCodes } from '@sendonce/kafka-protocol';
 import type { Consumer, EachBatchPayload, EachMessagePayload, KafkaMessage } from 'kafkajs-original';
 import { describe, expect, onTestFinished, test, vi } from 'vitest';
-import { eventually } from './cluster.testkit.ts';
+import { eventually, startCluster } from './cluster.testkit.ts';
 import { eventsOf, libraries, range, startGroup } from './consumers.testkit.ts';
 
 const offsetsOf = (commits: readonly Record<string, unknown>[]): string[] =>
@@ -90,6 +90,48 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
       expect(batches).toEqual(['012345', '012345', '45678', '8']);
     });
 
+    test('a value that the handler has overwritten is intact when it comes again', async () => {
+      const { member, collect, send, committed, logged } = await start();
+      await send([7]);
+      const seen: string[] = [];
+      await collect(await member(), {
+        eachMessage: async ({ message }) => {
+          seen.push(String(message.value));
+          message.value!.fill(0);
+          if (seen.length === 1) throw new Error('Once.');
+        },
+      });
+      await eventually(() => committed()).toBe(1);
+      expect([seen, logged.filter((line) => line.includes('Cannot read'))]).toEqual([['7', '7'], []]);
+    });
+
+    test.each(['eachMessage', 'eachBatch'])(
+      'heartbeat() of %s can be kept past a rebalance and stop()',
+      async (handler) => {
+        const { member, send, committed } = await start();
+        await send([0]);
+        const consumer = await member();
+        const joins = eventsOf(consumer, 'GROUP_JOIN');
+        const heartbeats: (() => Promise<void>)[] = [];
+        await consumer.run({ [handler]: async ({ heartbeat }: EachBatchPayload) => void heartbeats.push(heartbeat) });
+        await eventually(() => committed()).toBe(1);
+        await (await member()).run({ eachMessage: async () => {} });
+        await eventually(() => joins).toHaveLength(2);
+        await expect(heartbeats[0]!()).resolves.toBeUndefined();
+        await consumer.stop();
+        await expect(heartbeats[0]!()).resolves.toBeUndefined();
+      },
+    );
+
+    test('topics of one partition are spread over the members', async () => {
+      const { member, collect } = await start({ topics: { a: {}, b: {}, c: {}, d: {} } });
+      const members = [await member({ topics: [/^.$/] }), await member({ topics: [/^.$/] })];
+      const joins = members.map((each) => eventsOf(each, 'GROUP_JOIN'));
+      for (const each of members) await collect(each);
+      await eventually(() => joins[0]).toHaveLength(2);
+      expect(joins.map((each) => Object.keys(each.at(-1)!.memberAssignment as object).length)).toEqual([2, 2]);
+    });
+
     test('the handler may be a method of a class', async () => {
       const { member, send, committed } = await start();
       await send([0]);
@@ -162,6 +204,31 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
       expect(await admin.fetchOffsets({ groupId: 'group', topics: ['one'] })).toEqual([
         { topic: 'one', partitions: [{ partition: 0, offset: '3', metadata: 'mine' }] },
       ]);
+    });
+
+    test.each([true, false])('disconnect() keeps a commit by hand, with fromBeginning: %s', async (fromBeginning) => {
+      const { member, collect, send, committed } = await start();
+      await send(range(0, 5));
+      const consumer = await member({ fromBeginning });
+      const commits = eventsOf(consumer, 'COMMIT_OFFSETS');
+      await collect(consumer);
+      await eventually(() => commits).toHaveLength(fromBeginning ? 1 : 0);
+      await consumer.commitOffsets([{ topic: 'one', partition: 0, offset: '2' }]);
+      await consumer.disconnect();
+      expect(committed()).toBe(2);
+    });
+
+    test('the end of a batch replaces a commit by hand', async () => {
+      const { member, send, committed } = await start();
+      await send(range(0, 5));
+      const consumer = await member();
+      await consumer.run({
+        eachBatch: async ({ batch: { topic, partition }, resolveOffset }) => {
+          resolveOffset('4');
+          await consumer.commitOffsets([{ topic, partition, offset: '4' }]);
+        },
+      });
+      await eventually(() => committed()).toBe(5);
     });
 
     test('commitOffsets retries a retriable error, and rejects with another', async () => {
@@ -380,6 +447,28 @@ describe.each(Object.entries(libraries))('%s', (_, library) => {
         expect(eachMessage).toHaveBeenCalledOnce();
       },
     );
+
+    test('a send that fails in an outage lets the consumer restart', async () => {
+      const { member, send } = await start();
+      await send([0]);
+      const { cluster: target, client } = await startCluster(library);
+      const retry = { retries: 0, initialRetryTime: 5 };
+      const producer = client({ retry, requestTimeout: 3_000 }).producer();
+      onTestFinished(() => producer.disconnect());
+      await producer.connect();
+      target.broker(1).kill();
+      const error = await producer.send({ topic: 'one', messages: [{ value: '' }] }).catch((thrown: unknown) => thrown);
+      // kafkajs's own consumer, which the alias may fall back to, has to restart too.
+      for (const own of new Set([library, libraries.kafkajs])) {
+        // It is asked only about errors that allow a restart.
+        const restartOnFailure = vi.fn(async () => false);
+        const consumer = await member({ library: own, retry: { ...retry, restartOnFailure } });
+        const crashes = eventsOf(consumer, 'CRASH');
+        await consumer.run({ eachMessage: () => Promise.reject(error) });
+        await eventually(() => crashes[0]).toBeDefined();
+        expect(restartOnFailure).toHaveBeenCalled();
+      }
+    });
 
     test('heartbeat() ends a batch when the group rebalances, and what was resolved is committed', async () => {
       const { member, send, committed } = await start();

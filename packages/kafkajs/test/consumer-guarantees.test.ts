@@ -325,14 +325,13 @@ describe('kafkajs’s own consumer', () => {
   });
 });
 
-test('an option without effect is named', async () => {
+test('an option that kafkajs does not have is named', async () => {
   const warn = vi.spyOn(process, 'emitWarning').mockImplementation(() => {});
   onTestFinished(() => warn.mockRestore());
   const consumer = await (await start()).member({ groupInstanceId: 'a', maxInFlightRequests: 1 } as object);
   await consumer.run({ concurrency: 2 } as object);
   expect(warn.mock.calls.map(([text]) => /"(\w+)"/.exec(String(text))?.[1])).toEqual([
     'groupInstanceId',
-    'maxInFlightRequests',
     'concurrency',
   ]);
 });

@@ -30,11 +30,13 @@ const longestFetchWaitMs = 300_000;
 /** With `heartbeatInterval: 0`, kafkajs sends one per message. */
 const shortestHeartbeatMs = 10;
 
-const checkConsumer = unknownOptionCheck('consumer()', [
+const consumerOptions = [
   ...['groupId', 'partitionAssigners', 'metadataMaxAge', 'sessionTimeout', 'rebalanceTimeout', 'heartbeatInterval'],
   ...['maxBytesPerPartition', 'minBytes', 'maxBytes', 'maxWaitTimeInMs', 'retry', 'allowAutoTopicCreation'],
   ...['readUncommitted', 'rackId'],
-]);
+];
+/** kafkajs has `maxInFlightRequests`, and libraries always pass it. It changes nothing that a consumer's handlers see. */
+const checkConsumer = unknownOptionCheck('consumer()', consumerOptions, ['maxInFlightRequests']);
 
 const within = (min: number, value: number, max: number): number => Math.max(min, Math.min(Math.ceil(value), max));
 

@@ -27,6 +27,8 @@ const attemptsWhenLeaving = 3;
 const longestUnawaitedMs = 100;
 const backoff = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
 
+const nameOf = ({ topic, partition }: Commit): string => `${topic}-${partition}`;
+
 /** Commits a run's offsets, with kafkajs's timing. */
 export class Offsets {
   readonly #run: OffsetsParts;
@@ -38,6 +40,8 @@ export class Offsets {
   #next: Promise<void> | null = null;
   /** Background commits that have not ended, and when each was first wanted. */
   readonly #unawaited = new Map<Promise<void>, number>();
+  /** The partitions that the application has committed since the last automatic commit. */
+  readonly #committedByHand = new Set<string>();
 
   constructor(run: OffsetsParts, committed: Record<string, Record<number, string>>) {
     this.#run = run;
@@ -74,6 +78,7 @@ export class Offsets {
   /** For the application's own commits; by default of all resolved offsets. Before the first join it does nothing, as in kafkajs. */
   async commit(commits?: readonly Commit[]): Promise<void> {
     const { connection, logger, settings } = this.#run;
+    for (const commit of commits ?? []) this.#committedByHand.add(nameOf(commit));
     await connection.retrying(settings.retry, () =>
       this.#send(commits ?? this.#uncommitted()).catch((error: Error) => {
         if (this.#run.isRunning) throw error;
@@ -85,6 +90,12 @@ export class Offsets {
 
   /** Commits all resolved offsets. It keeps trying while they are this member's, and never rejects. */
   autoCommit(): Promise<void> {
+    this.#committedByHand.clear();
+    return this.finalCommit();
+  }
+
+  /** As {@link autoCommit}, before partitions are given up. kafkajs makes no such commit, so it leaves the application's own in place. */
+  finalCommit(): Promise<void> {
     this.#next ??= this.#current.then(() => {
       this.#next = null;
       this.#current = this.#commitResolved();
@@ -107,7 +118,7 @@ export class Offsets {
     const run = this.#run;
     for (let failures = 1; ; failures++) {
       try {
-        return await this.#send(this.#uncommitted());
+        return await this.#send(this.#uncommitted().filter((each) => !this.#committedByHand.has(nameOf(each))));
       } catch (error) {
         const { message, type } = error as Error & { readonly type?: string };
         const givesUp = topicErrors.includes(type) || (run.isLeaving && failures >= attemptsWhenLeaving);

@@ -58,6 +58,7 @@ export class PartitionWorker implements Progress {
   /** Retries since the position last moved. */
   #retryCount = 0;
   #seekCount = 0;
+  #wasUnreadable = false;
 
   constructor(run: WorkerParts, feed: PartitionFeed) {
     this.topic = feed.topic;
@@ -91,7 +92,7 @@ export class PartitionWorker implements Progress {
     if (this.#maySeek) await this.#seek();
     // Without a commit, the next owner would start at a later log end and miss what is sent meanwhile.
     if (!feed.hadCommit && !run.topics.get(this.topic)) run.offsets.setCommitted(this, undefined);
-    await run.offsets.autoCommit();
+    await run.offsets.finalCommit();
   }
 
   /** kafkajs's member would have been removed from the group by now. This one keeps its partitions, so the log has to show it. */
@@ -168,11 +169,15 @@ export class PartitionWorker implements Progress {
       if (!this.#mayDeliver || !feed.hasRecords) return 0;
       const batch = await readBatch(feed, maxBytes).catch((error: unknown) => {
         const details = { topic, partition, offset: String(feed.position), error: toError(error).message };
-        logger.error('Cannot read a record batch. Its partition waits; the others continue', details);
+        if (this.#wasUnreadable)
+          logger.error('Cannot read a record batch. Its partition waits; the others continue', details);
         feed.refetch();
         return null;
       });
-      if (batch === null) return unreadableRetryMs;
+      // The first failure may be the handler's doing: its values share the buffer's memory, and it may have overwritten one.
+      const pauseMs = this.#wasUnreadable ? unreadableRetryMs : 0;
+      this.#wasUnreadable = batch === null;
+      if (batch === null) return pauseMs;
       return this.#mayDeliver ? await this.#deliver(batch) : 0;
     } finally {
       slots.release();
@@ -274,7 +279,7 @@ export class PartitionWorker implements Progress {
       heartbeat: async () => {
         await this.#messageHeartbeat();
         // As in kafkajs, this ends a long batch that would hold up the group.
-        if (this.isRevoked && run.isRunning) throw createErrorFromCode(protocolErrorCodes.REBALANCE_IN_PROGRESS);
+        if (this.isRevoked && run.isRunning) this.#abortDelivery();
       },
       pause: this.#pause,
       commitOffsetsIfNecessary: async (given) => {
@@ -295,9 +300,14 @@ export class PartitionWorker implements Progress {
     const { group, slicer } = this.#run;
     // A handler that calls this between synchronous steps relies on it to let heartbeats leave.
     if (slicer.isOver()) await slicer.next();
-    if (this.feed.state === 'gone') throw createErrorFromCode(protocolErrorCodes.REBALANCE_IN_PROGRESS);
+    if (this.feed.state === 'gone') this.#abortDelivery();
     group.reportHeartbeat();
   };
+
+  /** Without one, the caller has kept `heartbeat` from an earlier handler. It stays usable, as in kafkajs. */
+  #abortDelivery(): void {
+    if (this.#delivery !== null) throw createErrorFromCode(protocolErrorCodes.REBALANCE_IN_PROGRESS);
+  }
 
   readonly #pause = (): (() => void) => {
     const selections = [{ topic: this.topic, partitions: [this.partition] }];

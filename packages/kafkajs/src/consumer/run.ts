@@ -115,7 +115,7 @@ export class Run implements RunParts {
     if (this.#consumer === null) return this.connection.close();
     await this.#consumer.close({ timeoutMs: Number.POSITIVE_INFINITY });
     // Such a handler may go on to exit the process.
-    if (this.autoCommit) await this.offsets.autoCommit();
+    if (this.autoCommit) await this.offsets.finalCommit();
   }
 
   async crash(error: Crash): Promise<void> {
