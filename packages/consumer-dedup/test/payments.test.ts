@@ -108,7 +108,7 @@ async function consume(cluster: MemoryCluster, { payments, ends }: Log, url: str
     const consumer = cluster.consumer({ groupId: 'ledger', topics: [paymentsTopic] });
     members.add(consumer);
     const child = fork(join(import.meta.dirname, 'payments-worker.ts'), [url], {
-      execArgv: ['--conditions=@sendonce/source'],
+      execArgv: ['--conditions=@sendonce/source', '--disable-warning=SendonceWarning'],
       serialization: 'advanced',
     });
     try {
