@@ -31,6 +31,8 @@ export class AssignmentWait {
   readonly #membership: Membership;
   readonly #coordinator: Coordinator;
   #standstill: StandstillSample | null = null;
+  /** The latest since the group was found settled. It continues if a description shows that an assignment was only partial. */
+  #lastWait: StandstillSample | null = null;
   /** A member lacks partitions that it is meant to have, or may have to give up some. */
   #isUnsettled = false;
   /** How many partitions this member was meant to have when the group was last described. */
@@ -47,7 +49,7 @@ export class AssignmentWait {
 
   /** `null` while it has partitions and waits for no more. */
   sample(assigned: number, nowMs: number): StandstillSample | null {
-    const before = this.#standstill;
+    const before = this.#standstill ?? (this.#isUnsettled ? this.#lastWait : null);
     const explanation = this.#explain(assigned);
     const { generation } = this.#membership.current;
     if (generation !== this.#epoch.generation) this.#epoch = { generation, sinceMs: nowMs };
@@ -56,6 +58,7 @@ export class AssignmentWait {
     const causeSinceMs = before !== null && before.cause === explanation?.cause ? before.causeSinceMs : beganMs;
     const sinceMs = Math.min(before?.sinceMs ?? nowMs, causeSinceMs);
     this.#standstill = explanation && { ...explanation, sinceMs, causeSinceMs };
+    this.#lastWait = this.#standstill ?? this.#lastWait;
     return this.#standstill;
   }
 
@@ -93,7 +96,9 @@ export class AssignmentWait {
         );
       const own = group.members.find((each) => each.memberId === memberId);
       this.#targetCount = own === undefined ? 0 : countOf(own.targetAssignment);
-      if (!this.#isUnsettled) this.#settledIn = generation;
+      if (this.#isUnsettled) return;
+      this.#settledIn = generation;
+      this.#lastWait = null;
     } catch {
       // Heartbeats report an unreachable coordinator.
     } finally {

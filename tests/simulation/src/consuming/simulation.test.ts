@@ -64,3 +64,11 @@ test('H1: where partitions stand still, health gives the true reason and lag', a
 test('the ledger does not read a stale replica while a truncated partition has no leader', async () => {
   await expectNoFailure('operations', 1268, 1);
 }, 120_000);
+
+test('H1: a wait for the assignment continues through a partial one that is not described yet', async () => {
+  await expectNoFailure('rough', 361_090_825, 1);
+}, 120_000);
+
+test('the checker accepts a lag that a leader reported between the last poll and its death', async () => {
+  await expectNoFailure('stalls', 361_090_757, 1);
+}, 120_000);

@@ -146,11 +146,17 @@ function isTrue(cause: StandstillCause, { world, member, partition, own, health,
   }
 }
 
-function isLagTrue(world: ConsumingWorld, { offset, lag }: PartitionHealth, { seen }: Watched): boolean {
+function isLagTrue(
+  world: ConsumingWorld,
+  { topic, partition, offset, lag }: PartitionHealth,
+  { seen }: Watched,
+): boolean {
   if (lag === null) return isDisturbed(world);
   if (seen.length === 0) return true;
   const lags = seen.map(({ lastStableOffset }) => Math.max(0, lastStableOffset - Number(offset)));
-  return lag >= Math.min(...lags) && lag <= Math.max(...lags);
+  // The leader may have reported a later end than the last poll saw, and been killed before the next.
+  const latest = world.cluster.partition(topic, partition).lastStableOffset - Number(offset);
+  return lag >= Math.min(...lags) && lag <= Math.max(...lags, latest);
 }
 
 function isDisturbed({ runtime, disturbances }: ConsumingWorld): boolean {
