@@ -189,7 +189,9 @@ describe('the release', () => {
   }, 600_000);
 
   it('passes every check again', async () => {
-    expect(await run('npm', ['run', 'check'], copy)).toContain('checks passed');
+    expect(await run('npm', ['run', 'check'], copy)).toMatch(
+      /Running typecheck[\s\S]*Tasks: +(\d+) successful, \1 total/,
+    );
   }, 900_000);
 
   it('passes its unit tests again', async () => {
