@@ -27,7 +27,7 @@ const { values } = argumentsOr(usage, {
 const [partitions, turns, perSecond] = [Number(values.partitions), Number(values.turns), Number(values['per-second'])];
 const names = values.only?.split(';') ?? Object.keys(subjects);
 const turnMs = 1_000;
-const warmUpTurns = 3;
+const warmUpTurns = 5;
 
 await using postgres = await startPostgres({
   settings: {
