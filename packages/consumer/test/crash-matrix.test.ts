@@ -31,13 +31,15 @@ test.for([1, 50])(
     await using producer = await createProducer({ transport: cluster.transport() });
 
     const steps: string[] = [];
-    while (steps.at(-1) !== 'the end') {
-      const topic = `payments-${steps.length + 1}`;
-      cluster.createTopic(topic, {});
-      for (const value of sent) await producer.send({ topic, value, headers: { 'idempotency-key': value } });
-      steps.push(
-        await killAt(steps.length + 1, [address.brokers.join(','), service.url, topic, `${messagesPerTransaction}`]),
-      );
+    // Counted apart: statements and offset commits interleave differently in each process, so one count could miss a step.
+    for (const kind of ['sent', 'offsets']) {
+      for (let step = 1; step === 1 || steps.at(-1) !== 'the end'; step++) {
+        const topic = `payments-${steps.length + 1}`;
+        cluster.createTopic(topic, {});
+        for (const value of sent) await producer.send({ topic, value, headers: { 'idempotency-key': value } });
+        const args = [address.brokers.join(','), service.url, topic, `${messagesPerTransaction}`, kind];
+        steps.push(await killAt(step, args));
+      }
     }
     // Whatever else there is, these were among them.
     const points = [

@@ -1,9 +1,9 @@
 /**
- * A consumer process that dies. From its first message on it counts what it does: each statement to Postgres, and each commit of offsets,
- * before and after. At the step that it was given it stands still, so that nothing of this process happens any more,
+ * A consumer process that dies. From its first message on it counts what it does: each statement to Postgres (KIND `sent`), or each
+ * commit of offsets, before and after (KIND `offsets`). At the step that it was given it stands still, so that nothing of this process happens any more,
  * and says where. It does so at the end, too.
  *
- *   node test/crash-worker.ts BROKERS DATABASE TOPIC MESSAGES_PER_TRANSACTION STEP
+ *   node test/crash-worker.ts BROKERS DATABASE TOPIC MESSAGES_PER_TRANSACTION KIND STEP
  */
 import { writeSync } from 'node:fs';
 import { flushCompileCache } from 'node:module';
@@ -17,7 +17,8 @@ import { applyPayment, optionsFor, paymentsFor } from './crash-consumer.ts';
 
 // A process that is killed would not leave what it compiled for the next one (see scripts/run-tests.ts).
 flushCompileCache();
-const [brokers, connectionString, topic, shared, step] = process.argv.slice(2) as [
+const [brokers, connectionString, topic, shared, kind, step] = process.argv.slice(2) as [
+  string,
   string,
   string,
   string,
@@ -35,7 +36,7 @@ function standStill(where: string): void {
 }
 
 function happened(what: string): void {
-  if (hasStarted && --stepsLeft === 0) standStill(what);
+  if (hasStarted && what.startsWith(kind) && --stepsLeft === 0) standStill(what);
 }
 
 /** A statement that was sent is executed, whatever becomes of the process: where its response arrives makes no other point. */
@@ -43,7 +44,7 @@ class WatchedClient extends pg.Client {
   override query(...given: unknown[]): never {
     const response = (super.query as (...same: unknown[]) => unknown).apply(this, given);
     const sql = (given[0] as pg.QueryConfig).text ?? String(given[0]);
-    happened(`sent ${sql.endsWith('COMMIT') ? 'COMMIT' : sql.slice(0, 20)}`);
+    happened(`sent ${/\bCOMMIT\b/.test(sql) ? 'COMMIT' : sql.slice(0, 20)}`);
     return response as never;
   }
 }
