@@ -29,6 +29,7 @@ const released = [
   [2, '701084cbfaba44e305239eb79545a77ec220979c4dcd1121f76bb5c2be994a59'],
   [3, 'f994c47345c19e8febcd28fa8f0595e9da1fb9a67fcbfbdf2f452efa68cfcfe8'],
   [4, '012fc8040b23b84c15a44dac5d32dbe6b2660a1838e7f7dd4db6db2df8b0de2e'],
+  [5, 'd21e69098a6e644b3e4889b28d780f109568af143b53f56a9b94f57ceb224169'],
 ] as const;
 
 it.each(released)('released migration %i is unchanged', async (version, sha256) => {

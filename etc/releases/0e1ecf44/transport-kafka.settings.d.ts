@@ -1,5 +1,5 @@
 import { ConnectionOptions } from 'node:tls';
-import { Runtime } from './producer-core.transport.js';
+import { Runtime } from './kafka-protocol.common.js';
 import { Socket } from 'node:net';
 declare interface BrokerAddress {
     readonly host: string;
@@ -87,15 +87,15 @@ declare interface SaslPlugInConnection {
     readonly host: string;
     readonly port: number;
     readonly logger: SaslPlugInLogger;
-    readonly saslAuthenticate: <Answer>(exchange: {
+    readonly saslAuthenticate: <Response>(exchange: {
         readonly request: {
             readonly encode: () => Buffer | Promise<Buffer>;
         };
         readonly response?: {
-            readonly decode: (answer: Buffer) => Buffer | Promise<Buffer>;
-            readonly parse: (answer: Buffer) => Answer;
+            readonly decode: (response: Buffer) => Buffer | Promise<Buffer>;
+            readonly parse: (response: Buffer) => Response;
         } | undefined;
-    }) => Promise<Answer | undefined>;
+    }) => Promise<Response | undefined>;
 }
 declare interface SaslPlugInLogger {
     readonly debug: Log;

@@ -44,6 +44,7 @@ declare interface LogFields {
     readonly code?: string | undefined;
     readonly clientId?: string | undefined;
     readonly groupId?: string | undefined;
+    readonly namespace?: string | undefined;
     readonly topic?: string | undefined;
     readonly partition?: number | undefined;
     readonly offset?: string | undefined;

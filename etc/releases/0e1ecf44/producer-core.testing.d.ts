@@ -1,14 +1,6 @@
-declare type Acks = 'all' | 'leader' | 'none';
-declare interface BrokerMetadata {
-    readonly brokerId: number;
-    readonly host: string;
-    readonly port: number;
-}
-declare interface ClusterMetadata {
-    readonly clusterId?: string | undefined;
-    readonly brokers: readonly BrokerMetadata[];
-    readonly topics: readonly TopicMetadata[];
-}
+import { Runtime } from './kafka-protocol.common.js';
+import { TimerHandle } from './kafka-protocol.common.js';
+import type { Transport } from './kafka-protocol.transport.js';
 export declare type ConformanceApi = 'produce' | 'metadata' | 'initProducerId' | 'fetch' | 'findCoordinator' | 'addPartitionsToTxn' | 'addOffsetsToTxn' | 'txnOffsetCommit' | 'endTxn';
 export declare type ConformanceCapability = 'lose-requests' | 'lose-replies' | 'hold-replies' | 'reset-connections' | 'stall-connections' | 'answer-errors' | 'count-traffic' | 'kill-brokers' | 'several-brokers' | 'move-leaders' | 'forget-producers' | 'abort-old-transactions' | 'error-kinds';
 export declare interface ConformanceCase {
@@ -39,7 +31,7 @@ export declare interface ConformanceFaults {
     resetOnRequest(match: RequestMatch): void;
     resetOnReply(match: RequestMatch): void;
     stallConnections?(): StalledConnections;
-    answer(match: RequestMatch, answer: ForgedAnswer): void;
+    answer(match: RequestMatch, response: ForgedAnswer): void;
     requestsSeen(api: ConformanceApi): number;
     connectionsOpened(): number;
     clear(): void;
@@ -59,58 +51,6 @@ export declare interface HeldReplies {
     readonly count: number;
     release(): void;
 }
-declare interface MetadataOptions {
-    readonly allowAutoTopicCreation?: boolean | undefined;
-}
-declare interface PartitionMetadata {
-    readonly partition: number;
-    readonly errorCode: number;
-    readonly leader: number;
-    readonly leaderEpoch: number;
-    readonly replicas?: readonly number[] | undefined;
-    readonly inSyncReplicas?: readonly number[] | undefined;
-    readonly offlineReplicas?: readonly number[] | undefined;
-}
-declare interface PartitionResult {
-    readonly topic: string;
-    readonly partition: number;
-    readonly errorCode: number;
-    readonly errorMessage?: string | undefined;
-    readonly recordErrors?: readonly {
-        readonly batchIndex: number;
-        readonly message?: string | undefined;
-    }[] | undefined;
-    readonly baseOffset: bigint;
-    readonly logAppendTimeMs: number;
-    readonly logStartOffset: bigint;
-    readonly currentLeader?: {
-        readonly brokerId: number;
-        readonly leaderEpoch: number;
-    } | undefined;
-}
-declare interface ProducePartition {
-    readonly topic: string;
-    readonly topicId?: string | undefined;
-    readonly partition: number;
-    readonly batch: Uint8Array;
-}
-declare interface ProduceRequest {
-    readonly acks: Acks;
-    readonly timeoutMs: number;
-    readonly replicationTimeoutMs?: number | undefined;
-    readonly mayBeThrottled?: boolean | undefined;
-    readonly partitions: readonly ProducePartition[];
-    readonly clusterId?: string | undefined;
-    readonly transaction?: ProduceTransaction | undefined;
-}
-declare interface ProducerIdentity {
-    readonly producerId: bigint;
-    readonly epoch: number;
-}
-declare interface ProduceTransaction {
-    readonly transactionalId: string;
-    readonly version: 1 | 2;
-}
 export declare interface RequestMatch {
     readonly api: ConformanceApi;
     readonly times: number;
@@ -119,14 +59,6 @@ export declare interface RunOptions {
     readonly untilMs?: number | undefined;
     readonly until?: (() => boolean) | undefined;
     readonly maxSteps?: number | undefined;
-}
-declare interface Runtime {
-    monotonicMs(): number;
-    wallClockMs(): number;
-    schedule(delayMs: number, callback: () => void): TimerHandle;
-    cancel(timer: TimerHandle): void;
-    endOfTurn(callback: () => void): void;
-    random(): number;
 }
 export declare function selectConformanceCases(capabilities: Iterable<ConformanceCapability>): SelectedConformanceCases;
 export declare interface SelectedConformanceCases {
@@ -174,21 +106,5 @@ export declare interface StoredRecord {
     readonly offset: bigint;
     readonly key: Uint8Array | null;
     readonly value: Uint8Array | null;
-}
-declare type TimerHandle = unknown;
-declare interface TopicMetadata {
-    readonly topic: string;
-    readonly errorCode: number;
-    readonly topicId?: string | undefined;
-    readonly partitions: readonly PartitionMetadata[];
-}
-declare interface Transport {
-    readonly limits?: readonly string[] | undefined;
-    readonly clusterId?: string | undefined;
-    connect(signal?: AbortSignal): Promise<void>;
-    close(): Promise<void>;
-    metadata(topics: readonly string[], options?: MetadataOptions): Promise<ClusterMetadata>;
-    initProducerId(): Promise<ProducerIdentity>;
-    produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]>;
 }
 export { }

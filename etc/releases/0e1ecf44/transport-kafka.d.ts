@@ -1,7 +1,7 @@
-import { CompressionCodec } from './producer-core.record-batch.js';
+import { CompressionCodec } from './kafka-protocol.record-batch.js';
 import { ConnectionOptions } from 'node:tls';
-import { ProtocolTransport } from './producer-core.transport.js';
-import { Runtime } from './producer-core.transport.js';
+import type { ProtocolTransport } from './kafka-protocol.transport.js';
+import { Runtime } from './kafka-protocol.common.js';
 import { Socket } from 'node:net';
 export declare interface BrokerAddress {
     readonly host: string;
@@ -97,15 +97,15 @@ declare interface SaslPlugInConnection {
     readonly host: string;
     readonly port: number;
     readonly logger: SaslPlugInLogger;
-    readonly saslAuthenticate: <Answer>(exchange: {
+    readonly saslAuthenticate: <Response>(exchange: {
         readonly request: {
             readonly encode: () => Buffer | Promise<Buffer>;
         };
         readonly response?: {
-            readonly decode: (answer: Buffer) => Buffer | Promise<Buffer>;
-            readonly parse: (answer: Buffer) => Answer;
+            readonly decode: (response: Buffer) => Buffer | Promise<Buffer>;
+            readonly parse: (response: Buffer) => Response;
         } | undefined;
-    }) => Promise<Answer | undefined>;
+    }) => Promise<Response | undefined>;
 }
 declare interface SaslPlugInLogger {
     readonly debug: Log;

@@ -1,10 +1,10 @@
-import { IdempotencyKeyReader } from './producer-core.js';
-import { Producer } from './producer-core.js';
-import { ProducerOptions } from './producer-core.js';
+import type { IdempotencyKeyReader } from './producer-core.js';
+import type { Producer } from './producer-core.js';
+import type { ProducerOptions } from './producer-core.js';
 import type { ProducerRecord } from './producer-core.js';
 import type { RecordHeaders } from './producer-core.js';
 import type { RecordMetadata } from './producer-core.js';
-import { Runtime } from './producer-core.js';
+import { Runtime } from './kafka-protocol.common.js';
 export declare interface AddOptions {
     readonly message?: object | readonly (object | null)[] | null | undefined;
 }

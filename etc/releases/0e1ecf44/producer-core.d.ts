@@ -1,11 +1,22 @@
-declare type Acks = 'all' | 'leader' | 'none';
-export declare type AnyLogger = {
-    info(message: string): void;
-    warn(message: string): void;
-} | {
-    log(message: string): void;
-    warn(message: string): void;
-} | ((entry: LogEntry) => void);
+import type { Acks } from './kafka-protocol.transport.js';
+import { AnyLogger } from './kafka-protocol.common.js';
+import { CompressionCodec } from './kafka-protocol.record-batch.js';
+import { CompressionName } from './kafka-protocol.record-batch.js';
+import { ConfigError } from './kafka-protocol.common.js';
+import { LogEntry } from './kafka-protocol.common.js';
+import { LogFields } from './kafka-protocol.common.js';
+import { LoggedError } from './kafka-protocol.common.js';
+import type { ProducerIdentity } from './kafka-protocol.transport.js';
+import { ProtocolError } from './kafka-protocol.common.js';
+import type { RecordBytes } from './kafka-protocol.record-batch.js';
+import type { RecordHeaders } from './kafka-protocol.record-batch.js';
+import { Runtime } from './kafka-protocol.common.js';
+import { SendonceError } from './kafka-protocol.common.js';
+import { TimerHandle } from './kafka-protocol.common.js';
+import type { Transport } from './kafka-protocol.transport.js';
+import { TransportError } from './kafka-protocol.common.js';
+import { TransportErrorKind } from './kafka-protocol.common.js';
+export { AnyLogger }
 export declare interface AttemptInfo {
     readonly batch: BatchInfo;
     readonly number: number;
@@ -56,11 +67,6 @@ export declare interface BlockedSource {
     readonly since: string;
     readonly reason: string;
 }
-declare interface BrokerMetadata {
-    readonly brokerId: number;
-    readonly host: string;
-    readonly port: number;
-}
 export declare class BufferFullError extends SendonceError {
     readonly name = "BufferFullError";
     constructor(message: string, options?: ErrorOptions);
@@ -69,31 +75,10 @@ export declare function channelHooks(): ProducerHooks;
 export declare interface CloseOptions {
     readonly timeoutMs?: number | undefined;
 }
-declare interface ClusterMetadata {
-    readonly clusterId?: string | undefined;
-    readonly brokers: readonly BrokerMetadata[];
-    readonly topics: readonly TopicMetadata[];
-}
-declare const codecIds: {
-    readonly none: 0;
-    readonly gzip: 1;
-    readonly snappy: 2;
-    readonly lz4: 3;
-    readonly zstd: 4;
-};
 export declare function combineHooks(...all: readonly ProducerHooks[]): ProducerHooks;
-export declare interface CompressionCodec {
-    readonly name: string;
-    readonly id: 1 | 2 | 3 | 4;
-    compress(bytes: Uint8Array): Uint8Array | Promise<Uint8Array>;
-    decompress(bytes: Uint8Array, maxBytes: number): Uint8Array;
-}
-export declare type CompressionName = keyof typeof codecIds;
-export declare class ConfigError extends SendonceError {
-    readonly name = "ConfigError";
-    readonly fields: readonly string[];
-    constructor(message: string, fields: readonly string[], options?: ErrorOptions);
-}
+export { CompressionCodec }
+export { CompressionName }
+export { ConfigError }
 export declare interface ConsumedRecord {
     readonly topic: string;
     readonly partition: number;
@@ -155,64 +140,12 @@ export declare interface Guarantees {
     readonly limits: readonly string[];
 }
 export declare type IdempotencyKeyReader = (record: ProducerRecord) => string | Uint8Array | undefined;
-export declare interface LogEntry extends LogFields {
-    readonly level: 'info' | 'warn';
-    readonly message: string;
-}
-export declare interface LogFields {
-    readonly code?: string | undefined;
-    readonly clientId?: string | undefined;
-    readonly groupId?: string | undefined;
-    readonly topic?: string | undefined;
-    readonly partition?: number | undefined;
-    readonly offset?: string | undefined;
-    readonly err?: LoggedError | undefined;
-}
-export declare interface LoggedError {
-    readonly name: string;
-    readonly message: string;
-    readonly code?: string;
-    readonly stack: string;
-    readonly cause?: LoggedError;
-}
-declare interface MetadataOptions {
-    readonly allowAutoTopicCreation?: boolean | undefined;
-}
+export { LogEntry }
+export { LogFields }
+export { LoggedError }
 export declare type OnSettled = (error: Error | null, metadata: RecordMetadata | null) => void;
 export declare type Partitioner = (record: ProducerRecord, partitionCount: number) => number;
 export declare function partitionForKey(key: Uint8Array | string, partitionCount: number): number;
-declare interface PartitionMetadata {
-    readonly partition: number;
-    readonly errorCode: number;
-    readonly leader: number;
-    readonly leaderEpoch: number;
-    readonly replicas?: readonly number[] | undefined;
-    readonly inSyncReplicas?: readonly number[] | undefined;
-    readonly offlineReplicas?: readonly number[] | undefined;
-}
-declare interface PartitionResult {
-    readonly topic: string;
-    readonly partition: number;
-    readonly errorCode: number;
-    readonly errorMessage?: string | undefined;
-    readonly recordErrors?: readonly {
-        readonly batchIndex: number;
-        readonly message?: string | undefined;
-    }[] | undefined;
-    readonly baseOffset: bigint;
-    readonly logAppendTimeMs: number;
-    readonly logStartOffset: bigint;
-    readonly currentLeader?: {
-        readonly brokerId: number;
-        readonly leaderEpoch: number;
-    } | undefined;
-}
-declare interface ProducePartition {
-    readonly topic: string;
-    readonly topicId?: string | undefined;
-    readonly partition: number;
-    readonly batch: Uint8Array;
-}
 export declare abstract class Producer implements AsyncDisposable {
     abstract get state(): ProducerState;
     abstract get guarantees(): Guarantees;
@@ -230,15 +163,6 @@ export declare abstract class Producer implements AsyncDisposable {
 export declare class ProducerClosedError extends SendonceError {
     readonly name = "ProducerClosedError";
     constructor(message: string, options?: ErrorOptions);
-}
-declare interface ProduceRequest {
-    readonly acks: Acks;
-    readonly timeoutMs: number;
-    readonly replicationTimeoutMs?: number | undefined;
-    readonly mayBeThrottled?: boolean | undefined;
-    readonly partitions: readonly ProducePartition[];
-    readonly clusterId?: string | undefined;
-    readonly transaction?: ProduceTransaction | undefined;
 }
 export declare type ProducerEvent = 
     {
@@ -351,10 +275,6 @@ export declare interface ProducerHooks {
     onTransactionEnded?: ((transaction: TransactionInfo, end: TransactionEnd) => void) | undefined;
     onEvent?: ((event: ProducerEvent, producer: ProducerInfo) => void) | undefined;
 }
-declare interface ProducerIdentity {
-    readonly producerId: bigint;
-    readonly epoch: number;
-}
 export declare interface ProducerIdOutcome {
     readonly endedAtMs: number;
     readonly identity: ProducerIdentity | null;
@@ -444,21 +364,9 @@ export declare interface ProducerStats {
     readonly requestsInFlight: number;
     readonly deadlines: number;
 }
-declare interface ProduceTransaction {
-    readonly transactionalId: string;
-    readonly version: 1 | 2;
-}
-export declare class ProtocolError extends SendonceError {
-    readonly name = "ProtocolError";
-    readonly errorCode: number;
-    readonly errorName: string;
-    constructor(message: string, errorCode: number, options?: ProtocolErrorOptions);
-}
-declare interface ProtocolErrorOptions extends ErrorOptions {
-    readonly retriable?: boolean | undefined;
-}
-export declare type RecordBytes = Uint8Array | string | null;
-export declare type RecordHeaders = readonly (readonly [name: string, value: RecordBytes])[] | Readonly<Record<string, RecordBytes | readonly RecordBytes[]>>;
+export { ProtocolError }
+export { RecordBytes }
+export { RecordHeaders }
 export declare interface RecordMessage {
     readonly record: ProducerRecord;
     readonly producer: ProducerInfo;
@@ -500,14 +408,7 @@ declare interface ReplyRow {
     | 'refused';
     readonly effect: 'none' | 'maybe' | 'stored';
 }
-export declare interface Runtime {
-    monotonicMs(): number;
-    wallClockMs(): number;
-    schedule(delayMs: number, callback: () => void): TimerHandle;
-    cancel(timer: TimerHandle): void;
-    endOfTurn(callback: () => void): void;
-    random(): number;
-}
+export { Runtime }
 export declare class SendBatchError extends SendonceError {
     readonly name = "SendBatchError";
     readonly results: readonly SendBatchResult[];
@@ -520,26 +421,11 @@ export declare type SendBatchResult = {
     readonly metadata: null;
     readonly error: Error;
 };
-export declare class SendonceError extends Error {
-    readonly name: string;
-    readonly code: string;
-    readonly retriable: boolean;
-    constructor(message: string, { code, retriable, ...options }: SendonceErrorOptions);
-}
-declare interface SendonceErrorOptions extends ErrorOptions {
-    readonly code: string;
-    readonly retriable?: boolean | undefined;
-}
+export { SendonceError }
 export declare interface SendOptions {
     readonly signal?: AbortSignal | undefined;
 }
-export declare type TimerHandle = unknown;
-declare interface TopicMetadata {
-    readonly topic: string;
-    readonly errorCode: number;
-    readonly topicId?: string | undefined;
-    readonly partitions: readonly PartitionMetadata[];
-}
+export { TimerHandle }
 export declare interface Transaction {
     readonly signal: AbortSignal;
     send(record: ProducerRecord, options?: SendOptions): Promise<RecordMetadata>;
@@ -600,26 +486,6 @@ export declare interface TransactionPoolOptions {
     readonly maxBlockMs?: number | undefined;
     readonly runtime?: Runtime | undefined;
 }
-declare interface Transport {
-    readonly limits?: readonly string[] | undefined;
-    readonly clusterId?: string | undefined;
-    connect(signal?: AbortSignal): Promise<void>;
-    close(): Promise<void>;
-    metadata(topics: readonly string[], options?: MetadataOptions): Promise<ClusterMetadata>;
-    initProducerId(): Promise<ProducerIdentity>;
-    produce(brokerId: number, request: ProduceRequest): Promise<PartitionResult[]>;
-}
-export declare class TransportError extends SendonceError {
-    readonly name: string;
-    readonly sent: 'no' | 'maybe';
-    readonly kind: TransportErrorKind | undefined;
-    constructor(message: string, { sent, kind, code, retriable, ...options }: TransportErrorOptions);
-}
-export declare type TransportErrorKind = 'closed' | 'unreachable';
-declare interface TransportErrorOptions extends ErrorOptions {
-    readonly sent: 'no' | 'maybe';
-    readonly kind?: TransportErrorKind | undefined;
-    readonly code?: string | undefined;
-    readonly retriable?: boolean | undefined;
-}
+export { TransportError }
+export { TransportErrorKind }
 export { }

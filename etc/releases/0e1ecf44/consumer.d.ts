@@ -1,8 +1,8 @@
-import { AnyLogger } from './producer-core.transport.js';
-import type { CompressionCodec } from './producer-core.record-batch.js';
-import { ProtocolTransport } from './producer-core.transport.js';
-import { Runtime } from './producer-core.transport.js';
-import { SendonceError } from './producer-core.transport.js';
+import { AnyLogger } from './kafka-protocol.common.js';
+import type { CompressionCodec } from './kafka-protocol.record-batch.js';
+import type { ProtocolTransport } from './kafka-protocol.transport.js';
+import { Runtime } from './kafka-protocol.common.js';
+import { SendonceError } from './kafka-protocol.common.js';
 export declare interface AttemptInfo {
     readonly messages: readonly ConsumerMessage[];
     readonly isBatch: boolean;
@@ -189,6 +189,7 @@ export declare interface ConsumerOptions<Claim = unknown, BatchClaim = unknown, 
     readonly concurrency?: number | undefined;
     readonly maxConcurrentHandlers?: number | undefined;
     readonly dedup?: MessageDeduplicator<Claim, BatchClaim> | undefined;
+    readonly messagesPerTransaction?: number | undefined;
     readonly transactions?: TransactionRunner<Transaction> | undefined;
     readonly onFailure?: FailurePolicy<Action> | undefined;
     readonly from?: StartPosition | undefined;
@@ -325,6 +326,7 @@ export declare interface MessageDeduplicator<Claim, BatchClaim> {
     processBatch(messages: readonly ConsumerMessage[], handler: (messages: readonly ConsumerMessage[], claim: BatchClaim) => void, options: {
         readonly at: ReadPosition;
     }): Promise<readonly DedupOutcome[]>;
+    shareTransaction?(messages: readonly ConsumerMessage[], at: ReadPosition, work: (transaction: SharedDedupTransaction<Claim>) => Promise<void>): Promise<readonly DedupOutcome[]>;
     readonly commitsOffsets?: boolean | undefined;
     readonly checksOffsets?: boolean | undefined;
     readonly namespace?: string | undefined;
@@ -338,7 +340,7 @@ export declare class MessageHeaders extends Array<readonly [name: string, value:
 }
 export declare function messagesOf<Value = Buffer | null>(options: MessagesOfOptions<Value>): AsyncGenerator<ConsumerMessage<Value>, void, undefined>;
 export declare function messagesOf(options: MessagesOfOptions): AsyncGenerator<ConsumerMessage, void, undefined>;
-export declare interface MessagesOfOptions<Value = Buffer | null> extends Omit<ConsumerOptions<unknown, unknown, never, Value>, 'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'dedup' | 'transactions' | 'onFailure'> {
+export declare interface MessagesOfOptions<Value = Buffer | null> extends Omit<ConsumerOptions<unknown, unknown, never, Value>, 'handle' | 'handleBatch' | 'maxBatchMessages' | 'concurrency' | 'dedup' | 'messagesPerTransaction' | 'transactions' | 'onFailure'> {
     readonly untilEnd?: boolean | undefined;
 }
 export declare interface MovedRecord {
@@ -378,6 +380,8 @@ export declare interface ReadPosition extends TopicPartition {
     originalPosition?(message: ConsumerMessage): LogPosition | null;
     readonly reader: string | undefined;
     readonly expectedOffset?: bigint | undefined;
+    readonly next?: ConsumerMessage | undefined;
+    readonly isCopied?: true | undefined;
 }
 export declare interface RedactOptions {
     readonly redact?: Redactor | undefined;
@@ -442,6 +446,14 @@ export declare type SchemaResult<Value> = {
 };
 export declare interface SeekTarget extends TopicPartition {
     readonly to: bigint | StartPosition;
+}
+export declare interface SharedDedupCall {
+    readonly hasFailed: boolean;
+    finish(at: ReadPosition | null): Promise<DedupOutcome>;
+}
+export declare interface SharedDedupTransaction<Claim> {
+    readonly count: number;
+    run(handler: (message: ConsumerMessage, claim: Claim) => unknown): Promise<SharedDedupCall>;
 }
 export declare interface Standstill {
     readonly cause: StandstillCause;

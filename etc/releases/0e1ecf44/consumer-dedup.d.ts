@@ -1,3 +1,4 @@
+import { LoggedError } from './kafka-protocol.common.js';
 export declare interface Announcement {
     readonly entry: string;
     readonly atMs: number;
@@ -79,6 +80,7 @@ export declare interface DedupHooks {
 export declare interface Deduplicator<S extends DedupStore, M extends ConsumedMessage = ConsumedMessage> {
     process<T extends M, R>(message: T, handler: Handler<T, ContextOf<S>, R>, at?: TopicPartition): Promise<Outcome<R>>;
     processBatch<T extends M, R>(messages: readonly T[], handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>, options?: BatchOptions): Promise<Outcome<R | undefined>[]>;
+    shareTransaction?<T extends M>(messages: readonly T[], at: TopicPartition, work: (shared: SharedTransaction<T, ContextOf<S>>) => Promise<void>): Promise<readonly Outcome[]>;
     eachMessage<T extends M, R>(handler: Handler<T, ContextOf<S>, R>, options?: EachMessageOptions<T>): EachMessage<T>;
     eachBatch<T extends M, R>(handler: BatchHandler<T, BatchContextOf<S> & BatchMarks, R>, options?: EachBatchOptions<T>): EachBatch<T>;
     ready(): Promise<void>;
@@ -131,13 +133,18 @@ export declare interface DedupTransaction<Client> {
     readonly startedAtMs: number;
     readonly attempt: number;
     claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
-    endHandler?(): Promise<void>;
+    endHandler?(isShared?: boolean): Promise<void>;
     forget(keys: readonly Buffer[]): Promise<void>;
     keepResults(results: readonly {
         readonly key: Buffer;
         readonly result: string;
     }[]): Promise<void>;
-    storeOffsets(offsets: readonly NextOffset[]): Promise<void>;
+    storeOffsets(offsets: readonly NextOffset[], mayDefer?: boolean): Promise<void>;
+    keepNotes?(notes: readonly {
+        readonly key: Buffer;
+        readonly note: string;
+    }[]): Promise<void>;
+    expectNext?(request: ClaimRequest): void;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
 }
@@ -291,13 +298,7 @@ export declare interface LegacyKeysQuery {
     readonly decide: boolean;
     readonly signal: AbortSignal;
 }
-export declare interface LoggedError {
-    readonly name: string;
-    readonly message: string;
-    readonly code?: string;
-    readonly stack: string;
-    readonly cause?: LoggedError;
-}
+export { LoggedError }
 export declare interface LogPosition {
     readonly topic: string;
     readonly partition: number;
@@ -372,6 +373,14 @@ export declare class ResultError extends DedupError {
     readonly name = "ResultError";
     constructor(message: string, options?: ErrorOptions);
 }
+export declare interface SharedCall {
+    readonly hasFailed: boolean;
+    finish(at: TopicPartition | null): Promise<Outcome>;
+}
+export declare interface SharedTransaction<M, Context> {
+    readonly count: number;
+    run(handler: Handler<M, Context, unknown>): Promise<SharedCall>;
+}
 export declare class StoreBehindError extends DedupError implements OffsetGap {
     readonly name = "StoreBehindError";
     readonly topic: string;
@@ -422,6 +431,8 @@ export declare interface TopicPartition {
     readonly expectedOffset?: bigint | undefined;
     readonly originalTopic?: OriginalTopic | undefined;
     originalPosition?(message: ConsumedMessage): LogPosition | null;
+    readonly next?: ConsumedMessage | undefined;
+    readonly isCopied?: boolean | undefined;
 }
 export declare interface TopicWithId {
     readonly topic: string;

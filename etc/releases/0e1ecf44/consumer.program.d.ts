@@ -1,5 +1,5 @@
 import type { KafkaTransportOptions } from './transport-kafka.js';
-import { ProtocolTransport } from './producer-core.transport.js';
+import type { ProtocolTransport } from './kafka-protocol.transport.js';
 import type { Writable } from 'node:stream';
 export declare function alignedRows(rows: readonly (readonly string[])[], widths?: number[]): string[];
 export declare interface Connection {

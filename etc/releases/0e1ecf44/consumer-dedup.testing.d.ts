@@ -70,13 +70,18 @@ declare interface DedupTransaction<Client> {
     readonly startedAtMs: number;
     readonly attempt: number;
     claim(requests: readonly ClaimRequest[]): Promise<readonly ('fresh' | StoredRecord)[]>;
-    endHandler?(): Promise<void>;
+    endHandler?(isShared?: boolean): Promise<void>;
     forget(keys: readonly Buffer[]): Promise<void>;
     keepResults(results: readonly {
         readonly key: Buffer;
         readonly result: string;
     }[]): Promise<void>;
-    storeOffsets(offsets: readonly NextOffset[]): Promise<void>;
+    storeOffsets(offsets: readonly NextOffset[], mayDefer?: boolean): Promise<void>;
+    keepNotes?(notes: readonly {
+        readonly key: Buffer;
+        readonly note: string;
+    }[]): Promise<void>;
+    expectNext?(request: ClaimRequest): void;
     savepoint<T>(work: () => Promise<T>): Promise<T>;
     wantsRetry(error: unknown): boolean;
 }

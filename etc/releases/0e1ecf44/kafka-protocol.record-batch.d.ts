@@ -62,10 +62,17 @@ export declare const headerAt: {
 };
 export declare type HeaderPairs = readonly (readonly [name: string, value: RecordBytes])[];
 export declare function headerPairs(headers: RecordHeaders | undefined): HeaderPairs;
+export declare function isSequenceAfter(sequence: number, other: number): boolean;
 export declare function lastSequence(baseSequence: number, recordCount: number): number;
 export declare function loadAvailableCodecs(): Promise<CompressionCodec[]>;
 export declare function loadCodec(name: CodecName, importPackage?: () => Promise<unknown>): Promise<CompressionCodec>;
+export declare function markTransactional(batch: Buffer): void;
 export declare function placeBatch(batch: Buffer, baseOffset: bigint, partitionLeaderEpoch: number, at?: number): void;
+declare interface RawBatch {
+    readonly header: RecordBatchHeader;
+    readonly bytes: Buffer;
+}
+export declare function readBatches(bytes: Uint8Array): Generator<RawBatch, void, undefined>;
 export declare function readBatchHeader(bytes: Uint8Array, at?: number): RecordBatchHeader;
 export declare class RecordBatchError extends SendonceError {
     readonly name = "RecordBatchError";
@@ -106,7 +113,7 @@ export declare class RecordBatchWriter {
     grow(larger: Buffer): void;
     finish(): Buffer;
 }
-declare type RecordBytes = Uint8Array | string | null;
+export declare type RecordBytes = Uint8Array | string | null;
 export declare interface RecordFields {
     readonly offsetDelta: number;
     readonly timestampDeltaMs: number;
@@ -114,7 +121,7 @@ export declare interface RecordFields {
     readonly value: Buffer | null;
     readonly headers: (readonly [name: string, value: Buffer | null])[] | null;
 }
-declare type RecordHeaders = readonly (readonly [name: string, value: RecordBytes])[] | Readonly<Record<string, RecordBytes | readonly RecordBytes[]>>;
+export declare type RecordHeaders = readonly (readonly [name: string, value: RecordBytes])[] | Readonly<Record<string, RecordBytes | readonly RecordBytes[]>>;
 export declare class RecordReader<T> {
     #private;
     constructor(batch: Buffer, header: RecordBatchHeader, options: DecodeOptions, make: (fields: RecordFields) => T);
@@ -122,6 +129,7 @@ export declare class RecordReader<T> {
     get isAtEnd(): boolean;
     read(most?: number): T[];
 }
+export declare function selectRecords(whole: Buffer, indexes: readonly number[], codecs: readonly CompressionCodec[]): Buffer;
 declare class SendonceError extends Error {
     readonly name: string;
     readonly code: string;
@@ -133,7 +141,7 @@ declare interface SendonceErrorOptions extends ErrorOptions {
     readonly retriable?: boolean | undefined;
 }
 export declare function sequenceAfter(sequence: number, count: number): number;
-export declare function splitBatch(whole: Buffer, codecs?: readonly CompressionCodec[]): [first: Buffer, second: Buffer];
+export declare function splitBatch(whole: Buffer, codecs?: readonly CompressionCodec[], firstCount?: number): [first: Buffer, second: Buffer];
 export declare function stampBatch(batch: Buffer, size: number, numbers: BatchSequence): void;
 export declare type TimestampType = 'CreateTime' | 'LogAppendTime';
 export declare function writeBatchCrc(batch: Buffer, size: number): void;
