@@ -9,7 +9,7 @@ import type { Parts } from '../partition/parts.ts';
 import { type Creation, inheritFrom, isOfGroup, namespaceTag } from '../partition/reading.ts';
 import { type GroupOffset, positionsAt } from '../partition/start-offsets.ts';
 import { byLeader, type Lookup, maySkip, startAt } from './start-at.ts';
-import { lostFrom, storedStart, verifiable } from './stored-start.ts';
+import { isOfLaterOwner, lostFrom, storedStart, verifiable } from './stored-start.ts';
 import { startUncommitted } from './uncommitted.ts';
 
 /** Starts partitions from the offsets that the deduplicator's database and the group have. */
@@ -45,13 +45,13 @@ export async function startFromStore(
   await allEnded(byLeader(lookup, partitions).map(startLed));
 }
 
-/** Reads a running partition again from `offset`, because the database has lost transactions and now has `stored`. */
+/** Reads a running partition again from `offset`, because the database now has only `stored`. */
 export function rewind(parts: Parts, partition: Partition, offset: number, stored: EffectOffset | undefined): void {
   const reading = partition.commits.reading!;
   partition.restart();
   const position = { offset, leaderEpoch: partition.fetching.epochs.before(offset) };
   startAt(parts, partition, position, inheritFrom(reading, stored));
-  reportBehind(parts, partition, reading.storedTo, stored, offset);
+  if (!isOfLaterOwner(stored, reading, parts.groupId)) reportBehind(parts, partition, reading.storedTo, stored, offset);
 }
 
 /** `null` if the database is unavailable. The partitions then wait: starting at the group's offsets would hide any loss. */

@@ -62,6 +62,14 @@ export function rewindOffset(
 }
 
 /**
+ * A member may not know yet that it was expelled. The next owner moves the offset back if it processes a message that was skipped
+ * before, which is no loss: a failover only brings back rows of earlier readings.
+ */
+export function isOfLaterOwner(stored: EffectOffset | undefined, reading: Reading, groupId: string): boolean {
+  return stored !== undefined && isOfGroup(stored, groupId) && ordinalOf(stored.reader) > reading.ordinal;
+}
+
+/**
  * The database stores no leader epoch. If the leader has changed since the group's commit, the log may have been truncated between that and the
  * stored `offset`, so the partition starts at the commit, and the stored keys suppress what was already handled.
  */

@@ -39,6 +39,24 @@ test('an idle partition is rewound without a new message, also after a query tha
   expect(group.eventsOf('store-behind')).toMatchObject([{ had: 3n, has: 1n, rewoundTo: 1n }]);
 });
 
+test.each([
+  ['a later owner moved the offset back', '_2 ', 0],
+  ['the row is an earlier owner’s', '_0 ', 1],
+  ['another group moved the offset back', '_2 other-', 1],
+])('a partition is rewound if %s, and a loss is reported unless it was a later owner', async (_, reader, reports) => {
+  const group = new SimulatedGroup(1);
+  const { state, options } = database();
+  await group.play(async () => {
+    await group.send(['a', 'b', 'c']);
+    await group.consume(options);
+    await group.until(() => group.committed() === 3);
+    state.row = { ...state.row!, nextOffset: 1n, reader: state.row!.reader!.replace('_1 ', reader) };
+    await group.pause(20_000);
+  });
+  expect(state.processed).toEqual([0n, 1n, 2n, 1n, 2n]);
+  expect(group.eventsOf('store-behind')).toHaveLength(reports);
+});
+
 test('a row that is missing at a restart, long after it was created, is reported and nothing is replayed', async () => {
   const group = new SimulatedGroup(1);
   const { state, options } = database();
