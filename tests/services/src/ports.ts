@@ -34,9 +34,11 @@ export async function pickPorts(count: number): Promise<number[]> {
     if (tries === maxTries * count)
       throw new Error(`No ${count} free ports between ${lowest} and ${lowest + portsEach}.`);
     const port = lowest + Math.floor(Math.random() * portsEach);
-    if (handedOut.has(port) || !(await isFree(port))) continue;
+    if (handedOut.has(port)) continue;
+    // Reserved before the probe, during which another call may draw the same port.
     handedOut.add(port);
-    ports.push(port);
+    if (await isFree(port)) ports.push(port);
+    else handedOut.delete(port);
   }
   return ports;
 }
