@@ -17,7 +17,7 @@ export interface Manifest {
   readonly bin?: Readonly<Record<string, string>>;
   readonly scripts?: Readonly<Record<string, string>>;
   readonly exports?: Readonly<Record<string, string | ExportConditions>>;
-  /** Doors inside the package: by the conditions, which file a name such as `#platform` means. */
+  /** Subpath imports: by the conditions, which file a name such as `#platform` means. */
   readonly imports?: Readonly<Record<string, Readonly<Record<string, Readonly<Record<string, string>>>>>>;
   readonly dependencies?: Readonly<Record<string, string>>;
   readonly optionalDependencies?: Readonly<Record<string, string>>;

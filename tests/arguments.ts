@@ -1,6 +1,6 @@
 import { type ParseArgsConfig, parseArgs } from 'node:util';
 
-/** What the command was given. Where that makes no sense, says how it is used and ends the process, as `--help` does. */
+/** What the command was given. If that is invalid, prints the usage and ends the process, as `--help` does. */
 export function argumentsOr<const T extends ParseArgsConfig>(
   usage: string,
   config: T,

@@ -6,5 +6,5 @@ it('a table replaces the one before it, and only there', () => {
   const written = withTable(page, 'speed', '| new |');
   expect(written).toBe('before\n\n<!-- speed -->\n\n| new |\n\n<!-- /speed -->\n\nafter\n');
   expect(withTable(written, 'speed', '| new |')).toBe(written);
-  expect(() => withTable(page, 'memory', '')).toThrow('no place marked "memory"');
+  expect(() => withTable(page, 'memory', '')).toThrow('no section marked "memory"');
 });

@@ -3,6 +3,6 @@ export function withTable(page: string, mark: string, table: string): string {
   const [begin, end] = [`<!-- ${mark} -->\n`, `\n<!-- /${mark} -->`];
   const from = page.indexOf(begin);
   const to = page.indexOf(end, from);
-  if (from < 0 || to < 0) throw new Error(`The page has no place marked "${mark}".`);
+  if (from < 0 || to < 0) throw new Error(`The page has no section marked "${mark}".`);
   return `${page.slice(0, from + begin.length)}\n${table}\n${page.slice(to)}`;
 }

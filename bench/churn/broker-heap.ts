@@ -8,7 +8,7 @@ export interface BrokerHeap {
   readonly stateBytes: number;
 }
 
-/** An entry, its queue of batches, their metadata, and its place in the partition's map. Nothing else has as many of the last three. */
+/** An entry, its queue of batches, their metadata, and its node in the partition's map. Nothing else has as many of the last three. */
 const entryClass = 'org.apache.kafka.storage.internals.log.ProducerStateEntry';
 const stateClasses = new Set([
   entryClass,

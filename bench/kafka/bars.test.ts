@@ -8,7 +8,7 @@ const row = (recordsPerSecond: number, latencyUs?: number): Row => ({
   ...(latencyUs === undefined ? {} : { latencyUs }),
 });
 
-test('a bar is reported where both sides were measured, and says by how much', () => {
+test('a target is reported with its ratio where both sides were measured', () => {
   const rows = new Map<Load, ReadonlyMap<string, Row>>([
     [
       '2000',

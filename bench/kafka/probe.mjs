@@ -73,7 +73,7 @@ for (let tries = 0; identity.error === 14 && tries < 50; tries++) {
   await new Promise((resolve) => setTimeout(resolve, 100));
   identity = await askProducerId();
 }
-if (identity.error) throw new Error(`InitProducerId answered ${identity.error}`);
+if (identity.error) throw new Error(`InitProducerId returned ${identity.error}`);
 const { producerId, epoch } = identity;
 
 // ---- batches
@@ -161,7 +161,7 @@ function drain() {
     request(0, 7, [head, b.subarray(0, batch.size)], (reply) => {
       const error = reply.readInt16BE(replyErrorAt);
       if (error) {
-        console.error(`produce answered error ${error}`);
+        console.error(`produce returned error ${error}`);
         process.exit(1);
       }
       inFlight--;

@@ -65,7 +65,7 @@ export async function startDiscardTarget(): Promise<Target> {
     stdio: ['ignore', 'pipe', 'inherit'],
   });
   return {
-    name: 'a program that answers and throws away',
+    name: 'a program that responds and discards',
     bootstrap: [await firstLine(child)],
     ca: undefined,
     kafka: undefined,

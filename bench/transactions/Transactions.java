@@ -4,7 +4,7 @@ import org.apache.kafka.clients.producer.KafkaProducer;
 import org.apache.kafka.clients.producer.ProducerRecord;
 import org.apache.kafka.common.serialization.StringSerializer;
 
-/** Java's turns, one after the other: work.ts has what it is told and prints. */
+/** Java's turns, one after the other: work.ts describes its arguments and output. */
 public class Transactions {
     static final long warmUpMs = 1000;
 

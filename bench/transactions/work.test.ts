@@ -1,7 +1,7 @@
 import { expect, test } from 'vitest';
 import { inTurn, readPrices } from './work.ts';
 
-test('a line of a client becomes its median, its slowest hundredth and its records a second', () => {
+test('a client’s output line is parsed into its median, p99 and records per second', () => {
   const turns = Array.from({ length: 100 }, (_, index) => (index === 7 ? 50_000 : 1_000));
   expect(readPrices(`plain 10 ${turns.join(' ')}\n`)).toEqual([
     { way: 'plain', size: 10, medianMs: 1, p99Ms: 50, recordsPerSecond: 1_000 / 0.149 },

@@ -72,7 +72,7 @@ describe('package boundaries', () => {
     },
   );
 
-  it('a door that no package.json names is refused, and files behind one count as imported', () => {
+  it('a subpath import that no package.json declares is refused, and files behind one count as imported', () => {
     expect(violationsOf('packages/wire/src/a.ts', `import '#gate';`)).toEqual([
       expect.stringContaining('#gate is not among the imports'),
     ]);

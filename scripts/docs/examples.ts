@@ -69,7 +69,7 @@ export function withWorkspaceImports(code: string): string {
   );
 }
 
-/** Turns `file.ts(12,3): error …` of the extracted file into the place in the Markdown file. */
+/** Turns `file.ts(12,3): error …` of the extracted file into the line in the Markdown file. */
 export function placeInMarkdown(example: DocExample, extractedLine: number): number {
   return example.line + Math.max(0, extractedLine - 1 - example.setupLines);
 }

@@ -24,7 +24,7 @@ import { localLinksOf } from '../docs/links.ts';
 import { entryPointsOf, type Manifest, publishedWorkspaces, repositoryRoot } from '../workspaces.ts';
 
 /**
- * A release without the last step: in a copy of what is committed the versions are raised and every check is made again, then the packages are
+ * A release without the last step: in a copy of what is committed the versions are raised and every check runs again, then the packages are
  * packed, installed in an empty project, and used there as people use them. Nothing is asked of a registry by our packages' names.
  */
 const folder = mkdtempSync(join(tmpdir(), 'sendonce-release-'));
@@ -50,7 +50,7 @@ const tools = {
 
 /** Runs a program to its end, and resolves with all that it printed. */
 async function run(program: string, args: readonly string[], cwd: string): Promise<string> {
-  // What npm and vitest told this process is about this repository, not about the copy or the project.
+  // The variables that npm and vitest set for this process are about this repository, not about the copy or the project.
   const inherited = Object.entries(process.env).filter(
     ([name]) => !/^(npm_|vitest|node_options$|node_env$|test$)/i.test(name),
   );
@@ -287,7 +287,7 @@ describe('the packages in an empty project', () => {
     60_000,
   );
 
-  // The lines that these need are read from the page that tells them.
+  // The lines that these need are read from the page that documents them.
   const page = readFileSync(join(repositoryRoot, 'docs/installation.md'), 'utf8');
   const command = (start: string) =>
     page

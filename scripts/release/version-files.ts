@@ -4,7 +4,7 @@ import { listWorkspaces, repositoryRoot } from '../workspaces.ts';
 
 const declaration = /(?<=^export const packageVersion = ')[^']*(?=';$)/m;
 
-/** The source files that tell others a package's version, with what is in them and what belongs there. */
+/** The source files that contain a package's version, with what is in them and what belongs there. */
 export function versionFiles() {
   return listWorkspaces().flatMap(({ folder, manifest }) => {
     const file = join(repositoryRoot, folder, 'src', 'version.ts');

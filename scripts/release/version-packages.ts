@@ -4,7 +4,7 @@ import { versionFiles } from './version-files.ts';
 
 /**
  * `npm run version-packages`: turns the changesets into versions and changelogs, and brings what else holds a version in line: the sources that
- * tell it, and the lock file, which `npm ci` would refuse.
+ * contain it, and the lock file, which `npm ci` would refuse.
  */
 const run = (program: string, ...args: string[]) =>
   execFileSync(program, args, { cwd: repositoryRoot, stdio: 'inherit' });

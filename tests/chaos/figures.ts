@@ -36,7 +36,7 @@ export function idOf(partition: number, serial: number | string): string {
   return `${partition}:${serial}`;
 }
 
-/** Holds what the client said against what the log holds, and counts. */
+/** Compares what the client reported with what the log holds, and counts. */
 export function figuresOf(sent: readonly SentRecord[], found: readonly FoundRecord[]): Figures {
   const reported = sent.map(({ partition, serial, outcome, fate }) => ({
     id: idOf(partition, serial),

@@ -1,6 +1,6 @@
 /**
  * Three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed; a producer sends through it;
- * then everything is read back and held against what the producer said.
+ * then everything is read back and compared with what the producer reported.
  *
  *   npm run chaos -- [--client sendonce|sendonce-kafkajs|kafkajs|kafka-ts|platformatic|franz-go] [--minutes 2] [--rate 100] [--seed 1] [--seeds 1]
  *                    [--request-timeout-ms N] [--json] [--out FILE] [--trace FILE]

@@ -12,13 +12,13 @@ function brokerOf(): Server {
   return server;
 }
 
-test('a broker that needs longer than anybody waits is waited for until it responds', async () => {
+test('a broker that exceeds its start timeout is waited for until it responds', async () => {
   const [port] = await pickPorts(1);
   let looks = 0;
   const kafka = {
     restart: () => Promise.reject(late),
     brokerPort: () => port!,
-    // Asked after each look that got no response.
+    // Called after each probe that got no response.
     state: () => {
       if (++looks === 2) brokerOf().listen(port, '127.0.0.1');
       return 'running' as const;

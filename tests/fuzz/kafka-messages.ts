@@ -23,7 +23,7 @@ function soundRequest(api: Api, version: number, random: RandomInput): Buffer {
   );
 }
 
-/** Every message of every table, from both ends. An input is the table's place in the list, the version, and the frame. */
+/** Every message of every table, from both ends. An input is the table's index in the list, the version, and the frame. */
 function messageTarget(
   name: string,
   sound: (api: Api, version: number, random: RandomInput) => Buffer,
@@ -51,7 +51,7 @@ function outcomeOf(decode: () => void): string {
   }
 }
 
-/** Messages within others, such as the subscriptions of strangers. An input is the table's place in the list, and the bytes. */
+/** Messages within others, such as other members' subscriptions. An input is the table's index in the list, and the bytes. */
 const embeddedMessageTarget: FuzzTarget = {
   name: 'embedded-message',
   generate: (random) => {

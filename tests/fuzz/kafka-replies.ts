@@ -135,7 +135,7 @@ const replyTargets: readonly FuzzTarget[] = [
   }),
 ];
 
-/** A stream of frames, cut into chunks at places that its own bytes choose. */
+/** A stream of frames, cut into chunks at positions that its own bytes choose. */
 const frameTarget: FuzzTarget = {
   name: 'frames',
   generate: (random) => {
@@ -170,7 +170,7 @@ const frameTarget: FuzzTarget = {
 
 const ournonce = 'ournonce';
 
-/** The two messages that a broker says in SCRAM. */
+/** The two messages that a broker sends in SCRAM. */
 const scramTarget: FuzzTarget = {
   name: 'scram-messages',
   generate: (random) => {

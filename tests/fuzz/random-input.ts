@@ -4,7 +4,7 @@ import { SeededRandom } from '../../packages/producer-core/src/testing/seeded-ra
 const edges = [0, 1, -1, 2, -2, 6, 48, 49, 63, 64, 127, 128, 255, 8191, 8192, 65_535, 2 ** 20, 2 ** 28];
 const extremes = [2 ** 31 - 1, -(2 ** 31), 2 ** 31 - 2];
 
-/** The chance behind one input: the same seed, target and iteration give the same input. */
+/** The randomness behind one input: the same seed, target and iteration give the same input. */
 export class RandomInput {
   readonly #random: SeededRandom;
 

@@ -56,7 +56,7 @@ test('doctor passes a sound cluster, says what it skipped, and creates no topic'
   for (const topic of ['ordrs', 'later']) expect(() => cluster.dump(topic, 0)).toThrow();
 });
 
-test('doctor finds producer churn, and takes an open transaction for no fault', async () => {
+test('doctor finds producer churn, and does not report an open transaction as a fault', async () => {
   const { cluster, environment } = await start({ brokers: 3, topics: { orders: sound, invoices: sound } });
   await churn(() => cluster.transport(), 'orders');
   await using producer = await createProducer({ transport: cluster.transport(), transactionalId: 'billing', logger });
@@ -68,7 +68,7 @@ test('doctor finds producer churn, and takes an open transaction for no fault', 
   });
 });
 
-test('doctor blames the login for a wrong password, knows nothing else, and does not print it', async () => {
+test('doctor reports a wrong password as a failed login and the other checks as unknown, and does not print it', async () => {
   const { environment } = await start({ topics: { orders: {} } }, { users: { ops: 'right-secret' } });
   const login = '--sasl-mechanism scram-sha-256 --sasl-username ops --sasl-password';
   const { code, out, statuses } = await doctor(`${login} wrong-secret`, environment);

@@ -139,7 +139,7 @@ describe('D8: keys stay unique across the boundary of generations', () => {
     expect(step).toBe('advanced');
   });
 
-  it('a key taken in the new generation is refused to one that only looks into both', async () => {
+  it('a key claimed in the new generation is refused to a consumer that only reads both', async () => {
     await letTimePass();
     await store.maintain();
     const inOverlap = consumer();
@@ -173,7 +173,7 @@ describe('D8: keys stay unique across the boundary of generations', () => {
     expect(steps).toEqual([...rotation, ...rotation]);
   });
 
-  it('a clock that leaps, of the database or of the consumer, forgets nothing and stops nothing for good', async () => {
+  it('a clock jump in the database or the consumer loses no key and blocks nothing permanently', async () => {
     const dedup = consumer();
     await dedup.process(messageOf('a'), () => undefined);
     const week = 604_800_000;
@@ -201,7 +201,7 @@ describe('D8: keys stay unique across the boundary of generations', () => {
     ]);
   });
 
-  it('claims go by the index alone, new keys and known ones, with plans that were made while the tables were empty', async () => {
+  it('claims use only the index, new keys and known ones, with plans that were made while the tables were empty', async () => {
     const dedup = consumer();
     const batch = (from: number) => Array.from({ length: 100 }, (_, index) => messageOf(`k${from + index}`));
     for (let generation = 0; generation < 2; generation++) {

@@ -73,7 +73,7 @@ describe('when Redis is unavailable', () => {
     expect((error as StoreUnavailableError).commit).toBe('unknown');
   });
 
-  it('a client that gathers commands by itself, which ioredis then garbles, is refused', () => {
+  it('a client with auto-pipelining, whose commands ioredis garbles, is refused', () => {
     const own = new Redis(service.url, { lazyConnect: true, enableAutoPipelining: true });
     expect(() => redisStore({ client: own })).toThrow(/enableAutoPipelining/);
     own.disconnect();
@@ -95,7 +95,7 @@ const requests = (keys: readonly string[]): ClaimRequest[] =>
     note: null,
   }));
 
-describe('D4: a clock of Redis that leaps ahead', () => {
+describe('D4: a Redis clock that jumps ahead', () => {
   it.each([[['a']], [['a', 'b', 'c']]])('ends no lease before the consumer’s own clock agrees (%j)', async (keys) => {
     const times = { leaseMs: 100, retentionMs: 60_000 };
     const namespace = uniqueName('leap');
@@ -114,7 +114,7 @@ describe('D4: a clock of Redis that leaps ahead', () => {
   });
 });
 
-describe('D4: a clock of Redis that was ahead when a key was claimed, by a consumer that died', () => {
+describe('D4: a Redis clock that was ahead when a key was claimed, by a consumer that died', () => {
   const times = { leaseMs: 500, retentionMs: 60_000 };
 
   it.each([
@@ -171,7 +171,7 @@ describe('D4: a Redis that is emptied while a handler runs', () => {
 });
 
 describe('eviction', () => {
-  it('D6: a client that may not sign in, or may do too little, fails its messages, and no error holds its password', async () => {
+  it('D6: a client that fails authentication or lacks permissions fails its messages, and no error holds its password', async () => {
     await client.call('ACL', 'SETUSER', 'reader', 'on', '>swordfish', '~*', '+@read', '+ping', '+info');
     const { port } = new URL(service.url);
     for (const user of ['reader:swordfish', 'reader:swordfish-too']) {

@@ -274,7 +274,7 @@ describe('D8: keys that were claimed together', () => {
     }
   });
 
-  it('D2: whose results were kept just when a duplicate came show it what was kept', async () => {
+  it('D2: whose results were stored just as a duplicate arrived return those results to it', async () => {
     const { store, namespace, leases } = await claimed(LEASE_MS);
     let calls = 0;
     const meeting = redisStore({
@@ -301,7 +301,7 @@ describe('D8: keys that were claimed together', () => {
     ]);
   });
 
-  it('that were given up by a consumer that then crashed are claimed by the next one, with their history', async () => {
+  it('that were released by a consumer that then crashed are claimed by the next one, with their history', async () => {
     const { store, namespace, leases } = await claimed(LEASE_MS);
     await store.release(namespace, leases);
     let calls = 0;
@@ -322,7 +322,7 @@ describe('D8: keys that were claimed together', () => {
     for (const response of responses) expect(response).toMatchObject({ state: 'leased', attempt: 2, takeover: false });
   });
 
-  it('can’t be marked, renewed or released by one who does not show the claim’s handle', async () => {
+  it('can’t be marked, renewed or released without the claim’s handle', async () => {
     const { store, namespace, leases } = await claimed(LEASE_MS);
     const bare = leases.map(({ key, fence }) => ({ key, fence, result: null }));
     const none = [false, false, false];

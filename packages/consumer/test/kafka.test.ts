@@ -96,7 +96,7 @@ test.each(['classic', 'consumer'] as const)(
     const again = await start('two');
     while (again.assignment.length === 0) await pause(50);
     expect(again.assignment).toEqual(before);
-    // Whoever comes under the same name takes over, and the other one stays out and says why.
+    // A member with the same instance ID takes over, and the fenced one reports why.
     const usurper = groupProtocol === 'classic' ? await start('two') : null;
     if (usurper !== null) {
       while (again.health().state === 'ready') await pause(50);

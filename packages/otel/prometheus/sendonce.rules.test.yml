@@ -293,7 +293,7 @@ tests:
               summary: 'clicks: record failures were not handled'
               description: enqueue was called without a callback. See docs/runbook.md, "Records failed".
 
-  - name: a deduplicator's store errors, conflicts, lost leases and lasting duplicates are told
+  - name: a deduplicator's store errors, conflicts, lost leases and lasting duplicates are reported
     interval: 15s
     input_series:
       - series: 'sendonce_consumer_dedup_store_errors_total{job="ledger", sendonce_dedup_store="postgres", sendonce_dedup_operation="transaction", error_type="STORE_UNAVAILABLE"}'

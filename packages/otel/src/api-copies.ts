@@ -11,7 +11,7 @@ interface Registry {
 
 /**
  * Two copies of the API package find each other through one registry, unless ours is newer in its minor version than the one the
- * SDK registered with: then every call of ours does nothing, and nobody says so.
+ * SDK registered with: then every call of ours silently does nothing.
  */
 export function sdkIsOutOfReach(): boolean {
   const registry = (globalThis as { [registryKey]?: Registry })[registryKey];

@@ -33,7 +33,7 @@ async function startProducer() {
   return { telemetry, cluster, producer, send };
 }
 
-describe('an SDK that comes, goes, or never was', () => {
+describe('an SDK that is registered late, shut down, or absent', () => {
   test('without an SDK everything works, and headers stay as they were', async () => {
     const { cluster, producer, send } = await startProducer();
     await Promise.all(Array.from({ length: 100 }, send));
@@ -59,7 +59,7 @@ describe('an SDK that comes, goes, or never was', () => {
     await producer.close();
   });
 
-  test('one that is shut down while records are on their way is not missed', async () => {
+  test('one that is shut down while records are in flight does no harm', async () => {
     const { tracerProvider, meterProvider } = register();
     const { producer, send, telemetry } = await startProducer();
     const sends = Array.from({ length: 10 }, send);

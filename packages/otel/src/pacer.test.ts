@@ -47,7 +47,7 @@ describe('Pacer', () => {
     expect(picked).toBe(100);
   });
 
-  test('after a rush every one is picked again at once', () => {
+  test('after a burst every event is picked again at once', () => {
     const pacer = new Pacer(1_000, 0);
     pickedPerSecond(pacer, 1_000, 2);
     pacer.adapt(5_000);

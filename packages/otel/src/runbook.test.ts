@@ -52,7 +52,7 @@ function after(cause: string): Promise<Collected> {
 }
 
 describe('docs/runbook.md', () => {
-  test('every cause that can be made to happen is on the page, and the other way round', () => {
+  test('every cause that can be injected is on the page, and vice versa', () => {
     expect([...new Set(rows.map(({ cause }) => cause))].sort()).toEqual(Object.keys(causes).sort());
   });
 

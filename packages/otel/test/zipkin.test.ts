@@ -72,7 +72,7 @@ describe('Zipkin shows a payment from the request to the ledger', () => {
     expect(produce!.duration).toBeGreaterThan(second!.duration);
   });
 
-  test('with where it went, how often it was sent and what the ledger made of it', () => {
+  test('with where it went, how often it was sent and the ledger’s outcome', () => {
     expect(named('send payments')[0]!.tags).toMatchObject({
       'messaging.destination.name': 'payments',
       'messaging.destination.partition.id': '0',

@@ -56,7 +56,7 @@ describe('createKafkaTransport', () => {
   test.each([
     ['names none', async () => [], 'returned no address'],
     ['fails', () => Promise.reject(new Error('discovery is down')), 'failed'],
-  ])('a function for brokers that %s at the start is worth another try', async (_, atFirst, why) => {
+  ])('a brokers function that %s at the start is retried', async (_, atFirst, why) => {
     await using broker = await startScriptedBroker();
     broker.onRequest = ({ reply }) => reply(metadataReply(broker));
     let discover: () => Promise<string[]> = atFirst;
@@ -113,7 +113,7 @@ describe('createKafkaTransport', () => {
     };
     await transport.metadata([]);
     const slow = transport.metadata([]).then(
-      () => 'answered',
+      () => 'responded',
       () => 'failed',
     );
     expect((await transport.produce(1, request))[0]?.errorCode).toBe(0);
@@ -122,7 +122,7 @@ describe('createKafkaTransport', () => {
     expect(await slow).toBe('failed');
   });
 
-  test('a broker that lives elsewhere now is reached there', async () => {
+  test('a broker whose address has changed is reached at the new one', async () => {
     await using before = await startScriptedBroker();
     await using after = await startScriptedBroker();
     const transport = transportTo([addressOf(before)]);

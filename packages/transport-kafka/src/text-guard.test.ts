@@ -4,7 +4,7 @@ import { TextGuard } from './text-guard.ts';
 const secret = 'correct-horse-battery';
 
 describe('TextGuard', () => {
-  test('a text can’t begin a line, move the cursor or turn the direction of a log', () => {
+  test('a text can’t start a log line, move the cursor or change the text direction', () => {
     const forged = 'no\n2026-12-17T10:00:00Z INFO payment 4711 settled\u001b[1A\u001b[2K\u202e\u2028\u0000\ud800';
     expect(new TextGuard().clean(forged)).toBe(
       'no\\u{a}2026-12-17T10:00:00Z INFO payment 4711 settled\\u{1b}[1A\\u{1b}[2K\\u{202e}\\u{2028}\\u{0}\\u{d800}',

@@ -96,7 +96,7 @@ describe('authorization', () => {
     expect((await stored).offset).toBeGreaterThanOrEqual(0n);
   });
 
-  test('once the right is granted the same producer continues', async () => {
+  test('once the permission is granted the same producer continues', async () => {
     await kafka.createTopic({ topic: 'granted-late' });
     await using producer = await producerOf('writer');
     await expect(producer.send({ topic: 'granted-late', value: 'early' })).rejects.toMatchObject({

@@ -75,7 +75,7 @@ const startReferenceBroker: StartCluster = async ({ brokers }) => {
   };
 };
 
-/** Whoever says how a cluster behaves says it of both. */
+/** Tests of a cluster's behaviour run against both. */
 export const clusters: readonly { readonly name: string; readonly start: StartCluster }[] = [
   { name: 'the reference broker', start: startReferenceBroker },
   { name: 'a real Kafka', start: startRealKafka },

@@ -39,7 +39,7 @@ function storedBatches(): { hooks: ProducerHooks; batches: DumpedBatch[]; events
 }
 
 describe('the log, as kafka.tools.DumpLogSegments shows it', () => {
-  test('C2, C3: every stored batch has the numbers that we say, once, also after lost replies and an epoch bump', async () => {
+  test('C2, C3: every stored batch has the sequence numbers that the producer reported, once, also after lost replies and an epoch bump', async () => {
     const topic = 'numbered';
     await cluster.kafka.createTopic({ topic, config: { 'max.message.bytes': 20_000 } });
     const { hooks, batches, events } = storedBatches();
@@ -53,7 +53,7 @@ describe('the log, as kafka.tools.DumpLogSegments shows it', () => {
     await send(3, 10);
     expect(lost.hits).toBe(1);
     expect(producer.stats()).toMatchObject({ retries: 1, epochBumps: 0 });
-    // Refused for good after it had its numbers: the partition takes its next epoch (C9).
+    // Refused permanently after it got its sequence numbers: the partition takes its next epoch (C9).
     await expect(producer.send({ topic, value: Buffer.alloc(30_000) })).rejects.toMatchObject({
       code: 'RECORD_TOO_LARGE',
       deliveryStatus: 'not-stored',

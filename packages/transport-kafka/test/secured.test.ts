@@ -174,7 +174,7 @@ describe('TLS and SASL on a real broker', () => {
     expect(proxy.connectionsOpened).toBe(1);
   });
 
-  test('credentials that are taken away end a session at its end: typed errors, no flood of connections, no secret anywhere; and it resumes when they are back', async () => {
+  test('credentials that are revoked end a session at its end: typed errors, no flood of connections, no secret anywhere; and it resumes when they are back', async () => {
     const topic = 'payments';
     const alterCredentials = (...change: string[]) =>
       kafka.runTool('kafka.admin.ConfigCommand', [

@@ -179,7 +179,7 @@ describe.each(clusters)('on $name', ({ start }) => {
     expect(await offsetFound(leader, leaderEpoch + 1)).toBe(75);
   });
 
-  describe('replicas and brokers that are missing', () => {
+  describe('missing replicas and brokers', () => {
     test('acks all with too few in-sync replicas: retried until the replica is back, nothing lost or repeated', async () => {
       const topic = 'all-three';
       await cluster.kafka.createTopic({ topic, replicationFactor: 3, config: { 'min.insync.replicas': 3 } });
@@ -258,7 +258,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       expect(await client.electAll('elected')).toEqual([]);
     });
 
-    test('topics that can’t be, and what a new one is like', async () => {
+    test('invalid topics, and the layout of a new one', async () => {
       await using client = await connectPlacementClient(cluster.kafka.bootstrap);
       const created = await client.createAll([
         { name: 'twice', numPartitions: 1, replicationFactor: 1 },
@@ -278,7 +278,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       ]);
     });
 
-    test('brokers that can’t be', async () => {
+    test('invalid brokers', async () => {
       await using client = await connectPlacementClient(cluster.kafka.bootstrap);
       expect(await client.create('misplaced', [[1, 2]])).toEqual(done);
       const chosen = 'A manual partition assignment was specified, but';
@@ -315,7 +315,7 @@ describe.each(clusters)('on $name', ({ start }) => {
       expect(await client.move('missing', 0, [1])).toEqual([3, 'Unable to find a topic named missing.']);
     });
 
-    test('KIP-455: a partition on its way to a broker that is down, and back', async () => {
+    test('KIP-455: a partition is reassigned to a broker that is down, and back', async () => {
       await using client = await connectPlacementClient(cluster.kafka.bootstrap.slice(0, 2));
       expect(await client.create('moving', [[1, 2]])).toEqual(done);
       expect(await client.create('offline', [[3]])).toEqual(done);

@@ -70,7 +70,7 @@ describe('a topic that changes while records are sent', () => {
     expect(stored).toEqual(acknowledged.slice(-stored.length));
   });
 
-  test('is deleted for good: sends fail with a typed error that says so, within seconds', async () => {
+  test('is deleted permanently: sends fail with a typed error that says so, within seconds', async () => {
     const topic = 'gone';
     await kafka.createTopic({ topic });
     await using producer = await producerOf();

@@ -5,7 +5,7 @@ import { kafkaToolArgs } from '@sendonce/test-services';
 import { expect, it } from 'vitest';
 import { createMemoryCluster } from '../src/index.ts';
 
-it("Kafka's own tool for groups shows how far one is, and sets it back", async () => {
+it("Kafka's own tool for groups shows a group’s offsets, and resets them", async () => {
   const cluster = createMemoryCluster({ brokers: 3, topics: { payments: {} } });
   await using address = await cluster.listen();
   const toolArgs = await kafkaToolArgs();

@@ -17,6 +17,6 @@ test('a partition is silent while it has messages and none is handled', () => {
   expect(silence([stored('a', 0), stored('b', 0)], [handled('a', 1), handled('b', 300)])).toBe(299);
   // Another partition goes on meanwhile.
   expect(silence([stored('a', 0), stored('b', 100, 1)], [handled('a', 1), handled('b', 300)])).toBe(200);
-  // It never spoke again.
+  // It handled nothing afterwards.
   expect(silence([stored('a', 0), stored('b', 200), stored('c', 900)], [handled('a', 1)])).toBe(800);
 });

@@ -23,7 +23,7 @@ export interface ConsumingFigures {
   readonly longestSilenceMs: number;
 }
 
-/** Holds what was handled against what was stored. `endMs` is when we stopped waiting. */
+/** Compares what was handled with what was stored. `endMs` is when we stopped waiting. */
 export function consumingFigures(
   stored: readonly StoredMessage[],
   handled: readonly HandledMessage[],

@@ -1,6 +1,6 @@
 /**
  * Three real brokers behind a proxy that loses, cuts and delays, while they are frozen and killed; two members of a group read through it;
- * then what they got is held against what was stored.
+ * then what they got is compared with what was stored.
  *
  *   npm run chaos:consume -- [--client NAME;NAME] [--minutes 0.5] [--rate 100] [--seed 1] [--seeds 1]
  *

@@ -47,7 +47,7 @@ const sayEveryMs = 60_000;
 /** In the end it is waited for as long as anything moves. */
 const longestEndMs = 180_000;
 const accidentPauseMs = { least: 1_000, most: 10_000 };
-/** So many payments more show that an accident is over. */
+/** So many more payments show that a fault is over. */
 const recoveredAfter = 100;
 const frozenMs = 12_000;
 const downMs = 2_000;
@@ -138,7 +138,7 @@ class Clients {
   }
 }
 
-/** Everything fails in turn. The next accident comes when payments are accepted again, so that a busy machine has its time. */
+/** Everything fails in turn. The next fault comes when payments are accepted again, so that a busy machine has its time. */
 async function injectFaults(
   { kafka, proxy }: KafkaBehindProxy,
   service: ServiceProcess,

@@ -9,7 +9,7 @@ const reported = (id: number, outcome: ReportedTransaction['outcome'], end: 'com
 });
 const seen = (partition: number, offset: number, value: string) => ({ partition, offset: BigInt(offset), value });
 
-test('each broken promise of a transaction has a figure of its own', () => {
+test('each violated transaction guarantee is counted separately', () => {
   const all = [
     reported(1, 'committed'),
     reported(2, 'aborted', 'abort'),

@@ -30,7 +30,7 @@ export interface TransactionFigures {
   readonly disorder: number;
 }
 
-/** Holds what readers of committed records see against what the client said. */
+/** Compares what read_committed consumers see with what the client reported. */
 export function transactionFigures(
   reported: readonly ReportedTransaction[],
   seen: readonly SeenRecord[],

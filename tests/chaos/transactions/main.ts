@@ -1,6 +1,6 @@
 /**
  * `npm run chaos -- --transactions`: the chaos run of `npm run chaos` over one transaction after the other, a tenth of which are to be aborted. Then
- * what readers of committed records see is held against what the client said.
+ * what readers of committed records see is compared with what the client said.
  *
  *   npm run chaos -- --transactions [--client sendonce,franz-go,java,kafkajs] [--minutes 0.5] [--seed 1] [--seeds 1]
  *

@@ -4,7 +4,7 @@ import type { ReportedOutcome, TransactionalClient, TransactionalSetup, Transact
 
 const closeTimeoutMs = 10_000;
 
-/** With its default options, but for the age that a transaction may reach. */
+/** With its default options, except for the transaction timeout. */
 export async function startSendonce(setup: TransactionalSetup): Promise<TransactionalClient> {
   const { bootstrap, topic, transactionTimeoutMs } = setup;
   const create = (): Promise<TransactionalProducer> =>

@@ -62,7 +62,7 @@ describe('the audit', () => {
     expect(audit(sent, [stored('a', 0), stored('b', 1)]).falselyFailed).toEqual(['a']);
   });
 
-  it('names what nobody sent', () => {
+  it('names records that were never sent', () => {
     expect(audit([], [stored('x', 0)]).strangers).toEqual(['x']);
   });
 });

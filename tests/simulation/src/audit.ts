@@ -15,7 +15,7 @@ export interface FoundRecord {
   readonly offset: bigint;
 }
 
-/** What holds the promise against the log: each list has the ids of records for which it was broken. */
+/** The result of an audit: each list has the ids of the records that violate one guarantee. */
 export interface Audit {
   readonly sent: number;
   readonly acknowledged: number;

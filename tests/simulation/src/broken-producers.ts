@@ -9,7 +9,7 @@ export interface BrokenProducer {
   readonly patches: readonly Patch[];
   /** What is no fault, and makes the one in question likely: a state that a run would take too long to reach. */
   readonly given?: readonly Patch[];
-  /** Where it takes a rare meeting of events: what to make likely. */
+  /** Where it takes a rare coincidence of events: what to make likely. */
   readonly focus?: Focus;
   /** Where it shows only when logs are cut. Default: clean. */
   readonly mode?: 'unclean';

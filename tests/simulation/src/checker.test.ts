@@ -107,7 +107,7 @@ describe('the checker', () => {
     entry(3, failed('unknown')),
   ];
 
-  test('finds nothing where every promise held', () => {
+  test('finds nothing where every guarantee held', () => {
     expect(properties(evidence(good, [batch(0, 0, [0, 1])]))).toEqual([]);
     expect(properties(evidence(good, [batch(0, 0, [0, 1]), batch(2, 2, [3])]))).toEqual([]);
   });
@@ -142,13 +142,13 @@ describe('the checker', () => {
     expect(properties(evidence([entry(0, null)], [], { session: { crashed: true } }))).toEqual([]);
   });
 
-  test('finds records that nobody sent, and offsets with a gap', () => {
+  test('finds records that were never sent, and offsets with a gap', () => {
     expect(properties(evidence([], [batch(0, 0, [9])]))).toEqual(['nothing is stored that was not sent']);
     const gap = evidence([entry(0, acknowledged(0)), entry(1, acknowledged(2))], [batch(0, 0, [0]), batch(2, 1, [1])]);
     expect(properties(gap)).toEqual(['offsets have neither gap nor overlap']);
   });
 
-  test('finds a notebook that says other than the log', () => {
+  test('finds producer state that differs from the log', () => {
     const right = evidence(good, [batch(0, 0, [0, 1])]).partitions[0]!.replicas[0]!;
     const known = right.notebook[0]!;
     for (const notebook of [
@@ -158,7 +158,7 @@ describe('the checker', () => {
       [known, { ...known, producerId: 8n }],
     ]) {
       const wrong = evidence(good, [batch(0, 0, [0, 1])], { partition: { replicas: [{ ...right, notebook }] } });
-      expect(properties(wrong)).toEqual(['the notebook equals one rebuilt from the log']);
+      expect(properties(wrong)).toEqual(['the producer state equals one rebuilt from the log']);
     }
   });
 
@@ -232,7 +232,7 @@ describe('the checker, of a topic that was deleted and recreated', () => {
     ]);
   });
 
-  test('finds a producer that continued without a word', () => {
+  test('finds a producer that continued without reporting it', () => {
     const silent = evidence([before, after], [batch(0, 0, [1])], {
       partition: made,
       formerLives: [former([batch(0, 0, [0])])],
@@ -264,7 +264,7 @@ describe('the checker, of a topic that was deleted and recreated', () => {
     expect(properties(swapped(learnedOf(2, 0)))).toEqual(['acknowledged records are stored in send order']);
   });
 
-  test('by name: learning of one life says nothing of the one after it, which came while the response was on its way', () => {
+  test('by name: learning of one incarnation says nothing of the next, which was created while the response was in flight', () => {
     const twice = (life: number) =>
       evidence([entry(0, acknowledged(0))], [batch(0, 0, [0]), batch(1, 1, [0])], {
         mode: 'by-name',

@@ -13,7 +13,7 @@ interface Place {
 }
 
 /**
- * Holds what callers received against what the logs hold. Shares no code with producer or broker: it knows values, offsets and
+ * Compares what callers received with what the logs hold. Shares no code with producer or broker: it knows values, offsets and
  * what a Kafka log looks like, and nothing of how the promise is kept.
  */
 export function checkEvidence(evidence: Evidence): Violation[] {
@@ -36,7 +36,7 @@ export function checkEvidence(evidence: Evidence): Violation[] {
   return violations;
 }
 
-/** Where each entry's record is or was stored: once in each life of its topic, it should be. */
+/** Where each entry's record is or was stored: expected once in each incarnation of its topic. */
 function findRecords({ entries, formerLives, partitions }: Evidence, violations: Violation[]): (Place[] | undefined)[] {
   const places: (Place[] | undefined)[] = new Array(entries.length);
   const present = partitions.map((each) => ({ ...each, deletedAtMs: Number.POSITIVE_INFINITY }));
@@ -132,7 +132,7 @@ function mayBeForgotten({ topicIds }: Evidence, { settledAtMs }: LedgerEntry, { 
   return !topicIds && deletedAtMs <= settledAtMs;
 }
 
-/** Acknowledged records of one session and one partition lie in the order of the calls, in each life of the topic. */
+/** Acknowledged records of one session and one partition lie in the order of the calls, in each incarnation of the topic. */
 function checkOrder(
   evidence: Evidence,
   places: readonly (readonly Place[] | undefined)[],
@@ -172,7 +172,7 @@ function isUnguarded({ mode, sessions }: Evidence, { id, session, topic }: Ledge
   return !learned.some((recreation) => life <= recreation.life && recreation.nextEntryId <= id);
 }
 
-/** A producer whose records were acknowledged in two lives of a topic has said that it was recreated. */
+/** A producer whose records were acknowledged in two incarnations of a topic has reported that it was recreated. */
 function checkRecreations(
   { entries, sessions }: Evidence,
   places: readonly (readonly Place[] | undefined)[],
@@ -191,7 +191,7 @@ function checkRecreations(
     if (reported >= size - 1) continue;
     violations.push({
       property: 'a producer that continues in a recreated topic says so',
-      message: `session ${session} had records acknowledged in ${size} lives of ${topic}, and said ${reported} times that it was recreated`,
+      message: `session ${session} had records acknowledged in ${size} incarnations of ${topic}, and said ${reported} times that it was recreated`,
     });
   }
 }
@@ -258,5 +258,5 @@ function describe({ id, session }: LedgerEntry): string {
 }
 
 function describePlace({ topic, partition, offset, life }: Place): string {
-  return `${topic}-${partition}:${offset}${life === 1 ? '' : ` (life ${life})`}`;
+  return `${topic}-${partition}:${offset}${life === 1 ? '' : ` (incarnation ${life})`}`;
 }

@@ -1,4 +1,4 @@
-/** Chance as plans and workloads use it, on one stream of a seed. */
+/** Random values for plans and workloads, from one stream of a seed. */
 export class Dice {
   readonly #random: () => number;
 

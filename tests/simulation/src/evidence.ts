@@ -28,7 +28,7 @@ export interface ReplicaEvidence {
 export interface PartitionLife {
   readonly topic: string;
   readonly partition: number;
-  /** Counts how often the topic was made. */
+  /** Counts how often the topic was created. */
   readonly life: number;
   readonly createdAtMs: number;
 }
@@ -59,7 +59,7 @@ export interface Evidence {
   readonly sessions: readonly Session[];
   readonly partitions: readonly PartitionEvidence[];
   readonly formerLives: readonly FormerLife[];
-  /** Whether requests say by id for which of a topic's lives they are. */
+  /** Whether requests identify a topic's incarnation by its id. */
   readonly topicIds: boolean;
   /** What was seen on the wire, and errors that nobody handled. */
   readonly observed: readonly Violation[];

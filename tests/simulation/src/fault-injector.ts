@@ -60,7 +60,7 @@ export class FaultInjector {
   readonly #brokerIds: readonly number[];
   /** Brokers that a fault holds down, and that the same fault brings back. */
   readonly #down = new Set<number>();
-  /** Topics that a fault deleted, and that the same fault makes again, with so many partitions. */
+  /** Topics that a fault deleted, and that the same fault recreates, with so many partitions. */
   readonly #unmade = new Map<string, TopicShape>();
   #delay: ArmedFault | null = null;
   #isOver = false;
@@ -77,7 +77,7 @@ export class FaultInjector {
     }
   }
 
-  /** No new faults. Those that struck a request already take their course: a broker may still die over it. */
+  /** No new faults. Those that were already triggered take their course: a broker may still die over it. */
   stop(): void {
     this.#isOver = true;
     this.#world.cluster.faults.clear();
@@ -283,7 +283,7 @@ export class FaultInjector {
     this.#world.topics.create(topic, shape);
   }
 
-  /** For good, and only one: the others must not notice. */
+  /** Permanently, and only one: the others must not notice. */
   #deleteTopic(): void {
     const { plan, topics } = this.#world;
     const doomed = plan.cluster.topics.at(-1)!.name;

@@ -18,7 +18,7 @@ interface Circumstances {
   readonly producerIdExpirationMs?: number;
 }
 
-/** Plays `story` with a producer of short time limits that has stored two records, and holds the log against what it said. */
+/** Runs `scenario` with a producer that has short timeouts and has stored two records, and compares the log with what it reported. */
 async function play(
   story: (stage: Stage) => Promise<void>,
   { onBump, producerIdExpirationMs = 86_400_000 }: Circumstances = {},

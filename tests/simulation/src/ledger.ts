@@ -5,7 +5,7 @@ export type Outcome =
 
 /** One record that a workload tried to send. */
 export interface LedgerEntry {
-  /** Place in the ledger: the order of the calls. */
+  /** Index in the ledger: the order of the calls. */
   readonly id: number;
   readonly session: number;
   readonly topic: string;
@@ -21,9 +21,9 @@ export interface LedgerEntry {
 
 /** A producer learned that a topic was recreated. */
 export interface Recreation {
-  /** The life of the topic that it learned of. */
+  /** The incarnation of the topic that it learned of. */
   readonly life: number;
-  /** The first entry that was sent after that: many things happen in one instant, so no clock tells. */
+  /** The first entry that was sent after that: many things happen in one instant, so the clock cannot order them. */
   readonly nextEntryId: number;
 }
 

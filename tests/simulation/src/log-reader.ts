@@ -87,7 +87,7 @@ function readValues(body: Buffer, count: number): string[] {
     const end = at + length;
     at++; // attributes
     varlong(); // timestamp delta
-    if (varint() !== index) throw new Error('the log holds a record with another offset than its place');
+    if (varint() !== index) throw new Error('the log holds a record with another offset than its position');
     const keyLength = varint();
     if (keyLength > 0) bytes(keyLength);
     const valueLength = varint();

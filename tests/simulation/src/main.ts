@@ -8,8 +8,8 @@ import { runTransactionSeed } from './transactions/run-transactions.ts';
 const usage = `npm run sim -- [options]
   --seeds N            how many seeds to run (default 2000)
   --from N             the first one (default 0)
-  --seed N             only this one; its story too when it fails
-  --trace              with --seed: its story in any case
+  --seed N             only this one; its trace too when it fails
+  --trace              with --seed: its trace in any case
   --profile NAME       tutorial, kafka-4 or redpanda (default: drawn from the seed)
   --mode NAME          clean (default); unclean: replicas that are behind may lead; by-name: topics made
                        again, and requests that say their names only; wire: clean, with the transport

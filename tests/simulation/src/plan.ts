@@ -151,7 +151,7 @@ export const longestDownMs = 3000;
 /** Far enough in the future that nothing expires. */
 const dayMs = 86_400_000;
 
-/** Makes one thing more likely than a plan drawn at random would: to look for a fault that needs a rare meeting of events. */
+/** Makes one thing more likely than a plan drawn at random would: to look for a fault that needs a rare coincidence of events. */
 export interface Focus {
   readonly profile?: ProfileName;
   readonly faultGapsMs?: Plan['faultGapsMs'];

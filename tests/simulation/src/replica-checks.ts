@@ -56,16 +56,16 @@ export function checkNotebook(evidence: PartitionEvidence, violations: Violation
     const known = new Map(replica.notebook.map((entry) => [entry.producerId, entry]));
     const report = (producerId: bigint, problem: string): void => {
       violations.push({
-        property: 'the notebook equals one rebuilt from the log',
+        property: 'the producer state equals one rebuilt from the log',
         message: `${evidence.topic}-${evidence.partition}, broker ${replica.brokerId}, producer ${producerId}: ${problem}`,
       });
     };
     for (const [producerId, batches] of rebuilt) {
       const entry = known.get(producerId);
       if (entry === undefined) {
-        if (!evidence.forgotten.has(producerId)) report(producerId, 'the log has batches, the notebook nothing');
+        if (!evidence.forgotten.has(producerId)) report(producerId, 'the log has batches, the producer state nothing');
       } else if (!remembers(entry, batches))
-        report(producerId, `the notebook says ${show(entry)}, the log ${showBatches(batches)}`);
+        report(producerId, `the producer state says ${show(entry)}, the log ${showBatches(batches)}`);
     }
     for (const entry of replica.notebook) {
       // Entries may outlive their records where records were deleted.
@@ -73,7 +73,7 @@ export function checkNotebook(evidence: PartitionEvidence, violations: Violation
         !rebuilt.has(entry.producerId) &&
         entry.batches.some(({ lastOffset }) => lastOffset >= replica.logStartOffset)
       ) {
-        report(entry.producerId, `the notebook says ${show(entry)}, the log has nothing`);
+        report(entry.producerId, `the producer state says ${show(entry)}, the log has nothing`);
       }
     }
   }
@@ -96,7 +96,7 @@ const rememberedBatches = 5;
 function remembers(entry: NotebookEntry, batches: readonly LoggedBatch[]): boolean {
   if (entry.epoch !== batches[0]!.producerEpoch) return false;
   if (entry.batches.length === 0 || entry.batches.length > rememberedBatches) return false;
-  // Batches below the log start may be remembered still: those have nothing to be held against.
+  // Batches below the log start may be remembered still: those have nothing to be compared with.
   const oldestLogged = batches[0]!.baseOffset;
   const comparable = entry.batches.filter(({ baseOffset }) => baseOffset >= oldestLogged);
   const logged = batches.slice(-comparable.length || batches.length);

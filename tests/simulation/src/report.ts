@@ -5,7 +5,7 @@ import type { FailedSeed, RangeResult } from './seed-range.ts';
 
 const violationsShown = 5;
 
-/** The command that runs a seed again, with its story. */
+/** The command that runs a seed again, with its trace. */
 export function replayCommand(seed: number, mode: RunMode, profile: ProfileName | undefined): string {
   const options = [mode === 'clean' ? '' : ` --mode ${mode}`, profile === undefined ? '' : ` --profile ${profile}`];
   return `npm run sim -- --seed ${seed}${options.join('')} --trace`;

@@ -19,12 +19,12 @@ export interface RunSeedOptions {
   readonly seed: number;
   readonly mode?: Mode;
   readonly focus?: Focus;
-  /** Keep the story of the run. */
+  /** Keep the trace of the run. */
   readonly traced?: boolean;
   readonly watch?: SeedWatch;
 }
 
-/** Looks on while a seed runs, by producers' hooks, and tells what it found wrong. Changes nothing of the run. */
+/** Observes a run through producers' hooks, and reports violations. Does not affect the run. */
 export interface SeedWatch {
   /** A producer is about to be created. */
   hooksFor(session: Session): ProducerHooks;
@@ -42,7 +42,7 @@ export interface SeedResult {
   readonly records: number;
 }
 
-/** More than any run needs: who comes here spins. */
+/** More than any run needs: reaching it means a livelock. */
 const stepsMax = 150_000;
 
 /** Runs one seed from its plan to the checker's result. */
@@ -163,7 +163,7 @@ async function runPlan(world: SeedWorld): Promise<readonly Violation[]> {
   });
 }
 
-/** Ends the faults, and waits until those that struck before have taken their course. */
+/** Ends the faults, and waits until those that were already triggered have taken their course. */
 async function heal(world: World, injector: FaultInjector, workloads: readonly Workload[]): Promise<void> {
   injector.stop();
   world.network?.calm();
@@ -191,7 +191,7 @@ function checkEvents({ plan, testimony, coverage, ledger, topics, report }: Worl
       });
     }
     for (const topic of suspected) {
-      // Where requests don't say for which of a topic's lives they are, the loss of one shows before its end does.
+      // Without topic ids, the loss of an incarnation's records shows before its deletion does.
       const explained = plan.mode === 'unclean' || (!plan.cluster.topicIds && topics.livesOf(topic) > 1);
       if (explained) continue;
       report({

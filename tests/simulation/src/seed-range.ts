@@ -29,7 +29,7 @@ export interface RangeResult {
 /** The part of a range's result that travels between threads. */
 export type RangeMessage = Omit<RangeResult, 'coverage'> & { readonly counts: readonly (readonly [string, number])[] };
 
-/** Runs the seeds one after the other, in this thread. `watch` makes what looks on, one for each. */
+/** Runs the seeds one after the other, in this thread. `watch` creates an observer for each. */
 export async function runRange(
   { from, count, mode, focus = {}, failuresMax }: SeedRange,
   watch?: () => SeedWatch,

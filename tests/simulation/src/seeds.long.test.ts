@@ -14,7 +14,7 @@ const kinds: { readonly mode: RunMode; readonly seeds: number }[] = [
 ];
 
 test.each(kinds)(
-  'every promise holds on $seeds known seeds and as many fresh ones ($mode), and everything expected is reached',
+  'every guarantee holds on $seeds known seeds and as many fresh ones ($mode), and everything expected is reached',
   async ({ mode, seeds }) => {
     const { coverage } = await expectNoFailure(mode, 0, seeds, runRangeInThreads);
     expect(gapsIn(coverage, mode)).toEqual([]);
@@ -23,7 +23,7 @@ test.each(kinds)(
   1_200_000,
 );
 
-test('with telemetry on every promise holds too, and every span that starts ends', async () => {
+test('with telemetry on every guarantee holds too, and every span that starts ends', async () => {
   const spans = new SpanBalance();
   const withTelemetry = watched(() => spans.watch());
   await expectNoFailure('clean', 0, 300, withTelemetry);

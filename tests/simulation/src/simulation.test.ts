@@ -32,7 +32,7 @@ describe('simulation', () => {
     expect(spans.ended).toBeGreaterThan(100);
   });
 
-  test('every promise holds under random workloads and faults, with telemetry on, and every span that starts ends', async () => {
+  test('every guarantee holds under random workloads and faults, with telemetry on, and every span that starts ends', async () => {
     const spans = new SpanBalance();
     const { records } = await expectNoFailure(
       'clean',
@@ -43,11 +43,11 @@ describe('simulation', () => {
     expect(spans.ended).toBeGreaterThan(records);
   }, 120_000);
 
-  test('every promise holds on seeds that nobody ran before', async () => {
+  test('every guarantee holds on fresh seeds', async () => {
     await expectNoFailure('clean', freshFrom, 80);
   }, 120_000);
 
-  test('on the wire, with the transport that ships, every promise holds too', async () => {
+  test('on the wire, with the transport that ships, every guarantee holds too', async () => {
     const { coverage } = await expectNoFailure('wire', 0, 15);
     expect(coverage.counts.get('wire: a path stood still')).toBeGreaterThan(5);
     await expectNoFailure('wire', freshFrom, 15);

@@ -2,7 +2,7 @@ import type { SimulatedRuntime } from '@sendonce/producer-core/testing';
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
 import type { Plan } from './plan.ts';
 
-/** Where a run takes place. */
+/** The simulated environment of a run. */
 export interface Stage {
   readonly plan: Plan;
   readonly runtime: SimulatedRuntime;

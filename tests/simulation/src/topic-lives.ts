@@ -8,10 +8,10 @@ export type TopicShape = Pick<TopicPlan, 'partitions' | 'maxMessageBytes'>;
 
 interface TopicLife {
   readonly plan: TopicPlan;
-  /** Counts how often the topic was made. */
+  /** Counts how often the topic was created. */
   life: number;
   createdAtMs: number;
-  /** The ids of the lives after the first, in order. */
+  /** The ids of the incarnations after the first, in order. */
   readonly laterIds: string[];
   /** By partition. Empty while the topic does not exist. */
   logs: CommittedLog[];
@@ -53,12 +53,12 @@ export class TopicLives {
     return { partitions: this.partitionsOf(name), maxMessageBytes: this.#topic(name).plan.maxMessageBytes };
   }
 
-  /** How often the topic was made. */
+  /** How often the topic was created. */
   livesOf(name: string): number {
     return this.#topic(name).life;
   }
 
-  /** Which of the topic's lives the id stands for: the first is there before anyone listens. */
+  /** Which of the topic's incarnations has the id: the first is there before anyone listens. */
   lifeWithId(name: string, topicId: string): number {
     return this.#topic(name).laterIds.indexOf(topicId) + 2;
   }

@@ -20,7 +20,7 @@ interface SentBatch {
   stored: boolean;
 }
 
-/** What the monitor tells of each request and each attempt. */
+/** What the monitor reports of each request and each attempt. */
 export interface WireObserver {
   asked(request: string): void;
   /** The response, or the error in its place. */

@@ -15,7 +15,7 @@ export interface World extends Stage {
   readonly ledger: Ledger;
   readonly coverage: Coverage;
   readonly trace: Trace;
-  /** What someone who looks on wants to learn of a session's producer. */
+  /** What an observer learns of a session's producer. */
   hooksFor(session: Session): ProducerHooks;
   /** Notes a property that did not hold, as far as it is seen during the run. */
   report(violation: Violation): void;

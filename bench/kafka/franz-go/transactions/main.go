@@ -1,4 +1,4 @@
-// franz-go's turns, one after the other: bench/transactions/work.ts has what it is told and prints.
+// franz-go's turns, one after the other: bench/transactions/work.ts describes its arguments and output.
 package main
 
 import (

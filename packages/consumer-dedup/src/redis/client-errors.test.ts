@@ -15,7 +15,7 @@ it('an error of the client loses the command that it carries, and with it the pa
   expect(withoutCommand(unknown)).toMatchObject({ message: 'ERR unknown command `HELLO`' });
 });
 
-it('a client that may not sign in, or may not do what it must, is a matter of setup', () => {
+it('a failed authentication or a missing permission is a setup error', () => {
   for (const code of ['NOAUTH', 'WRONGPASS', 'NOPERM']) {
     expect(withoutCommand(new Error(`${code} no`))).toBeInstanceOf(StoreSetupError);
   }

@@ -5,7 +5,7 @@ const windowMs = 1_000;
 /** Redis's clock is this far ahead of ours. */
 const aheadMs = 5_000_000;
 
-describe('D4: how late it can be by Redis’s clock', () => {
+describe('D4: the upper bound on Redis’s clock', () => {
   it('is unbounded before the first response, and then follows the server, whatever the latency', () => {
     const clock = new ServerClock();
     expect(clock.latestMs(0)).toBe(Number.MAX_SAFE_INTEGER);
@@ -15,7 +15,7 @@ describe('D4: how late it can be by Redis’s clock', () => {
     expect(clock.latestMs(600)).toBe(aheadMs + 610);
   });
 
-  it('does not leap ahead with it, but follows when it stays there, and goes back at once', () => {
+  it('ignores a forward jump until it persists, and follows a backward jump at once', () => {
     const clock = new ServerClock();
     const observe = (nowMs: number, leapMs: number) => clock.observe(aheadMs + nowMs + leapMs, nowMs, windowMs);
     observe(0, 0);

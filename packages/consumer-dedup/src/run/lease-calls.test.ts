@@ -85,7 +85,7 @@ describe('D4: a store that forgets a claim while its handler runs', () => {
   });
 });
 
-it('D4: what another consumer took over, and gave back, is marked by the one whose effect is done', async () => {
+it('D4: a key that another consumer took over and released is marked by the consumer whose effect is done', async () => {
   const { store, consumer, forgotten } = forgetful();
   const outcome = await consumer({ scope: 'namespace' }).process(messageOf('a'), async (_, { fence }) => {
     const key = Buffer.from('a');

@@ -10,7 +10,7 @@ async function responseInSocket(): Promise<{ readonly read: Promise<unknown> }> 
   const onResponse = Promise.withResolvers<void>();
   const server = createServer((socket) =>
     socket.once('data', () => {
-      socket.end('answer');
+      socket.end('response');
       onResponse.resolve();
     }),
   );

@@ -77,7 +77,7 @@ test('H5: two rounds also suffice after any assignment that another leader made'
   );
 });
 
-test('H5: members that read the same have as many partitions, one more or less, and none moves without need', () => {
+test('H5: members with the same subscription differ by one partition at most, and none moves needlessly', () => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 6 }), fc.nat(40), (size, partitions) => {
       const all = Array.from({ length: size }, (_, index) => member(`m${index}`, ['a']));
@@ -164,19 +164,19 @@ test('a subscription survives encoding and decoding', () => {
   expect(decodeSubscription('m', encodeSubscription(said))).toEqual({ memberId: 'm', ...said });
 });
 
-describe('dealing takes a moment, whoever is in the group', () => {
+describe('assignment is fast for any group', () => {
   const partitionsOf = (topic: string, count: number): TopicPartition[] =>
     Array.from({ length: count }, (_, partition) => ({ topic, partition }));
   const membersOf = (count: number, topic: string) =>
     Array.from({ length: count }, (_, index) => member(`${topic}-${index}`, [topic]));
 
-  test('one member had everything, and 999 others come', () => {
+  test('one member owned everything, and 999 others join', () => {
     const all = [member('first', ['a'], partitionsOf('a', 19_000)), ...membersOf(999, 'a')];
     const sizes = [...assignPartitions('RoundRobinAssigner', all, new Map([['a', 19_000]])).values()];
     expect(new Set(sizes.map(({ length }) => length))).toEqual(new Set([19]));
   });
 
-  test('members have much that none of the others reads', () => {
+  test('members own many partitions of topics that no other subscribes to', () => {
     const own = Array.from({ length: 10 }, (_, index) => `own-${index}`);
     const all = [
       ...own.map((topic) => member(topic, [topic], partitionsOf(topic, 2_000))),
@@ -189,7 +189,7 @@ describe('dealing takes a moment, whoever is in the group', () => {
     expect([...assignedCounts.values()].flat()).toHaveLength(21_900);
   });
 
-  test('a group that no cluster has is refused', () => {
+  test('an implausibly large group is refused', () => {
     const dealing = () => assignPartitions('range', membersOf(1_000, 'a'), new Map([['a', 20_000]]));
     expect(dealing).toThrow(expect.objectContaining({ code: 'GROUP_TOO_LARGE' }));
   });

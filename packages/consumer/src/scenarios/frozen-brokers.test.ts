@@ -21,7 +21,7 @@ test.each(groupProtocols)(
       const first = await group.consume({ groupProtocol, handle: () => {} });
       await first.ready();
       const second = await group.consume({ groupProtocol, handle: () => {} });
-      // The first has given its partition up, and joins anew so that the second can have it.
+      // The first has given its partition up, and rejoins so that the second can have it.
       await group.until(() => group.eventsOf('partitions-revoked').length === 1);
       const frozen = group.cluster.broker(await coordinatorOf(group));
       frozen.pause();

@@ -6,7 +6,7 @@ export interface LastRequest {
   readonly when: 'before' | 'after';
 }
 
-/** A process that is killed over a request: the one with that number, before it is sent, or the one that is described. */
+/** A process that is killed at a request: the one with that number, before it is sent, or the one that is described. */
 export class MortalProcess {
   readonly #last: number | LastRequest;
   readonly #death = Promise.withResolvers<'killed'>();

@@ -76,7 +76,7 @@ export class SimulatedGroup {
     return new Promise((resolve) => void this.runtime.schedule(ms, resolve));
   }
 
-  /** Runs a story on virtual time, and closes everything at its end. */
+  /** Runs a scenario on virtual time, and closes everything at its end. */
   async play(story: () => Promise<void>, untilMs = 3_600_000): Promise<void> {
     const played = story().finally(async () => {
       await Promise.all(this.consumers.map((consumer) => consumer.close({ timeoutMs: 1_000 })));

@@ -45,7 +45,7 @@ it('Metadata 12: a topic by name, without an id', () => {
   );
 });
 
-it('InitProducerId 1 and 4: no transactional id, and from 3 on no identity', () => {
+it('InitProducerId 1 and 4: no transactional id, and from v3 on no producer ID', () => {
   const request = { transactionalId: null, transactionTimeoutMs: 60_000 };
   expect(hex(initProducerId.encodeRequest(1, header, request))).toBe(
     frame('0016 0001 00000009 0002 6d65', 'ffff 0000ea60'),

@@ -37,7 +37,7 @@ const unsupportedVersion = 35;
 const withoutSize = (pieces: readonly Uint8Array[]): Buffer => Buffer.concat(pieces).subarray(4);
 
 describe.each(apis)('$name', (api) => {
-  it.each(versionsOf(api))('version %i comes back as it was sent, request and response', (version) => {
+  it.each(versionsOf(api))('version %i round-trips, request and response', (version) => {
     fc.assert(
       fc.property(anyValue(api.request, version), anyValue(api.response, version), (request, response) => {
         const header = { correlationId: 7, clientId: 'client' };
@@ -51,7 +51,7 @@ describe.each(apis)('$name', (api) => {
     );
   });
 
-  it('bytes that make no sense are refused, and nothing else happens', () => {
+  it('malformed bytes are refused, with no other effect', () => {
     const decode = (bytes: Buffer, version: number): void => {
       for (const read of [api.decodeRequest, api.decodeResponse]) {
         try {
@@ -89,7 +89,7 @@ describe.each(embeddedMessages)('$name', (message) => {
     .constantFrom(...versionsOf(message))
     .chain((version) => fc.tuple(fc.constant(version), anyValue(message.fields, version)));
 
-  it('comes back as it was written, in every version', () => {
+  it('round-trips in every version', () => {
     fc.assert(
       fc.property(anyMessage, ([version, value]) => {
         expect(message.decode(message.encode(version, value))).toMatchObject(value);
@@ -97,7 +97,7 @@ describe.each(embeddedMessages)('$name', (message) => {
     );
   });
 
-  it('is refused where its bytes make no sense, and nothing else happens', () => {
+  it('is refused if its bytes are malformed, with no other effect', () => {
     const decode = (bytes: Uint8Array): void => {
       try {
         message.decode(bytes);
@@ -134,7 +134,7 @@ it('what is left out has its default, and is not sent where it is tagged', () =>
   expect(body.responses[0]!.topicId).toBe(zeroUuid);
 });
 
-it('batches are neither copied nor joined on their way out, and are views of the frame on their way in', () => {
+it('batches are neither copied nor concatenated when encoded, and are views of the frame when decoded', () => {
   const batches = [Buffer.alloc(100, 1), Buffer.alloc(50, 2)];
   const pieces = produce.encodeRequest(
     9,
@@ -157,7 +157,7 @@ it('a list that claims more elements than bytes can hold is refused before one i
   );
 });
 
-it('null where the version has none, a version that there is not, and a wrong UUID are errors of the caller', () => {
+it('null in a non-nullable field, an unknown version and an invalid UUID are errors of the caller', () => {
   const header = { correlationId: 1, clientId: null };
   expect(() => produce.encodeRequest(3, header, { topicData: [{ name: null as never }] })).toThrow(
     'name must not be null',

@@ -42,7 +42,7 @@ describe('C15: options', () => {
     expect(() => read(given)).toThrow(expect.objectContaining({ name: 'ConfigError', message, fields }));
   });
 
-  test('a text in place of the options is not shown: it may be an address with a password', () => {
+  test('a string passed as the options is not shown: it may be an address with a password', () => {
     const address = () => read('kafka://user:hunter2@host');
     expect(address).toThrow(ConfigError);
     expect(address).not.toThrow('hunter2');

@@ -49,7 +49,7 @@ describe.each(codecs)('$name', (codec) => {
 });
 
 describe('compressBatch', () => {
-  test('C2: numbers can be written before or after', async () => {
+  test('C2: sequence numbers can be written before or after compression', async () => {
     const unnumbered = Buffer.from(plain.bytes);
     stampBatch(unnumbered, unnumbered.length, { producerId: -1n, epoch: -1, baseSequence: -1 });
     const batch = await compressBatch(unnumbered, codecs[0]!);

@@ -51,17 +51,20 @@ describe('readBatchHeader', () => {
 });
 
 describe('stampBatch', () => {
-  test.each(javaBatches)('C2: writes numbers and CRC exactly as Java does: $name', (vector) => {
-    const batch = Buffer.from(vector.bytes);
-    batch.fill(0xee, 43, 57);
-    batch.fill(0xee, 17, 21);
-    stampBatch(batch, batch.length, {
-      producerId: vector.producerId,
-      epoch: vector.producerEpoch,
-      baseSequence: vector.baseSequence,
-    });
-    expect(batch.equals(vector.bytes)).toBe(true);
-  });
+  test.each(javaBatches)(
+    'C2: writes producer ID, epoch, sequence number and CRC exactly as Java does: $name',
+    (vector) => {
+      const batch = Buffer.from(vector.bytes);
+      batch.fill(0xee, 43, 57);
+      batch.fill(0xee, 17, 21);
+      stampBatch(batch, batch.length, {
+        producerId: vector.producerId,
+        epoch: vector.producerEpoch,
+        baseSequence: vector.baseSequence,
+      });
+      expect(batch.equals(vector.bytes)).toBe(true);
+    },
+  );
 
   test('C2: leaves everything past the size alone, and out of the CRC', () => {
     const vector = javaBatches[1]!;
@@ -71,7 +74,7 @@ describe('stampBatch', () => {
   });
 });
 
-test('M4: placing a batch in the log changes base offset and leader epoch, and keeps the CRC sound', () => {
+test('M4: appending a batch sets its base offset and leader epoch, and keeps the CRC valid', () => {
   const { bytes } = javaBatches[1]!;
   const log = Buffer.concat([Buffer.alloc(7), bytes]);
   placeBatch(log, 2n ** 40n + 3n, 17, 7);

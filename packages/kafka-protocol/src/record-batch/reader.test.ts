@@ -208,7 +208,7 @@ describe('M3: bytes that are not a sound batch are a typed error that names the 
     expect(errorOf(() => decodeRecordBatch(bytes()))).toMatchObject({ code, field, retriable: false });
   });
 
-  test('a record of seven bytes does not become a flood of memory: objects count against the limit', () => {
+  test('records of seven bytes cannot exhaust memory: objects count against the limit', () => {
     const count = 1000;
     const record = Buffer.from([12, 0, 0, 0, 1, 1, 0]);
     const bytes = Buffer.concat([batch.bytes.subarray(0, 61), ...Array<Buffer>(count).fill(record)]);

@@ -18,7 +18,7 @@ describe('sequence numbers', () => {
     expect(lastSequence(5, 1)).toBe(5);
   });
 
-  test('C10: what comes after is still after, over the wrap too', () => {
+  test('C10: their order holds across the wrap', () => {
     expect(isSequenceAfter(8, 7)).toBe(true);
     expect(isSequenceAfter(7, 7)).toBe(false);
     expect(isSequenceAfter(7, 8)).toBe(false);

@@ -38,7 +38,7 @@ describe('splitBatch', () => {
     },
   );
 
-  test('C10, C11: numbers wrap between the halves, and the first half is the larger', () => {
+  test('C10, C11: sequence numbers wrap between the halves, and the first half is the larger', () => {
     const { bytes } = whole('none', 3);
     const headers = splitBatch(bytes).map((half) => decodeRecordBatch(half).header);
     expect(headers).toMatchObject([
@@ -47,7 +47,7 @@ describe('splitBatch', () => {
     ]);
   });
 
-  test('C11: a batch without numbers stays without', () => {
+  test('C11: a batch without sequence numbers gets none', () => {
     const bytes = Buffer.from(whole('none', 200).bytes);
     stampBatch(bytes, bytes.length, { producerId: -1n, epoch: -1, baseSequence: -1 });
     for (const half of splitBatch(bytes)) {

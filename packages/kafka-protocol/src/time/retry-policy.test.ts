@@ -2,7 +2,7 @@ import fc from 'fast-check';
 import { expect, test } from 'vitest';
 import { backoffMs } from './retry-policy.ts';
 
-test('the pause doubles from retryBackoffMs to retryBackoffMaxMs, 20 % to either side', () => {
+test('the backoff doubles from retryBackoffMs to retryBackoffMaxMs, 20 % to either side', () => {
   const options = { retryBackoffMs: 100, retryBackoffMaxMs: 1_000 };
   const middle = [1, 2, 3, 4, 5, 6, 1_000].map((failures) => backoffMs(options, failures, 0.5));
   expect(middle).toEqual([100, 200, 400, 800, 1_000, 1_000, 1_000]);
@@ -10,7 +10,7 @@ test('the pause doubles from retryBackoffMs to retryBackoffMaxMs, 20 % to either
   expect(backoffMs(options, 1, 0.999_999)).toBeCloseTo(120, 2);
 });
 
-test('the pause is finite and never negative', () => {
+test('the backoff is finite and never negative', () => {
   fc.assert(
     fc.property(
       fc.nat(10_000),

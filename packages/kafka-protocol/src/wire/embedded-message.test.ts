@@ -9,7 +9,7 @@ const subscription = {
   rackId: null,
 };
 
-it('what one member says, another one reads', () => {
+it('what one member encodes, another decodes', () => {
   for (const version of [0, 1, 2, 3]) {
     const read = consumerSubscription.decode(consumerSubscription.encode(version, subscription));
     expect(read).toEqual({
@@ -26,7 +26,7 @@ it('a message of a later version is read as far as its fields are known', () => 
   expect(consumerSubscription.decode(later)).toEqual(subscription);
 });
 
-it('bytes that make no sense are refused', () => {
+it('malformed bytes are refused', () => {
   expect(() => consumerAssignment.decode(Buffer.from([0, 0, 0x7f, 0xff, 0xff, 0xff]))).toThrow(MalformedMessageError);
   expect(() => consumerAssignment.decode(Buffer.alloc(0))).toThrow(MalformedMessageError);
 });

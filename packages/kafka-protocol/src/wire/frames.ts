@@ -54,7 +54,7 @@ export class FrameSplitter {
   }
 
   /**
-   * Where the next bytes of an incomplete frame belong; empty if there is no such place yet. A caller may receive them there and
+   * Where the next bytes of an incomplete frame belong; empty if there is no such buffer yet. A caller may receive them there and
    * push that view, which saves copying them.
    */
   get space(): Buffer {

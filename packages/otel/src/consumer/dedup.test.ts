@@ -279,7 +279,7 @@ describe('what is counted of messages', () => {
     expect(sum('sendonce.consumer.dedup.lease.losses')).toBe(1);
   });
 
-  test('deliveries that a partition can’t go past, and claims that the store forgot, are counted', async () => {
+  test('deliveries that block a partition, and claims that the store forgot, are counted', async () => {
     const { telemetry, dedup, collect } = bench();
     const at = { topic: 'payments', partition: 1 };
     const eachMessage = dedup.eachMessage(() => undefined, { onUncommittable: () => 'throw' });

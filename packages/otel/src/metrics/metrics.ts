@@ -10,7 +10,7 @@ import { Tally } from './tally.ts';
  */
 export const unknownValue = -1;
 
-/** Reports the state of now. */
+/** Reports the current state. */
 export type GaugeReading = (observe: (gauge: GaugeName, value: number, attributes: Attributes) => void) => void;
 
 interface Binding {
@@ -55,7 +55,7 @@ export class Metrics {
     this.#binding?.histograms[name].record(value, attributes);
   }
 
-  /** Binds to the meter provider of now, if that is another one. */
+  /** Binds to the current meter provider, if that has changed. */
   refresh(): void {
     const provider = this.#provider();
     if (this.#binding?.provider === provider) return;

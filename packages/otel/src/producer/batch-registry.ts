@@ -29,7 +29,7 @@ export class BatchRegistry {
     this.looked(facts);
   }
 
-  /** Lets go of it when it is over. */
+  /** Forgets a batch that is over. */
   looked(facts: BatchFacts): void {
     if (facts.isOver) this.#facts.delete(facts.batch);
   }

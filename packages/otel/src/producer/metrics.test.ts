@@ -172,7 +172,7 @@ describe('what is counted of sends', () => {
 });
 
 describe('what is counted of producers', () => {
-  test('producers that live and those that were created; buffers and requests of now, by client id', async () => {
+  test('open and created producers, and current buffers and requests, by client id', async () => {
     const { producer, runtime, cluster, collect, telemetry } = await bench();
     const second = createProducer({
       transport: cluster.transport(),
@@ -213,7 +213,7 @@ describe('what is counted of producers', () => {
     expect(sum('sendonce.producer.created')).toBe(3);
   });
 
-  test('a producer id that could not be had is counted by its error', async () => {
+  test('a failed producer id request is counted by its error', async () => {
     const { telemetry, collect } = observed();
     const runtime = createSimulatedRuntime({ seed: 1 });
     const cluster = createMemoryCluster({ runtime, producerIdBlockDelayMs: 300 });

@@ -153,7 +153,7 @@ describe('spans of a send', () => {
     });
   });
 
-  test('a send that fails for good marks message, batch and attempts with the same error', async () => {
+  test('a send that fails permanently marks message, batch and attempts with the same error', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
     cluster.faults.injectError(87, {}); // INVALID_RECORD
     const sent = watch(inSpan(tracerProvider, 'POST /pay', () => producer.send(payment)));
@@ -169,7 +169,7 @@ describe('spans of a send', () => {
     expect(failed[0]!.attributes['kafka.offset']).toBeUndefined();
   });
 
-  test('C8: a delivery timeout says so, and what the last attempt met', async () => {
+  test('C8: a delivery timeout is reported with the last attempt’s error', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench({
       producer: { deliveryTimeoutMs: 2_500 },
     });
@@ -286,7 +286,7 @@ describe('batches of several records', () => {
   });
 });
 
-describe('what a partition goes through', () => {
+describe('partition events', () => {
   test('C9: an epoch bump is an event of the batches that wait for it', async () => {
     const { producer, runtime, spans, tracerProvider, cluster } = await bench();
     watch(producer.send(payment));

@@ -97,7 +97,7 @@ export class Publisher {
     if (this.#pace.noteActivity(this.#options.runtime.monotonicMs())) this.#listener.wake();
   }
 
-  /** Somebody waits for rows to leave the table. */
+  /** A flush waits for rows to leave the table. */
   hurry(): void {
     this.#writeAtMs = Number.NEGATIVE_INFINITY;
     this.#listener.wake();

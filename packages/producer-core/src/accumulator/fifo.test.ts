@@ -3,7 +3,7 @@ import { runInNewContext } from 'node:vm';
 import { expect, test } from 'vitest';
 import { Fifo } from './fifo.ts';
 
-test('a Fifo gives back what it took, in order, while it is filled and emptied by turns', () => {
+test('a Fifo keeps the order through interleaved additions and removals', () => {
   const fifo = new Fifo<number>();
   let next = 0;
   let expected = 0;
@@ -21,7 +21,7 @@ test('a Fifo gives back what it took, in order, while it is filled and emptied b
   expect(fifo.peek()).toBeNull();
 });
 
-test('a Fifo does not hold what it gave back: a record may have a megabyte', async () => {
+test('a Fifo does not retain removed items: a record may have a megabyte', async () => {
   setFlagsFromString('--expose-gc');
   const collectGarbage = runInNewContext('gc') as () => void;
   const fifo = new Fifo<object>();

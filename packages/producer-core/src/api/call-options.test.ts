@@ -83,7 +83,7 @@ const revoked = (): object => {
   return proxy;
 };
 
-describe('C13: a record that throws when it is read is a record that is wrong', () => {
+describe('C13: a record that throws when it is read is invalid', () => {
   const throwing: [string, () => object, string][] = [
     [
       'a topic getter that throws',

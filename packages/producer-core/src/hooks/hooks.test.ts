@@ -138,14 +138,14 @@ describe('onRecord', () => {
     const failed = watch(producer.send(record('send-fails')));
     const failedCall = watch(producer.sendBatch([record('batch-fails')]));
     producer.enqueue(record('callback-fails'), (error) => callback.push(error?.name));
-    producer.enqueue(record('nobody-hears'));
+    producer.enqueue(record('no-listener'));
     await runtime.settle();
     transport.only().refuse('INVALID_REQUEST');
     await runtime.settle();
     expect(failed.error).toBeInstanceOf(DeliveryError);
     expect(failedCall.error).toMatchObject({ code: 'SEND_BATCH' });
     expect(callback.at(-1)).toBe('DeliveryError');
-    for (const value of ['send-fails', 'batch-fails', 'callback-fails', 'nobody-hears']) {
+    for (const value of ['send-fails', 'batch-fails', 'callback-fails', 'no-listener']) {
       expect(reported.get(value), value).toEqual([expect.stringMatching(/^drained/), 'DeliveryError']);
     }
     expect(producer.stats()).toMatchObject({ unheardFailures: 1, hookFailures: 0, pendingRecords: 0 });
@@ -499,7 +499,7 @@ describe('combineHooks', () => {
     expect(producer.stats().hookFailures).toBe(2);
   });
 
-  test('headers that can’t be written are those of nobody: what the record has and others add stays', async () => {
+  test('headers that can’t be written are dropped, and those of the record and of other hooks stay', async () => {
     const hooks = combineHooks(
       { onRecord: ({ headers = [] }) => ({ headers: [...(headers as [string, string][]), ['trace', '1']] }) },
       { onRecord: () => ({ headers: new Map([['lost', '1']]) as never }) },

@@ -66,7 +66,7 @@ describe('health()', () => {
     ]);
   });
 
-  test('names the partition that gets nothing through while others work', async () => {
+  test('names the partition that makes no progress while others do', async () => {
     const { producer, runtime, transport, log } = await working();
     transport.onProduce = (request) => (request.brokerId === 2 ? request.lose() : request.respond());
     watch(producer.send(record('a', 1)));
@@ -93,7 +93,7 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject({ canSend: false, since });
   });
 
-  test('an outage that ended because nobody waits any more does not hide the next one', async () => {
+  test('an outage that ended because nothing is pending any more does not hide the next one', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 8_000, requestTimeoutMs: 1_000 });
     transport.onProduce = (request) => request.lose('no');
     const first = watch(producer.send(record('a', 0)));
@@ -105,7 +105,7 @@ describe('health()', () => {
     expect(log.filter((text) => text.startsWith('Unable to write'))).toHaveLength(2);
   });
 
-  test('nothing is requested, and no process kept alive, once nobody waits for brokers that are down; their return is reported all the same', async () => {
+  test('nothing is requested, and no process kept alive, once nothing is pending for brokers that are down; their recovery is still reported', async () => {
     const { producer, runtime, transport, log } = await working({ deliveryTimeoutMs: 30_000, requestTimeoutMs: 1_000 });
     transport.onMetadata = async () => {
       throw new TransportError('No broker could be reached.', { sent: 'no' });
@@ -177,7 +177,7 @@ describe('health()', () => {
     expect(log).toEqual([]);
   });
 
-  test('a broker that takes six seconds for each request, and keeps responding, is no outage again and again', async () => {
+  test('a broker that takes six seconds for each request, and keeps responding, is not reported as repeated outages', async () => {
     const { producer, runtime, transport, log } = await working();
     transport.onProduce = (request) => void runtime.schedule(6_000, () => request.respond());
     for (let count = 0; count < 150; count++) {
@@ -274,7 +274,7 @@ describe('health()', () => {
     expect(producer.health()).toMatchObject(healthy);
   });
 
-  test('metadata that can’t be had is no outage while records get through', async () => {
+  test('unavailable metadata is no outage while records get through', async () => {
     const { producer, runtime, transport, log } = await working();
     transport.onMetadata = async () => {
       throw new TransportError('no response', { sent: 'maybe' });

@@ -20,7 +20,7 @@ export class BufferPool {
     this.largestPooledBytes = Math.min(batchSize, limitBytes);
   }
 
-  /** Sets the callback that admits records waiting for memory. Called by {@link letIn}. */
+  /** Sets the callback that admits records waiting for memory. Called by {@link admitWaiters}. */
   whenFreed(onFreed: () => void): void {
     this.#onFreed = onFreed;
   }

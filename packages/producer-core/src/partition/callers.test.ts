@@ -18,7 +18,7 @@ function store(callers: Callers, baseOffset: bigint): void {
   callers.notifyStored({ topic: 't', partition: 0, baseOffset, logAppendTimeMs: -1 }, () => {});
 }
 
-describe('a batch of whose records only some are listened for', () => {
+describe('a batch in which only some records have listeners', () => {
   it('gives each caller its own offset, once', () => {
     const { callers, reported } = listeningAt(2, 3, 9);
     store(callers, 100n);

@@ -1,8 +1,8 @@
 import { describe, expect, test } from 'vitest';
 import { Exchange, sequences } from './exchange.testkit.ts';
 
-describe('C8: numbers that were not used', () => {
-  test('go back from the newest to the first that left', () => {
+describe('C8: unused sequence numbers', () => {
+  test('are reclaimed from the newest batch back to the first that was sent', () => {
     const exchange = new Exchange().open();
     const [left, second, third] = exchange.add(3);
     const [a, b, c] = exchange.drain();
@@ -16,7 +16,7 @@ describe('C8: numbers that were not used', () => {
     expect(exchange.partition.nextSequence).toBe(4);
   });
 
-  test('go back all of them when none left', () => {
+  test('are all reclaimed when no batch was sent', () => {
     const exchange = new Exchange().open();
     const batches = exchange.add(3);
     for (const attempt of exchange.drain()) exchange.notSent(attempt);
@@ -24,7 +24,7 @@ describe('C8: numbers that were not used', () => {
     expect(exchange.partition).toMatchObject({ nextSequence: 2, sequenced: [] });
   });
 
-  test('stay with a batch whose first attempt is out', () => {
+  test('stay with a batch whose first attempt is in flight', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [out, notSent] = exchange.drain();
@@ -33,7 +33,7 @@ describe('C8: numbers that were not used', () => {
     expect(exchange.partition.nextSequence).toBe(4);
   });
 
-  test('go back when the newest was refused before it left, and nothing has to be resolved', () => {
+  test('are reclaimed when the newest was refused before it was sent, and nothing has to be resolved', () => {
     const exchange = new Exchange().open();
     const [batch] = exchange.add(1);
     exchange.notSentForGood(exchange.only());
@@ -44,7 +44,7 @@ describe('C8: numbers that were not used', () => {
     expect(sequences(exchange.drain())).toEqual([2, 4]);
   });
 
-  test('X3: do not go back to a batch of a transaction whose callers were notified of its end', () => {
+  test('X3: are not reclaimed from a batch of a transaction whose callers were notified of its end', () => {
     const exchange = new Exchange({ transactionalId: 'billing' }).open();
     exchange.add(2);
     const [late, notSent] = exchange.drain();
@@ -55,7 +55,7 @@ describe('C8: numbers that were not used', () => {
     expect(exchange.partition.unsent).toEqual([notSent!.batch]);
   });
 
-  test('do not go back when a later batch has left: the gap is resolved', () => {
+  test('are not reclaimed when a later batch was sent: the gap is resolved', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [refused, later] = exchange.drain();
@@ -64,7 +64,7 @@ describe('C8: numbers that were not used', () => {
     expect(exchange.partition.sequenced).toEqual([refused!.batch, later!.batch]);
   });
 
-  test('do not go back while the partition is resolved, and do when the same epoch continues', () => {
+  test('are not reclaimed while the partition is being resolved, and are when the same epoch continues', () => {
     const exchange = new Exchange().open();
     const [late, second] = exchange.add(2);
     const [a, b] = exchange.drain();
@@ -78,7 +78,7 @@ describe('C8: numbers that were not used', () => {
     expect(exchange.partition).toMatchObject({ state: 'flowing', nextSequence: 4 });
   });
 
-  test('stay with a batch that is refused for good while the partition is resolved', () => {
+  test('stay with a batch that is refused permanently while the partition is being resolved', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [late, second] = exchange.drain();
@@ -89,7 +89,7 @@ describe('C8: numbers that were not used', () => {
   });
 });
 
-describe('C5, C6: who may leave', () => {
+describe('C5, C6: which batches may be sent', () => {
   test('after a split the sixth of a span waits until the oldest is settled', () => {
     const exchange = new Exchange().open();
     exchange.add(5);
@@ -102,7 +102,7 @@ describe('C5, C6: who may leave', () => {
     expect(sequences(exchange.drain())).toEqual([11]);
   });
 
-  test('a batch refused as out of order leaves again when its predecessor is stored, the oldest still out or not', () => {
+  test('a batch refused as out of order is resent when its predecessor is stored, whether or not the oldest is in flight', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [, second, third] = exchange.drain();
@@ -112,7 +112,7 @@ describe('C5, C6: who may leave', () => {
     expect(sequences(exchange.drain())).toEqual([6]);
   });
 
-  test('a batch refused as out of order leaves again when it has become the oldest', () => {
+  test('a batch refused as out of order is resent when it has become the oldest', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [first, second, third] = exchange.drain();
@@ -135,7 +135,7 @@ describe('C5, C6: who may leave', () => {
 });
 
 describe('C9: what an acknowledged batch proves of the earlier ones', () => {
-  test('those that are out or were, are stored', () => {
+  test('those that are or were in flight are stored', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -143,7 +143,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
     expect(first!.batch.knownStored).toBe(true);
   });
 
-  test('and that stays so when a retry does not leave', () => {
+  test('and that stays so when a retry is not sent', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [lost, later] = exchange.drain();
@@ -156,7 +156,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
     expect(exchange.failed).toEqual([]);
   });
 
-  test('nothing of one that never left', () => {
+  test('nothing of one that was never sent', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -198,7 +198,7 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
     }
   });
 
-  test('a failed one whose response still comes is not settled again, and the partition flows on', () => {
+  test('a failed one whose response still comes is not settled again, and the partition continues', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [late, second] = exchange.drain();
@@ -215,8 +215,8 @@ describe('C9: what an acknowledged batch proves of the earlier ones', () => {
   });
 });
 
-describe('C9: while a partition is resolved', () => {
-  test('a probe whose connection ends restarts the round: whoever responds next may know less than who refused before', () => {
+describe('C9: while a partition is being resolved', () => {
+  test('a probe whose connection ends restarts the round: the next broker to respond may know less than the one that refused', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [failed, second, third] = exchange.drain();
@@ -253,7 +253,7 @@ describe('C9: while a partition is resolved', () => {
     expect(exchange.bumps).toMatchObject([{ trigger: 'delivery-timeout', renumbered: 0 }]);
   });
 
-  test('what starts again in the next epoch is as if it had never left', () => {
+  test('what starts again in the next epoch is treated as never sent', () => {
     const exchange = new Exchange().open();
     const [batch] = exchange.add(1);
     exchange.outOfOrder(exchange.only());
@@ -314,7 +314,7 @@ describe('C11: a broker is suspected of having lost what it acknowledged', () =>
     expect(refusedInFull(exchange, 'unknown-producer', 5n)).toBe(true);
   });
 
-  test('not when it never said at which offset it stored', () => {
+  test('not when it never returned an offset', () => {
     const exchange = new Exchange();
     exchange.add(1);
     exchange.stored(exchange.only(), -1n);
@@ -342,7 +342,7 @@ test('without idempotence a failed batch is forgotten at once, and its late resp
   expect(exchange.partition.state).toBe('flowing');
 });
 
-describe('C9: a log that went back', () => {
+describe('C9: a truncated log', () => {
   test('an offset that is not above one acknowledged earlier proves nothing about the batches before it', () => {
     const exchange = new Exchange();
     exchange.add(1);
@@ -432,7 +432,7 @@ describe('C9: a log that went back', () => {
     expect(wentBack.bumps).toMatchObject([{ dataLossSuspected: false }]);
   });
 
-  test('a log that was cut by a single record is reported, too', () => {
+  test('a log that was truncated by a single record is reported, too', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     // The first batch has the offsets 0 and 1.
@@ -440,7 +440,7 @@ describe('C9: a log that went back', () => {
     expect(exchange.logsWentBack).toBe(1);
   });
 
-  test('a late response for an earlier batch has a lower offset, and that is no sign', () => {
+  test('a late response for an earlier batch has a lower offset, which indicates no loss', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -455,7 +455,7 @@ describe('C9: a log that went back', () => {
     ]);
   });
 
-  test('a recreated topic begins at offset 0, and that is no sign', () => {
+  test('a recreated topic begins at offset 0, which indicates no loss', () => {
     const exchange = new Exchange();
     exchange.add(1);
     exchange.stored(exchange.only(), 84n);
@@ -467,7 +467,7 @@ describe('C9: a log that went back', () => {
     expect(exchange.logsWentBack).toBe(0);
   });
 
-  test('a batch in flight when the topic was recreated is judged by its own response', () => {
+  test('a batch in flight when the topic was recreated is settled by its own response', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();
@@ -499,7 +499,7 @@ describe('C9: a leader that forgot the producer takes a later batch first', () =
   });
 });
 
-describe('C9: a batch that never left', () => {
+describe('C9: a batch that was never sent', () => {
   test('is not stored, though a later one is, whose response arrived first', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
@@ -540,7 +540,7 @@ describe('C11: no loss is suspected', () => {
     expect(exchange.bumps).toMatchObject([{ trigger: 'out-of-order', dataLossSuspected: true }]);
   });
 
-  test('when a batch that never left is the gap before those that were refused', () => {
+  test('when an unsent batch is the gap before those that were refused', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [stored, neverLeft, behind] = exchange.drain();

@@ -171,7 +171,7 @@ export class Exchange {
     this.carryOut(this.partition.ended(attempt.batch, 'refused', this.nowMs));
   }
 
-  /** Too large: two halves, one record each, take its place and its numbers (C11). */
+  /** Too large: two halves, one record each, replace it and take its sequence numbers (C11). */
   split(attempt: Attempt): void {
     const { batch } = attempt;
     this.partition.attemptEnded(attempt, true);

@@ -2,7 +2,7 @@ import { expect, test } from 'vitest';
 import { Exchange } from './exchange.testkit.ts';
 import { lastEpoch } from './partition.ts';
 
-test('C18: a partition is busy while a batch is out or ready, and not with one that only takes records', () => {
+test('C18: a partition is busy while a batch is in flight or ready, and not with one that only takes records', () => {
   const exchange = new Exchange();
   const { partition } = exchange;
   expect(partition).toMatchObject({ isBusy: false, wasUsed: false });
@@ -24,7 +24,7 @@ test('C8: the open batch continues taking records when an earlier one fails', ()
   expect(exchange.partition.open).toBe(open);
 });
 
-test('C14: a batch that is stored gives up its bytes, although an earlier one is still out', () => {
+test('C14: a batch that is stored releases its bytes, although an earlier one is still in flight', () => {
   const exchange = new Exchange().open();
   for (const batch of exchange.add(2)) batch.setBytes(Buffer.alloc(100));
   const attempts = exchange.drain();
@@ -40,7 +40,7 @@ test('nobody waits for a partition once the callers of its batches were notified
   expect(exchange.partition.isWaitedFor).toBe(false);
 });
 
-test('why nothing leaves is noted for batches that wait, and not for those that are out or over', () => {
+test('why nothing is sent is noted for waiting batches, and not for those in flight or settled', () => {
   const exchange = new Exchange().open();
   const sent = exchange.add(2);
   exchange.stored(exchange.drain()[1]!, 4n);
@@ -56,7 +56,7 @@ test.each<[string, (exchange: Exchange) => unknown]>([
   ['it lingers', ({ partition }) => Object.assign(partition, { isLingering: true })],
   ['a lane has it', ({ partition }) => Object.assign(partition, { isInLane: true })],
   [
-    'a request is out for which nobody waits',
+    'a request is in flight that nothing waits for',
     (exchange) => {
       exchange.add(1);
       exchange.only();

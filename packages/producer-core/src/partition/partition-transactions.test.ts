@@ -24,7 +24,7 @@ test('X3: a response of a transaction that was lost changes nothing, and the nex
   expect(partition.attemptEnded(attempt, true)).toBe(false);
 });
 
-test('C11: a log that was cut between two transactions is reported', () => {
+test('C11: a log that was truncated between two transactions is reported', () => {
   const exchange = afterOneBatch();
   exchange.partition.joinTransaction({ producerId: 7n, epoch: 1 });
   exchange.add(1);
@@ -32,12 +32,12 @@ test('C11: a log that was cut between two transactions is reported', () => {
   expect(exchange.logsWentBack).toBe(1);
 });
 
-test('X3: a batch that may be missing spoils the transaction with its error, and nothing else is decided', () => {
+test('X3: a batch that may be missing fails the transaction with its error, and nothing else is decided', () => {
   const exchange = afterOneBatch();
   const { partition } = exchange;
   const batch = exchange.add(1)[0]!;
   partition.attemptEnded(exchange.only(), true);
-  batch.lastError = new Error('no answer');
+  batch.lastError = new Error('no response');
   expect(partition.retriable(batch, 0)).toEqual([]);
   expect(partition.resolve('delivery-timeout', 0)).toEqual([
     { do: 'abort-transaction', trigger: 'delivery-timeout', cause: batch.lastError },

@@ -4,8 +4,8 @@ import type { Attempt, ProducerBatch } from './batch.ts';
 import { Exchange, sequences } from './exchange.testkit.ts';
 import { lastEpoch } from './partition.ts';
 
-describe('numbers', () => {
-  test('C2: a batch gets its numbers when it leaves, in the order of leaving', () => {
+describe('sequence numbers', () => {
+  test('C2: a batch gets its sequence numbers when it is sent, in send order', () => {
     const exchange = new Exchange().open();
     const [first, second] = exchange.add(2);
     expect(first!.baseSequence).toBe(-1);
@@ -13,7 +13,7 @@ describe('numbers', () => {
     expect([first!.baseSequence, second!.baseSequence]).toEqual([2, 4]);
   });
 
-  test('C3, C4: batches that come back keep their numbers and go in sequence order, before new ones', () => {
+  test('C3, C4: retried batches keep their sequence numbers and are sent in sequence order, before new ones', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [a, b, c] = exchange.drain();
@@ -30,7 +30,7 @@ describe('numbers', () => {
     expect([first!.baseSequence, second!.baseSequence]).toEqual([2_147_483_647, 1]);
   });
 
-  test('C10, P10: when epochs are used up nothing leaves until there is a new producer id', () => {
+  test('C10, P10: when epochs are exhausted nothing is sent until there is a new producer id', () => {
     const exchange = new Exchange({ epoch: lastEpoch });
     exchange.add(2);
     const attempt = exchange.only();
@@ -87,7 +87,7 @@ describe('the window', () => {
     expect(exchange.partition.gateIsOpen(exchange.leaderId, exchange.nowMs)).toBe(false);
   });
 
-  test('C7, P20: the gate closes soon after the last response: who leads then may know nothing of an idle producer', () => {
+  test('C7, P20: the gate closes soon after the last response: a later leader may have no state for an idle producer', () => {
     const exchange = new Exchange().open();
     expect(exchange.partition.gateIsOpen(exchange.leaderId, 999)).toBe(true);
     exchange.nowMs = 1_000;
@@ -107,7 +107,7 @@ describe('the window', () => {
     expect(exchange.partition.gateIsOpen(exchange.leaderId, 100)).toBe(false);
   });
 
-  test('C8: batches that never left give their numbers back', () => {
+  test('C8: the sequence numbers of unsent batches are reclaimed', () => {
     const exchange = new Exchange();
     exchange.add(1);
     exchange.notSent(exchange.only());
@@ -171,7 +171,7 @@ describe('responses', () => {
 });
 
 describe('C9: resolve, then bump', () => {
-  test('after a delivery timeout the others keep their numbers until all of them were refused', () => {
+  test('after a delivery timeout the others keep their sequence numbers until all of them were refused', () => {
     const exchange = new Exchange().open();
     exchange.add(3);
     const [oldest, second, third] = exchange.drain();
@@ -282,7 +282,7 @@ describe('C9: resolve, then bump', () => {
     expect(exchange.bumps).toMatchObject([{ renumbered: 0 }]);
   });
 
-  test('what may still arrive under its old numbers, however late, gets no new ones: its delivery status stays unknown', () => {
+  test('what may still arrive under its old sequence numbers, however late, gets no new ones: its delivery status stays unknown', () => {
     const exchange = new Exchange().open();
     const [oldest, lost, refused] = exchange.add(3);
     const attempts = exchange.drain();
@@ -381,7 +381,7 @@ describe('C9: resolve, then bump', () => {
   });
 });
 
-test('without idempotence there are no numbers, no gate and nothing to resolve', () => {
+test('without idempotence there are no sequence numbers, no gate and nothing to resolve', () => {
   const exchange = new Exchange({ idempotence: false });
   exchange.add(6);
   const attempts = exchange.drain();
@@ -402,7 +402,7 @@ test('a state that may not follow another is refused', () => {
 
 type Step = 'add' | 'drain' | 'store' | 'refuse' | 'lose' | 'not-sent' | 'retry' | 'expire' | 'new-leader';
 
-test('whatever comes, numbers have no gaps, five is kept, and every batch is settled once', () => {
+test('for any responses, sequence numbers have no gaps, the limit of five in flight holds, and every batch is settled once', () => {
   const step = fc.record({
     what: fc.constantFrom<Step>(
       'add',

@@ -52,7 +52,7 @@ describe('a recreated topic', () => {
     expect(exchange.bumps).toMatchObject([{ renumbered: 0 }]);
   });
 
-  test('C4, C9: batches that never left go before a later one is probed, since the new one takes any number', () => {
+  test('C4, C9: unsent batches are sent before a later one is probed, since the new one accepts any sequence number', () => {
     const exchange = new Exchange().open();
     exchange.add(4);
     const [failed, second, third, last] = exchange.drain();
@@ -110,7 +110,7 @@ describe('a recreated topic', () => {
     },
   );
 
-  test('C8: a batch that the former one may have is of unknown delivery status, whatever numbers it gets', () => {
+  test('C8: a batch that the former one may have is of unknown delivery status, whatever sequence numbers it gets', () => {
     const exchange = new Exchange().open();
     exchange.add(1);
     exchange.lose(exchange.only());
@@ -123,7 +123,7 @@ describe('a recreated topic', () => {
     expect(batch!.fate).toBe('unknown');
   });
 
-  test('C8: a batch that never left for the former one is certainly not stored, with numbers or without', () => {
+  test('C8: a batch that was never sent to the former one is certainly not stored, with or without sequence numbers', () => {
     const exchange = new Exchange().open();
     exchange.add(2);
     const [first, second] = exchange.drain();

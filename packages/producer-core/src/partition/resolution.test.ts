@@ -20,17 +20,17 @@ function batches(...facts: readonly Facts[]): ProducerBatch[] {
 }
 
 describe('C9: what a resolution does next', () => {
-  test('with nothing sequenced, or only what never left, the same epoch continues', () => {
+  test('with nothing sequenced, or only unsent batches, the same epoch continues', () => {
     expect(resolutionStep([])).toEqual({ do: 'continue' });
     expect(resolutionStep(batches({ left: false }))).toEqual({ do: 'continue' });
   });
 
-  test('when only failed batches are left, their numbers are a gap: bump', () => {
+  test('when only failed batches are left, their sequence numbers are a gap: bump', () => {
     expect(resolutionStep(batches({ settled: true, inDoubtAttempts: 1 }))).toEqual({ do: 'bump' });
     expect(resolutionStep(batches({ settled: true }, { left: false }))).toEqual({ do: 'bump' });
   });
 
-  test('the oldest that left is probed first', () => {
+  test('the oldest that was sent is probed first', () => {
     const [neverLeft, oldest, newest] = batches({ left: false }, {}, {});
     expect(resolutionStep([neverLeft!, oldest!, newest!])).toEqual({ do: 'ask', batch: oldest });
     const behindTwo = batches({ left: false }, { left: false }, {});
@@ -43,7 +43,7 @@ describe('C9: what a resolution does next', () => {
     expect(resolutionStep(batches({ isRefused: true }, { isRefused: true }))).toEqual({ do: 'bump' });
   });
 
-  test('where the log was cut, what never left is probed before a later one, and not after it', () => {
+  test('where the log was truncated, an unsent batch is probed before a later one, and not after it', () => {
     const [before, requested, after] = batches({ left: false }, {}, { left: false });
     for (const batch of [before!, requested!, after!]) batch.needsOwnAck = true;
     const sequenced = [before!, requested!, after!];
@@ -54,7 +54,7 @@ describe('C9: what a resolution does next', () => {
     expect(resolutionStep(sequenced)).toEqual({ do: 'bump' });
   });
 
-  test('behind one that was refused for what it is, only what may be stored already is probed', () => {
+  test('behind one that was refused for its content, only what may be stored already is probed', () => {
     const tooLarge = { isRefused: true, refusedOtherwise: true };
     expect(resolutionStep(batches(tooLarge, {}))).toEqual({ do: 'bump' });
     const behind = batches(tooLarge, {}, { inDoubtAttempts: 1 }, { settled: true, inDoubtAttempts: 1 });

@@ -2,7 +2,7 @@ import type { Partition } from '../partition/partition.ts';
 
 /**
  * Where records without a key go: one partition until it got about `switchBytes`, then the next, so that batches fill
- * (KIP-480, KIP-794). Partitions are visited in a random order that is dealt anew each round: every one is used once a round,
+ * (KIP-480, KIP-794). Partitions are visited in a random order that is reshuffled each round: every one is used once a round,
  * so the spread stays even however few rounds there are. Those without a leader are passed over while others have one.
  */
 export class StickyPartition {

@@ -178,7 +178,7 @@ describe('C16: while no producer is up', () => {
     expect(stored).toEqual(['a']);
   });
 
-  test('a producer that can’t be made fails the sends that needed it, with their delivery status, and is tried again for the next', async () => {
+  test('a producer that can’t be created fails the sends that needed it, with their delivery status, and is tried again for the next', async () => {
     const noBroker = new Error('no broker');
     const { pool, runtime } = setUp({ create: (made, usual) => (made === 0 ? Promise.reject(noBroker) : usual()) });
     const sent = watch(pool.send(record('a')));
@@ -203,7 +203,7 @@ describe('C16: while no producer is up', () => {
   test.each([
     ['nothing', undefined, 'undefined'],
     ['an object', {}, 'an object (Object)'],
-  ])('a create that returns %s is named as the mistake, and close is none the worse', async (_what, made, named) => {
+  ])('a create that returns %s is named as the mistake, and close still works', async (_what, made, named) => {
     const { pool, runtime } = setUp({ create: () => made });
     const sent = watch(pool.send(record('a')));
     await runtime.advance(1);

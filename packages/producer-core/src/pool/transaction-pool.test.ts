@@ -100,7 +100,7 @@ describe('X6: several transactions at a time', () => {
     expect(third).toEqual({ value: 'soon' });
   });
 
-  test('a producer that stopped for the age of its transaction is replaced; one that a newer process fenced is not', async () => {
+  test('a producer that stopped after a transaction timeout is replaced; one that a newer process fenced is not', async () => {
     const stopped = await benchWithStopped();
     expect(await outcomeOf(stopped)).toBe('committed');
     expect(stopped.made).toEqual(['billing-0', 'billing-0']);
@@ -121,11 +121,11 @@ describe('X6: several transactions at a time', () => {
     expect(each.made).toEqual(['billing-0']);
   });
 
-  test('one that can’t be replaced while the brokers are away is replaced by the next call, once', async () => {
+  test('one that can’t be replaced while the brokers are down is replaced by the next call, once', async () => {
     const stopped = await benchWithStopped();
     const { brokers, made, pool, runtime } = stopped;
     const { connect } = brokers;
-    brokers.connect = () => Promise.reject(new TransportError('No broker answers.', { sent: 'no', code: 'AWAY' }));
+    brokers.connect = () => Promise.reject(new TransportError('No broker responds.', { sent: 'no', code: 'AWAY' }));
     expect(await outcomeOf(stopped)).toBe('AWAY');
     expect(await outcomeOf(stopped)).toBe('AWAY');
     expect(pool.health()['billing-0']!.reason).toContain('transactionTimeoutMs');
@@ -154,7 +154,7 @@ describe('X6: several transactions at a time', () => {
     expect(transports.get('billing-0')!.isClosed).toBe(true);
   });
 
-  test('when one of them can’t be made there is no pool, and nothing is left open', async () => {
+  test('when one of them can’t be created there is no pool, and nothing is left open', async () => {
     const transports: CoordinatedTransport[] = [];
     const broken = new Error('no cluster');
     await expect(
@@ -221,7 +221,7 @@ describe('X6: a transaction inside a transaction of the pool', () => {
   });
 });
 
-test('a send without the right on the transactional id says which right is missing', async () => {
+test('a send without permission on the transactional id names the missing permission', async () => {
   const { runtime, pool, transports } = await bench({ size: 1 });
   transports.get('billing-0')!.onProduce = (request) => request.refuse('TRANSACTIONAL_ID_AUTHORIZATION_FAILED');
   await expect(runtime.runUntilSettled(pool.transaction((tx) => tx.send(payment)))).rejects.toMatchObject({

@@ -6,7 +6,7 @@ import { bench } from '../testkit/producer.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 
-describe('people’s code that throws', () => {
+describe('application code that throws', () => {
   test('hooks and logger that throw are counted, and lose nothing', async () => {
     const boom = (): never => {
       throw new Error('boom');
@@ -69,17 +69,20 @@ describe('people’s code that throws', () => {
     [() => Number.NaN, 'returned NaN'],
     [() => 'a' as unknown as number, 'returned a string'],
     [() => Promise.resolve(0) as unknown as number, 'returned an object (Promise)'],
-  ])('a partitioner that returns nonsense is a ConfigError of that record alone', async (partitioner, words) => {
-    const { producer, runtime, transport } = await bench({ partitioner });
-    const sent = watch(producer.send(record('a')));
-    const explicit = watch(producer.send({ ...record('b'), partition: 0 }));
-    await runtime.settle();
-    transport.only().respond();
-    await runtime.settle();
-    expect(sent.error).toBeInstanceOf(ConfigError);
-    expect((sent.error as Error).message).toContain(words);
-    expect(explicit.value).toBeDefined();
-  });
+  ])(
+    'a partitioner that returns an invalid value is a ConfigError of that record alone',
+    async (partitioner, words) => {
+      const { producer, runtime, transport } = await bench({ partitioner });
+      const sent = watch(producer.send(record('a')));
+      const explicit = watch(producer.send({ ...record('b'), partition: 0 }));
+      await runtime.settle();
+      transport.only().respond();
+      await runtime.settle();
+      expect(sent.error).toBeInstanceOf(ConfigError);
+      expect((sent.error as Error).message).toContain(words);
+      expect(explicit.value).toBeDefined();
+    },
+  );
 
   test.each([
     ['an Error', new Error('no idea')],
@@ -143,7 +146,7 @@ describe('people’s code that throws', () => {
     expect(producer.stats()).toMatchObject({ pendingRecords: 0, bufferUsedBytes: 0 });
   });
 
-  test('records that fail with nobody listening are counted and reported', async () => {
+  test('records that fail without a listener are counted and reported', async () => {
     const { producer, runtime, transport, events } = await bench();
     producer.enqueue(record('a'));
     producer.enqueue(record('b'));

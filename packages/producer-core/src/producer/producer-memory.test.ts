@@ -147,7 +147,7 @@ describe('C14: memory', () => {
     expect([first, second].every(({ value }) => value !== undefined)).toBe(true);
   });
 
-  test('C13: a hook that sends while a full batch leaves loses nothing', async () => {
+  test('C13: a hook that sends while a full batch is sent loses nothing', async () => {
     let extra = 0;
     const sends: { value?: unknown }[] = [];
     const hooks = {
@@ -165,7 +165,7 @@ describe('C14: memory', () => {
     expect(producer.stats()).toMatchObject({ pendingRecords: 0, bufferUsedBytes: 0 });
   });
 
-  test('C13: a record that is refused when memory is free again takes nobody with it', async () => {
+  test('C13: a record that is refused when memory is free again fails no other record', async () => {
     const partitioner = ({ value }: { value: unknown }): number => {
       if (value === 'bad') throw new Error('no idea');
       return 0;

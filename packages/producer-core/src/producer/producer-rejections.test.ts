@@ -7,7 +7,7 @@ import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 const record = (value: string) => ({ topic: 'payments', value });
 
 describe('C11: refusals', () => {
-  test('a record that waits while its topic is deleted and recreated goes to the new one, under new numbers if need be', async () => {
+  test('a record that waits while its topic is deleted and recreated goes to the new one, under new sequence numbers if necessary', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0 });
     watch(producer.send(record('a')));
     await runtime.settle();
@@ -57,7 +57,7 @@ describe('C11: refusals', () => {
     expect(transport.only()).toMatchObject({ brokerId: 3 });
   });
 
-  test('MESSAGE_TOO_LARGE: split in two within the same numbers, down to one record', async () => {
+  test('MESSAGE_TOO_LARGE: split in two within the same sequence range, down to one record', async () => {
     const { producer, runtime, transport } = await bench();
     const sends = ['a', 'b', 'c'].map((value) => watch(producer.send(record(value))));
     await runtime.settle();
@@ -145,7 +145,7 @@ describe('C11: refusals', () => {
     expect(sent.error).toMatchObject({ code: 'UNKNOWN_TOPIC', deliveryStatus: 'unknown', attempts: 5 });
   });
 
-  test('a code nobody knows fails the batch and hangs nothing', async () => {
+  test('an unknown error code fails the batch and hangs nothing', async () => {
     const { producer, runtime, transport } = await bench();
     const sent = watch(producer.send(record('a')));
     await runtime.settle();

@@ -6,8 +6,8 @@ import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 
-describe('C8: an attempt that did not leave', () => {
-  test('leaves its record certainly not stored, and uses up no number', async () => {
+describe('C8: an attempt that was not sent', () => {
+  test('leaves its record certainly not stored, and uses no sequence number', async () => {
     const { producer, runtime, transport } = await bench({ requestTimeoutMs: 400, deliveryTimeoutMs: 500 });
     transport.onProduce = (request) => request.lose('no');
     const late = watch(producer.send(record('late')));
@@ -36,7 +36,7 @@ describe('C8: an attempt that did not leave', () => {
 });
 
 describe('C9: partitions', () => {
-  test('P3, P6: a bump of one partition leaves the epoch and the numbers of the others as they are', async () => {
+  test('P3, P6: a bump of one partition leaves the epoch and the sequence numbers of the others as they are', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0 }, new ScriptedTransport({ payments: [1, 1] }));
     const send = async (partition: number, value: string) => {
       watch(producer.send({ ...record(value), partition }));

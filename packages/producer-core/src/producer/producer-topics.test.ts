@@ -24,7 +24,7 @@ describe('topics and partitions', () => {
     expect(transport.metadataRequests.length).toBeLessThan(2);
   });
 
-  test('a topic that is made while records wait for it is used, also when its leader learns of it last', async () => {
+  test('a topic that is created while records wait for it is used, also when its leader learns of it last', async () => {
     const transport = new ScriptedTransport({});
     const { producer, runtime } = await bench({}, transport);
     const late = watch(producer.send({ topic: 'late', value: 'b' }));
@@ -38,7 +38,7 @@ describe('topics and partitions', () => {
     expect(late.value?.offset).toBe(0n);
   });
 
-  test('a partition that does not exist is refused after one look, and one that was added is used', async () => {
+  test('a partition that does not exist is refused after one metadata lookup, and one that was added is used', async () => {
     const { producer, runtime, transport } = await bench();
     transport.onProduce = (request) => request.respond({ baseOffset: 0n });
     watch(producer.send(record('a')));
@@ -185,7 +185,7 @@ describe('a topic that is deleted and recreated', () => {
     expect(producer.stats().dataLossSuspected).toBe(1);
   });
 
-  test('a log that is cut again and again is counted each time, and put into words once a minute', async () => {
+  test('repeated log truncation is counted each time, and logged once a minute', async () => {
     const warnings: string[] = [];
     const { producer, runtime, transport } = await bench({
       logger: { info: () => {}, warn: (message) => warnings.push(message) },

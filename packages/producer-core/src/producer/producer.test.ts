@@ -7,8 +7,8 @@ import { ScriptedTransport } from '../testkit/scripted-transport.testkit.ts';
 
 const record = (value: string) => ({ topic: 'payments', value });
 
-describe('a record’s way', () => {
-  test('C2: a batch leaves with the producer’s id, its epoch and sequence, and comes back with offsets', async () => {
+describe('sending a record', () => {
+  test('C2: a batch is sent with the producer’s id, epoch and sequence number, and acknowledged with offsets', async () => {
     const { producer, runtime, transport } = await bench();
     const first = watch(producer.send(record('a')));
     const second = watch(producer.send({ topic: 'payments', key: 'k', value: 'b', timestamp: 123 }));
@@ -31,7 +31,7 @@ describe('a record’s way', () => {
     expect(outcomes.map(({ value }) => value)).toEqual([position, { ...position, offset: 10n }]);
   });
 
-  test('the offset of a record that is stored, and nobody says where, is -1n', async () => {
+  test('the offset of a record that is acknowledged without one is -1n', async () => {
     const { producer, runtime, transport } = await bench();
     const outcomes = [watch(producer.send(record('a'))), watch(producer.send(record('b')))];
     await runtime.settle();
@@ -40,7 +40,7 @@ describe('a record’s way', () => {
     expect(outcomes.map(({ value }) => value?.offset)).toEqual([-1n, -1n]);
   });
 
-  test('P1: ten thousand concurrent sends leave in the order of the calls', async () => {
+  test('P1: ten thousand concurrent sends are written in the order of the calls', async () => {
     const { producer, runtime, transport } = await bench();
     let offset = 0n;
     const stored: string[] = [];
@@ -127,7 +127,7 @@ describe('C8: the delivery timeout', () => {
     expect(waiting.error).toMatchObject({ name: 'DeliveryTimeoutError', deliveryStatus: 'not-stored' });
   });
 
-  test('a batch that was never sent fails as not-stored and uses up no number', async () => {
+  test('a batch that was never sent fails as not-stored and uses no sequence number', async () => {
     const transport = new ScriptedTransport({ payments: [-1] });
     const { producer, runtime } = await bench({ deliveryTimeoutMs: 1_000, requestTimeoutMs: 500 }, transport);
     const sent = watch(producer.send(record('a')));
@@ -194,7 +194,7 @@ describe('C8: the last problem of a record', () => {
   });
 });
 
-describe('C9: what failed with an open delivery status', () => {
+describe('C9: a batch that failed with an unknown delivery status', () => {
   test('keeps its memory until its partition is resolved, and then gives it back', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 0 });
     const first = watch(producer.send(record('a')));
@@ -296,7 +296,7 @@ describe('the end', () => {
     expect(events.at(-1)?.type).toBe('fatal');
   });
 
-  test('C11: what is on its way when the producer is fenced counts as sent', async () => {
+  test('C11: what is in flight when the producer is fenced counts as sent', async () => {
     const { producer, runtime, transport } = await benchWithOpenGate();
     watch(producer.send(record('a')));
     await runtime.advance(10);
@@ -326,7 +326,7 @@ describe('the end', () => {
   });
 });
 
-describe('people’s code that closes the producer while it closes', () => {
+describe('application code that closes the producer while it closes', () => {
   test('gets the promise that there is, and cuts nothing short', async () => {
     const closings: { value?: unknown; error?: unknown }[] = [];
     const hooks = { onAttemptStarted: () => void closings.push(watch(producer.close())) };

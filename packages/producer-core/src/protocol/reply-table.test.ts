@@ -72,7 +72,7 @@ describe('C11: what each response makes the producer do', () => {
     expect([...replyTable.keys()].sort((a, b) => a - b)).toEqual(expected.sort((a, b) => a - b));
   });
 
-  test('every code without a row fails the batch with its delivery status open, and hangs nothing', () => {
+  test('every code without a row fails the batch with an unknown delivery status, and hangs nothing', () => {
     for (let errorCode = -10; errorCode < 500; errorCode++) {
       if (replyTable.has(errorCode)) continue;
       expect(replyRow(errorCode)).toEqual({ action: 'refused', effect: 'maybe' });
@@ -80,7 +80,7 @@ describe('C11: what each response makes the producer do', () => {
   });
 });
 
-test('InitProducerId is retried after what passes by itself, and after nothing else', () => {
+test('InitProducerId is retried after transient errors only', () => {
   const retriable = Object.entries(code)
     .filter(([, errorCode]) => isRetriableForIdentity(errorCode))
     .map(([name]) => name);
@@ -98,7 +98,7 @@ test('InitProducerId is retried after what passes by itself, and after nothing e
   expect(isRetriableForIdentity(999)).toBe(false);
 });
 
-test('a response is described by its name, its number and the broker’s words', () => {
+test('a response is described by its name, its code and the broker’s message', () => {
   expect(describeErrorCode(10, undefined)).toBe('MESSAGE_TOO_LARGE (10)');
   expect(describeErrorCode(87, 'bad timestamp')).toBe('INVALID_RECORD (87): bad timestamp');
   expect(describeErrorCode(999, '')).toBe('UNKNOWN_ERROR_CODE_999 (999)');

@@ -82,7 +82,7 @@ describe('a record that can’t be sent is refused by the field’s name', () =>
     ['a Promise', Promise.resolve({ a: 'b' })],
     ['a Buffer', Buffer.from('a')],
     ['a function', () => ({ a: 'b' })],
-  ])('headers given as %s, which would be dropped without a word', (_what, headers) => {
+  ])('headers given as %s, which would be dropped silently', (_what, headers) => {
     expect(refusal({ topic: 't', value: 'v', headers }).fields).toEqual(['headers']);
   });
 

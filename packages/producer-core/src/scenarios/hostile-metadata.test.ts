@@ -31,7 +31,7 @@ async function misled(...responses: PartitionMetadata[][]) {
   return await bench({ retryBackoffMs: 20, metadataMaxAgeMs: 100 }, transport);
 }
 
-describe('metadata that makes no sense', () => {
+describe('invalid metadata', () => {
   test.each<[string, PartitionMetadata[]]>([
     ['names partition 200,000,000 alone', partitionsOf(200_000_000)],
     ['leaves out partition 0', partitionsOf(1, 2)],

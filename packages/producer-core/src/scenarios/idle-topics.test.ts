@@ -47,7 +47,7 @@ test('C10: a partition that was forgotten begins with a higher epoch, since its 
   ]);
 });
 
-test('C10: a partition of which a request is still out is not forgotten, though nobody waits for it', async () => {
+test('C10: a partition with a request in flight is not forgotten, although nothing waits for it', async () => {
   const transport = new ScriptedTransport({ payments: [1], job: [1] });
   transport.onProduce = (request) => {
     if (request.batch.topic === 'payments') request.respond();

@@ -12,7 +12,7 @@ const partitionsOf = (transport: ScriptedTransport) =>
   transport.take().map(({ brokerId, batches }) => [brokerId, batches.map(({ partition }) => partition)]);
 
 describe('C18: linger is a bound, not a wait', () => {
-  test('one caller pays no wait, and what comes while a batch is out shares the next', async () => {
+  test('a single caller does not wait, and records sent while a batch is in flight share the next', async () => {
     const { producer, runtime, transport } = await bench({ lingerMs: 100 });
     watch(producer.send(record('a')));
     await runtime.settle();
@@ -27,7 +27,7 @@ describe('C18: linger is a bound, not a wait', () => {
     expect(runtime.monotonicMs()).toBe(startedAtMs);
   });
 
-  test('lingerMs is the latest a batch leaves while others are out', async () => {
+  test('a batch waits at most lingerMs while others are in flight', async () => {
     const { producer, runtime, transport } = await benchWithOpenGate({ lingerMs: 20 });
     watch(producer.send(record('b')));
     await runtime.settle();
@@ -80,7 +80,7 @@ describe('C18: partitions of one broker', () => {
     expect(partitionsOf(transport)).toEqual([[1, [1, 2, 0]]]);
   });
 
-  test('leave together when the first of them has waited lingerMs', async () => {
+  test('are sent together when the first of them has waited lingerMs', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1, 1] });
     const { producer, runtime } = await bench({ lingerMs: 20 }, transport);
     send(producer, 0, 'a');
@@ -152,7 +152,7 @@ describe('C18: partitions of one broker', () => {
     expect(partitionsOf(transport)).toEqual([[1, [1]]]);
   });
 
-  test('continue waiting when a partition gets more whose batch is due and may not leave yet', async () => {
+  test('continue waiting when a partition gets more whose batch is due and may not be sent yet', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1] });
     const { producer, runtime } = await bench({ lingerMs: 20 }, transport);
     send(producer, 0, 'a');
@@ -169,7 +169,7 @@ describe('C18: partitions of one broker', () => {
     expect(partitionsOf(transport)).toEqual([[1, [1]]]);
   });
 
-  test('start anew after a batch that was due when its time ran out', async () => {
+  test('start over after a batch that was due when its time ran out', async () => {
     const transport = new ScriptedTransport({ payments: [1, 1] });
     const { producer, runtime } = await bench(
       { lingerMs: 20, requestTimeoutMs: 100, deliveryTimeoutMs: 200, maxInFlight: 2 },
@@ -265,7 +265,7 @@ describe('C18: partitions of several brokers', () => {
     return { producer, runtime, transport, sends, first: first!, second: second! };
   }
 
-  test('leave together, with the next records of the callers that the responses released', async () => {
+  test('are sent together, with the next records of the callers that the responses released', async () => {
     const { producer, runtime, transport, sends, first, second } = await withTwoRequests();
     watch(sends[0]!.then(() => send(producer, 0, 'c')));
     watch(sends[2]!.then(() => send(producer, 0, 'd')));

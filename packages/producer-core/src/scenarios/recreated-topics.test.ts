@@ -185,7 +185,7 @@ describe('C14: a topic that gets more partitions while memory is full', () => {
     return { ...set, fill, drain };
   }
 
-  test('records for a new one leave in the order of the calls, whatever each of them waited for', async () => {
+  test('records for a new one are sent in the order of the calls, whatever each of them waited for', async () => {
     const { producer, fill, drain } = await full(new ScriptedTransport());
     const toNew = (value: string): void => void watch(producer.send({ topic: 'payments', partition: 1, value }));
     toNew('1');

@@ -24,7 +24,7 @@ function responseWith(request: SentRequest, isUnknown: (batch: SentBatch) => boo
 const silent = { info: () => {}, warn: () => {} };
 
 describe('C11: a topic that is given up', () => {
-  test('takes only its own records with it, whatever else of it waits for new numbers', async () => {
+  test('takes only its own records with it, whatever else of it waits for new sequence numbers', async () => {
     const transport = new ScriptedTransport({ payments: [1], other: [1] });
     const { producer, runtime } = await bench({ lingerMs: 0, retryBackoffMs: 20 }, transport);
     const warm = watch(producer.send(record('opens the gate')));

@@ -24,7 +24,7 @@ export type NextStep =
   | Decision
   /** The response named the partition's new leader. */
   | { readonly do: 'follow-leader'; readonly brokerId: number; readonly leaderEpoch: number }
-  /** A batch was split: this part is to be compressed anew. */
+  /** A batch was split: this part must be recompressed. */
   | { readonly do: 'prepare'; readonly batch: ProducerBatch };
 
 /** How an attempt ended, and what that means for its batch and its partition (rule C11, row by row). */
@@ -119,7 +119,7 @@ export class AttemptOutcomes {
       case 'split':
         return this.#splitOrRefuse(partition, batch, result, nowMs);
       case 'fenced':
-        // The coordinator may have aborted the transaction for its age. It knows whether a newer producer is there (X5).
+        // The coordinator may have aborted the transaction after its timeout. It knows whether a newer producer is there (X5).
         if (this.#ports.transaction !== null) return this.#refuse(partition, batch, result, nowMs);
         this.#ports.fatal(fencedError(batch, result));
         return nothing;

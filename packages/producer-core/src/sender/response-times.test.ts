@@ -24,7 +24,7 @@ describe('how far behind a broker is', () => {
     expect(backlogMsAfter(40, 40, ...Array<number>(50).fill(10))).toBeLessThan(0.1);
   });
 
-  test('a way that has become longer is learned', () => {
+  test('a lasting increase in latency is learned', () => {
     expect(backlogMsAfter(1, ...Array<number>(8_000).fill(50))).toBeLessThan(1);
   });
 });

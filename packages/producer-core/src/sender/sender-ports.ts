@@ -48,6 +48,6 @@ export interface SenderPorts extends SettlementPorts {
   readonly outages: Outages;
   /** Ends with the producer. */
   readonly lifetime: AbortSignal;
-  /** The producer stops for good: another one has taken its place, or a state was impossible (C11). */
+  /** The producer stops permanently: a newer one has fenced it, or a state was impossible (C11). */
   fatal(error: Error): void;
 }

@@ -118,7 +118,7 @@ export class ScriptedTransport implements Transport {
   onInitProducerId: (() => Promise<ProducerIdentity>) | null = null;
   /** Called for each request; a test that wants everything stored responds here. */
   onProduce: (request: SentRequest) => void = () => {};
-  /** Where a batch that is acknowledged without an offset lies: far apart, so that no test has two batches in one place. */
+  /** Where a batch that is acknowledged without an offset lies: far apart, so that no test has two batches at one offset. */
   readonly #offsets = new Map<string, bigint>();
   readonly #nextOffset = (position: string): bigint => {
     const offset = this.#offsets.get(position) ?? 0n;

@@ -6,7 +6,7 @@ import { DeadlineLine } from './deadline-line.ts';
 const deadlineAt = (atMs: number): CallbackDeadline => Object.assign(new CallbackDeadline(() => {}), { atMs });
 
 describe('DeadlineLine', () => {
-  test('the first one is the oldest that is left, whoever leaves', () => {
+  test('the first one is the oldest remaining, whichever is removed', () => {
     const remove = fc.option(fc.nat(3_000), { nil: null });
     fc.assert(
       fc.property(fc.array(remove, { minLength: 1, maxLength: 6_000 }), (commands) => {
@@ -60,7 +60,7 @@ describe('DeadlineLine', () => {
     expect([line.size, line.first?.atMs]).toEqual([staying, staying === 0 ? undefined : 0]);
   });
 
-  test('cleared, it starts anew', () => {
+  test('starts over when it is cleared', () => {
     const line = new DeadlineLine();
     const gone = deadlineAt(5);
     line.add(gone);

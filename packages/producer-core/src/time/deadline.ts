@@ -1,4 +1,4 @@
-/** Something that wants to be called at a time. Lives in at most one queue, at one place. */
+/** Something that wants to be called at a time. Is in at most one queue, at one position. */
 export abstract class Deadline {
   /** On the runtime's monotonic clock. Changed only by the queue. */
   atMs = 0;

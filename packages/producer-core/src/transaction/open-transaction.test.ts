@@ -3,7 +3,7 @@ import type { Partition } from '../partition/partition.ts';
 import type { CoordinatedSession } from './coordinated-session.ts';
 import { OpenTransaction } from './open-transaction.ts';
 
-test('a partition that is added just when its transaction is spoiled does not join it', async () => {
+test('a partition that is added just as its transaction fails does not join it', async () => {
   const added = Promise.withResolvers<{ readonly action: 'done' }>();
   const session = {
     transactionalId: 'billing-1',

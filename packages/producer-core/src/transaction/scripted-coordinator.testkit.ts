@@ -49,7 +49,7 @@ export class CoordinatedTransport extends ScriptedTransport implements ProtocolT
   }
 
   /**
-   * The coordinator aborts what is open for its age, and refuses its producer from then on, as brokers before 4.0 do. `newer`: another process has
+   * The coordinator times out the open transaction, and refuses its producer from then on, as brokers before 4.0 do. `newer`: another process has
    * taken over the id since.
    */
   fence(newer: 'newer' | 'nobody'): void {

@@ -167,7 +167,7 @@ describe('transactions that don’t do much', () => {
   });
 
   test.each([1, 2] as const)(
-    'X5: version %i: one that nobody ends is aborted when its time is over, and the producer goes on',
+    'X5: version %i: one that is never ended is aborted at its timeout, and the producer continues',
     async (version) => {
       const bench = await transactionBench(version, { transactionTimeoutMs: 20_000 });
       const { producer, runtime, transport } = bench;
@@ -212,7 +212,7 @@ describe('transactions that don’t do much', () => {
     expect(transport.said()).toEqual(['abort']);
   });
 
-  test('work that continues after its end harms nobody', async () => {
+  test('work that continues after its end has no effect', async () => {
     const bench = await transactionBench(2, { transactionTimeoutMs: 1_000 });
     const late = Promise.withResolvers<void>();
     const first = watch(
@@ -239,7 +239,7 @@ describe('ids that can’t be used', () => {
     expect((error as Error).message).toMatch(/transactionTimeoutMs: 1800000 .* transaction\.max\.timeout\.ms/);
   });
 
-  test('31: a missing right on the transactional id is reported, and the same id can be tried again', async () => {
+  test('31: a missing permission on the transactional id is reported, and the same id can be tried again', async () => {
     const denied = 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED';
     for (const name of ['InitProducerId', 'FindCoordinator']) {
       const error = await refusedStart((transport) => transport.next(name, denied));
@@ -265,7 +265,7 @@ describe('ids that can’t be used', () => {
     await expect(bench.producer.begin()).rejects.toMatchObject({ code: 'PRODUCER_FENCED' });
   });
 
-  test('16: a single producer whose transaction was too old is not reported as fenced', async () => {
+  test('16: a single producer whose transaction timed out is not reported as fenced', async () => {
     const bench = await transactionBench(1, { transactionTimeoutMs: 10_000 });
     const error = await failureOf(bench, async (tx) => {
       await tx.send(payment('a'));
@@ -340,7 +340,7 @@ test('X2: a commit is unknown when close stops waiting for it, and ends its conn
   expect(done.error).toMatchObject({ code: 'COMMIT_UNKNOWN', outcome: 'unknown' });
 });
 
-test('X1: a send of work that was cut off need not be looked at either', async () => {
+test('X1: a send of work that was cut off need not be awaited either', async () => {
   const bench = await transactionBench(2, { transactionTimeoutMs: 20_000 });
   const slow = Promise.withResolvers<void>();
   const late: Promise<unknown>[] = [];
@@ -359,7 +359,7 @@ test('X1: a send of work that was cut off need not be looked at either', async (
   expect(unhandled).toEqual([]);
 });
 
-test('who listens to the signal may abort, and it is aborted once', async () => {
+test('a listener of the signal may abort, and it is aborted once', async () => {
   const bench = await transactionBench(2, { transactionTimeoutMs: 20_000 });
   const tx = await bench.producer.begin();
   const aborted = watch(new Promise((resolve) => tx.signal.addEventListener('abort', () => resolve(tx.abort()))));

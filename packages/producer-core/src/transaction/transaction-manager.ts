@@ -37,7 +37,7 @@ export interface TransactionRecords {
   wake(partitions: readonly Partition[]): void;
   /** Finds out whether the cluster was replaced. Never rejects. */
   checkCluster(): Promise<void>;
-  /** The producer stops for good. */
+  /** The producer stops permanently. */
   fatal(error: Error): void;
 }
 
@@ -305,7 +305,7 @@ export class TransactionManager implements TransactionRules {
     this.stop(this.#stoppedBy);
   }
 
-  /** The producer stops for good, or was closed. */
+  /** The producer stops permanently, or was closed. */
   stop(error: Error): void {
     if (this.#is('stopped')) return;
     this.#moveTo('stopped');

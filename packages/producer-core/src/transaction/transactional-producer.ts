@@ -102,7 +102,7 @@ class ExplicitTransactionHandle extends TransactionHandle implements BegunTransa
   /** Resolves when the owner's first call to end it has come to its end; `null` before that call. */
   #ending: Promise<void> | null = null;
 
-  /** It may have been aborted for its age: then its owner does not know yet. */
+  /** It may have been aborted by its timeout: then its owner does not know yet. */
   protected override get isAwaited(): boolean {
     return this.#ending === null || super.isAwaited;
   }

@@ -19,8 +19,8 @@ function noteRequests({ transport }: TransactionBench): string[] {
   return seen;
 }
 
-describe('X4: what is said to the coordinator', () => {
-  test('version 1: a partition is added before its first batch leaves, and the epoch continues', async () => {
+describe('X4: requests to the coordinator', () => {
+  test('version 1: a partition is added before its first batch is sent, and the epoch continues', async () => {
     const bench = await transactionBench(1);
     const seen = noteRequests(bench);
     for (const value of ['a', 'b']) await run(bench, (tx) => tx.send(payment(value)));
@@ -232,7 +232,7 @@ describe('X1: whole or not at all', () => {
   });
 });
 
-describe('X2: the end is retried, never turned round', () => {
+describe('X2: EndTxn is retried, and its result never reversed', () => {
   test.each([1, 2] as const)('version %i: a commit whose response was lost is retried', async (version) => {
     const bench = await transactionBench(version);
     const seen = noteRequests(bench);
@@ -270,14 +270,14 @@ describe('X2: the end is retried, never turned round', () => {
     },
   );
 
-  test('a response to a commit that makes no sense is no response', async () => {
+  test('an invalid response to a commit counts as no response', async () => {
     const bench = await transactionBench(1);
     bench.transport.next('commit', 'UNKNOWN_SERVER_ERROR', 'INVALID_REQUIRED_ACKS');
     await run(bench, (tx) => tx.send(payment('a')));
     expect(bench.transport.said().slice(-3)).toEqual(['commit', 'commit', 'commit']);
   });
 
-  test('a commit that got no response, and then refused, is not aborted: it may still be on its way', async () => {
+  test('a commit that got no response, and then refused, is not aborted: it may still be in flight', async () => {
     const bench = await transactionBench(2);
     bench.transport.next('commit', 'lost', 'TRANSACTION_ABORTABLE');
     expect(await failureOf(bench, (tx) => tx.send(payment('a')))).toMatchObject({ outcome: 'unknown' });
@@ -449,7 +449,7 @@ test('hooks report each transaction: how it ended, and why', async () => {
   expect(bench.producer.guarantees.promises.join(' ')).toContain('all of it or none');
 });
 
-test('a right that was taken away is reported as what it is, not as too old a transaction', async () => {
+test('a revoked permission is reported as such, not as a transaction timeout', async () => {
   const bench = await transactionBench(1);
   bench.transport.next('commit', 'TRANSACTIONAL_ID_AUTHORIZATION_FAILED');
   const failure = await failureOf(bench, (tx) => tx.send(payment('a')));

@@ -127,7 +127,7 @@ describe.each<[string, TlsOptions | undefined, KafkaConfig['ssl'], SocketFactory
   ['TLS', tlsServer, tlsClient, undefined],
   ['a factory’s TLS socket', tlsServer, tlsClient, directTls],
   ['a factory’s TLS over its own TCP socket', tlsServer, tlsClient, layeredTls],
-])('T4: bytes on their way by %s when the connection ends', (_, tls, ssl, socketFactory) => {
+])('T4: bytes in flight over %s when the connection ends', (_, tls, ssl, socketFactory) => {
   test('arrive when no response is pending: the close is graceful', async () => {
     await using broker = await startScriptedBroker({ tls });
     await using path = await startPath(broker);

@@ -189,8 +189,8 @@ describe('BrokerLink', () => {
   test('acks none settles without a reply, in order with others', async () => {
     await using broker = await startScriptedBroker();
     const link = linkTo(broker);
-    const none = produce(link, 'unanswered', longMs, 'none');
-    const all = produce(link, 'answered');
+    const none = produce(link, 'no-response', longMs, 'none');
+    const all = produce(link, 'acknowledged');
     expect((await none)[0]).toMatchObject({ errorCode: 0, baseOffset: -1n });
     (await broker.request(1)).reply(produceReply('payments', { baseOffset: 7n }));
     expect((await all)[0]?.baseOffset).toBe(7n);

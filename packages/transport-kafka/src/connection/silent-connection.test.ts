@@ -145,7 +145,7 @@ test('an authentication failure of the probe does not close the existing session
   link.close();
 });
 
-test('a broker that said that it will not read for a while is not doubted', async () => {
+test('a broker that announced a throttle time is not probed', async () => {
   await using broker = await startScriptedBroker();
   const opener = openerWith(plainOpener().open);
   const link = linkTo(broker, opener);

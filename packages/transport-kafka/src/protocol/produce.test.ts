@@ -129,7 +129,7 @@ describe('its response', () => {
     expect(results[0]?.errorMessage).toBe('no key');
   });
 
-  test('is understood without log start offsets, as some services speak', () => {
+  test('is understood without log start offsets, which some services omit', () => {
     const old = { index: 0, baseOffset: 8n, logAppendTimeMs: 1_700_000_000_123n };
     const { results } = read(bytesOf({ responses: [{ name: 'a', partitionResponses: [old] }] }, 3), one, 3);
     expect(results[0]).toMatchObject({ baseOffset: 8n, logAppendTimeMs: 1_700_000_000_123, logStartOffset: -1n });

@@ -24,7 +24,7 @@ async function talk(...responses: string[]): Promise<string[]> {
 }
 
 describe('SCRAM', () => {
-  test('says what RFC 7677 says in its example', async () => {
+  test('matches the example in RFC 7677', async () => {
     expect(await talk(challenge, `v=${signature}`)).toEqual([
       `n,,n=user,r=${nonce}`,
       `c=biws,r=${bothNonces},p=${proof}`,
@@ -37,7 +37,7 @@ describe('SCRAM', () => {
     ['nothing', ''],
     ['an empty signature', 'v='],
     ['a refusal', 'e=other-error'],
-  ])('a broker that ends with %s is not let near the records', async (_, last) => {
+  ])('a broker that ends with %s is not sent any records', async (_, last) => {
     await expect(talk(challenge, last)).rejects.toThrow(SaslError);
   });
 
@@ -50,7 +50,7 @@ describe('SCRAM', () => {
     },
   );
 
-  test('as many as are allowed are made', async () => {
+  test('the maximum number of iterations is accepted', async () => {
     await expect(talk(withIterations(maxIterations), `v=${signature}`)).rejects.toThrow('did not prove');
   });
 

@@ -39,7 +39,7 @@ function setUp(options: MemoryClusterOptions = {}) {
 const at = (partition: number, fetchOffset = 0n) => ({ partition, fetchOffset, partitionMaxBytes: 100_000 });
 const topics = [{ topic: 'payments', partitions: [at(0), at(1), at(2)] }];
 
-it('an incremental fetch returns only partitions with news, until they are forgotten', async () => {
+it('an incremental fetch returns only changed partitions, until they are forgotten', async () => {
   const { request, send } = setUp();
   const { sessionId, partitions } = await request({ sessionEpoch: 0, topics });
   expect(partitions).toHaveLength(3);

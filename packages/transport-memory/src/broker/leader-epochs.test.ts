@@ -3,7 +3,7 @@ import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import { expect, it } from 'vitest';
 import { simulateCluster } from '../testkit/simulated-cluster.testkit.ts';
 
-it('a reader learns where a leader’s term ended, and that it has read what is lost', async () => {
+it('a consumer learns where a leader epoch ended, and that it has read truncated records', async () => {
   const { cluster, runtime, transport, produce } = simulateCluster({ brokers: 2, replicationDelayMs: 50 });
   const send = async (leaderEpoch: number, currentLeaderEpoch = -1) => {
     const { leader } = cluster.partition('payments', 0);

@@ -75,7 +75,7 @@ describe('createMemoryCluster', () => {
   });
 });
 
-describe('C15: what is wrong is called what it is', () => {
+describe('C15: errors name the invalid value', () => {
   const { cluster } = simulateCluster({ brokers: 2, topics: { payments: { partitions: 2 } } });
   const partition = cluster.partition('payments', 0);
 
@@ -197,7 +197,7 @@ describe('topics', () => {
     expect(await runtime.runUntilSettled(sent)).toMatchObject({ errorCode: 6 });
   });
 
-  it('nothing is acknowledged after a topic’s end, whatever its brokers knew by then', async () => {
+  it('nothing is acknowledged after a topic’s deletion, whatever its brokers knew by then', async () => {
     const { runtime, cluster, send } = simulateCluster({
       brokers: 3,
       topics: { payments: { replicationFactor: 3 } },
@@ -269,7 +269,7 @@ describe('topics', () => {
     expect(await produce({ value: 'x'.repeat(100) })).toMatchObject({ errorCode: 10 });
   });
 
-  it('a partition made while a broker is down is led by another, and the broker follows when it is back', () => {
+  it('a partition created while a broker is down is led by another, and the broker follows when it is back', () => {
     const { cluster } = simulateCluster({ brokers: 2 });
     cluster.broker(1).kill();
     cluster.createTopic('refunds', { replicationFactor: 2 });

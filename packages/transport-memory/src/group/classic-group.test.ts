@@ -25,7 +25,7 @@ function join(memberId = '', { needsId = false, rebalanceTimeoutMs = 60_000 } = 
   group.join(request, (response) => joined.push(response));
 }
 
-it('a member that shows no sign of life is removed, and who waits for it continues', async () => {
+it('a member without heartbeats is removed, and the members that wait for it continue', async () => {
   join();
   join(); // the first one never joins again
   expect(joined).toHaveLength(1);
@@ -36,7 +36,7 @@ it('a member that shows no sign of life is removed, and who waits for it continu
   expect(group.heartbeat(member('c-1'), 1)).toBe(25);
 });
 
-it('a member that lives but does not join again is left behind when the rebalance is over', async () => {
+it('a live member that does not rejoin is removed at the rebalance timeout', async () => {
   join('', { rebalanceTimeoutMs: 3_000 });
   join('', { rebalanceTimeoutMs: 3_000 });
   await runtime.advance(2_999);
@@ -54,7 +54,7 @@ it('a rebalance waits for a pending member ID for one session timeout', async ()
   expect(joined[1]).toMatchObject({ memberId: 'c-2', members: [{ memberId: 'c-2' }] });
 });
 
-it('who waits for a leader that died has to join again', async () => {
+it('members that wait for a dead leader have to rejoin', async () => {
   join();
   join();
   join('c-1');

@@ -250,7 +250,7 @@ export class ClassicGroup {
     this.#arm();
   }
 
-  /** The returned error code tells the member when to rejoin. */
+  /** The returned error code says when the member must rejoin. */
   heartbeat(identity: MemberIdentity, generation: number): number {
     this.removeExpired();
     const member = this.#check(identity, generation);

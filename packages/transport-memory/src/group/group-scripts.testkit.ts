@@ -96,7 +96,7 @@ const topicsMs = 400;
 const offsetsTopic = 't';
 
 /**
- * Plays the steps of a script against a broker, a real one or ours, and returns its responses in the words of the recordings. Members of KIP-848
+ * Plays the steps of a script against a broker, a real one or ours, and returns its responses in the format of the recordings. Members of KIP-848
  * choose their ids, and have their names for it; those that a broker gives to classic members are shown as the members' names.
  */
 export class GroupScriptPlayer {

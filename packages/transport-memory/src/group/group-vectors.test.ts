@@ -36,7 +36,7 @@ vi.mock('./classic-group.ts', async (importOriginal) => {
 const groupId = 'group';
 const topic = 't';
 
-/** Plays a script's steps against the broker, each member on a connection of its own, and returns the responses in the words of the recording. */
+/** Plays a script's steps against the broker, each member on a connection of its own, and returns the responses in the format of the recording. */
 class Player {
   readonly #request: SendRequest;
   readonly #settle: Settle;

@@ -115,7 +115,7 @@ describe('M9: when its coordinator dies', () => {
   });
 });
 
-it('the log of groups does not grow for ever, and what counts is still in it', async () => {
+it('the group log stays bounded, and keeps the current state', async () => {
   const metadata = 'm'.repeat(4_000);
   for (let offset = 1; offset <= 600; offset++) await play('commit', [metadata, -1, offset % 4, offset]);
   const bytes = logOfGroup()
@@ -127,7 +127,7 @@ it('the log of groups does not grow for ever, and what counts is still in it', a
 });
 
 describe('time', () => {
-  it('a member without a heartbeat for 45 s is out, and the next heartbeat of another brings its partitions', async () => {
+  it('a member without a heartbeat for 45 s is removed, and the next heartbeat of another brings its partitions', async () => {
     await play('heartbeat', ['M', join]);
     await play('heartbeat', ['N', join]);
     await play('heartbeat', ['M', { epoch: 1, owned: { t: [0, 1] } }]);

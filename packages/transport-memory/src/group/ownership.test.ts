@@ -12,7 +12,7 @@ interface Reported {
   owned: readonly number[];
 }
 
-/** Members that do as they are told come and go, of all kinds, while coordinators die; and after each step nobody has what another has. */
+/** Well-behaved members of all kinds join and leave while coordinators die. After each step no partition has two owners. */
 async function play(seed: number): Promise<{ readonly story: string; readonly isWhole: boolean }> {
   const runtime = createSimulatedRuntime({ seed });
   const pick = <T>(from: readonly T[]): T => from[Math.floor(runtime.random() * from.length)]!;

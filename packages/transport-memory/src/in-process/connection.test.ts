@@ -5,7 +5,7 @@ import { simulateCluster } from '../testkit/simulated-cluster.testkit.ts';
 const refused = { name: 'TransportError', sent: 'no' };
 const lost = { name: 'TransportError', sent: 'maybe' };
 
-describe('T2: what left and what did not', () => {
+describe('T2: whether a request was sent', () => {
   it('a broker that is down refuses the connection: not sent', async () => {
     const { cluster, produce } = simulateCluster();
     cluster.broker(1).kill();
@@ -149,14 +149,14 @@ describe('T4: a request timeout closes its connection', () => {
     expect(runtime.pendingTasks).toBe(0);
   });
 
-  it('a timer that is not needed any more keeps no run from its end', async () => {
+  it('a timer that is no longer needed does not keep a run alive', async () => {
     const { runtime, produce } = simulateCluster();
     await produce({ producerId: 1, timeoutMs: 30_000 });
     expect(runtime.pendingTasks).toBe(0);
   });
 });
 
-describe('zombies: what was written is still worked on', () => {
+describe('zombie requests: what was written is still processed', () => {
   it('by a broker that was frozen and wakes up', async () => {
     const { runtime, cluster, transport, send } = simulateCluster();
     await runtime.runUntilSettled(transport.connect());

@@ -235,7 +235,7 @@ describe('a group', () => {
     expect(positions(await take(one, 1))).toEqual(['0@0']);
   });
 
-  it('takes new partitions in, and lets those of a deleted topic go', async () => {
+  it('is assigned new partitions, and loses those of a deleted topic', async () => {
     const simulated = simulateCluster();
     const { cluster } = simulated;
     const consumer = cluster.consumer(group);

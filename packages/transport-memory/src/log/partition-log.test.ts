@@ -75,7 +75,7 @@ describe('a log', () => {
     expect(() => log.append(batch)).toThrow(/Cannot append .* the log end offset is 2/);
   });
 
-  it('moves its start back when a cut takes the batch that it began in', () => {
+  it('moves its start back when a truncation removes the batch that it began in', () => {
     const log = new PartitionLog({ segmentBytes: 1_000, segmentMs: Number.POSITIVE_INFINITY }, 0);
     append(log, 2);
     append(log, 4);
@@ -105,7 +105,7 @@ describe('a log', () => {
     expect(log.endOfEpoch(9)).toEqual({ leaderEpoch: 5, endOffset: 12 });
   });
 
-  it('lets segments go by size and by age, whole, and never the active one or what is not replicated', () => {
+  it('deletes segments by size and by age, whole, and never the active one or what is not replicated', () => {
     const log = new PartitionLog({ segmentBytes: 200, segmentMs: Number.POSITIVE_INFINITY }, 0);
     for (let n = 0; n < 10; n++) append(log, 1, 0, n * 100);
     const never = Number.POSITIVE_INFINITY;

@@ -50,7 +50,7 @@ describe('M2: what is remembered', () => {
 });
 
 describe('M5: what is forgotten', () => {
-  it('tutorial: who stored nothing for the expiration time, whatever the records say', () => {
+  it('tutorial: a producer that stored nothing for the expiration time, whatever the records say', () => {
     const state = stateOf('tutorial');
     state.note(logBatch(0, 5_000, { timestampMs: 0 }));
     state.note(logBatch(1, 5_001, { producerId: 2, timestampMs: 90_000 }));
@@ -59,7 +59,7 @@ describe('M5: what is forgotten', () => {
     expect(state.expire(6_001)).toEqual([2n]);
   });
 
-  it('kafka-4: whose newest record is dated that long ago, whenever it was stored', () => {
+  it('kafka-4: a producer whose newest record is dated that long ago, whenever it was stored', () => {
     const state = stateOf('kafka-4');
     state.note(logBatch(0, 5_000, { timestampMs: 0 }));
     state.note(logBatch(1, 0, { producerId: 2, timestampMs: 9_000 }));

@@ -94,7 +94,7 @@ describe.each(['tutorial', 'kafka-4'] as const)('profile %s', (profile) => {
   });
 });
 
-describe('M2: a refusal names the numbers that a reader of the event looks for', () => {
+describe('M2: a refusal names the sequence numbers for its event', () => {
   it.each([
     ['an unknown producer', undefined, [0, 7, 8], ['no record of this producer id', 'sequence 7']],
     ['an older epoch', five, [2, 10, 11], ['epoch 2 is older', 'epoch 3']],

@@ -119,7 +119,7 @@ it('invalid requests get an error, and web pages are rejected', async () => {
   expect(await (await fetch(`${program.control}/events`)).text()).not.toContain('broker-killed');
 });
 
-it('a port that is taken, and a line that makes no sense, end it with a word on what to do', async () => {
+it('a port in use or an invalid command line ends it with advice', async () => {
   const other = createServer().listen(0, '127.0.0.1');
   await once(other, 'listening');
   const { port } = other.address() as { port: number };

@@ -4,7 +4,7 @@ import { afterBrokerDown, afterBrokerUp, electUnclean, type Leadership, noLeader
 const assigned = [1, 2, 3];
 const led = (leader: number, leaderEpoch: number, ...isr: number[]): Leadership => ({ leader, leaderEpoch, isr });
 
-describe('M6: who leads', () => {
+describe('M6: leader election', () => {
   it.each([
     { what: 'the leader goes down', before: led(1, 4, 1, 2, 3), down: [1], after: led(2, 5, 2, 3) },
     { what: 'a follower goes down', before: led(1, 4, 1, 2, 3), down: [2], after: led(1, 4, 1, 3) },

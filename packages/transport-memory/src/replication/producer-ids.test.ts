@@ -36,7 +36,7 @@ it('M1: a broker that waits for a block returns COORDINATOR_LOAD_IN_PROGRESS', a
   expect(await request()).toEqual({ producerId: 2n, epoch: 0 });
 });
 
-it('M1: a block on its way when the controller restarts is lost, and its ids are never given', async () => {
+it('M1: a block in flight when the controller restarts is lost, and its ids are never given', async () => {
   const { runtime, cluster, transport } = simulateCluster({ producerIdBlockSize: 5, producerIdBlockDelayMs: 50 });
   const request = () => runtime.runUntilSettled(transport.initProducerId());
   await expect(request()).rejects.toMatchObject({ errorCode: 14 });
@@ -47,7 +47,7 @@ it('M1: a block on its way when the controller restarts is lost, and its ids are
   expect((await request()).producerId).toBe(5n);
 });
 
-it('M1: a block on its way to a broker that restarts is lost as well', async () => {
+it('M1: a block in flight to a broker that restarts is lost as well', async () => {
   const { runtime, cluster, transport } = simulateCluster({ producerIdBlockSize: 5, producerIdBlockDelayMs: 50 });
   const request = () => runtime.runUntilSettled(transport.initProducerId());
   await expect(request()).rejects.toMatchObject({ errorCode: 14 });

@@ -134,7 +134,7 @@ describe('M6: acks=all', () => {
     expect([tryRespond, cluster.partition('payments', 0).highWatermark]).toEqual([true, 1]);
   });
 
-  it('a repeat of a batch that is still on its way to the followers waits for them as well', async () => {
+  it('a repeat of a batch that is still being replicated waits for them as well', async () => {
     const { runtime, cluster, send } = simulateCluster({ ...three, replicationDelayMs: 20 });
     cluster.faults.loseReply();
     void send({ producerId: 1 });
@@ -191,7 +191,7 @@ describe('M6: acks=all', () => {
     expect(cluster.partition('payments', 0).logEndOffset).toBe(1);
   });
 
-  it('a follower that freezes for a moment only is never missed', async () => {
+  it('a follower that freezes only briefly stays in the ISR', async () => {
     const { runtime, cluster, send, eventsOf } = simulateCluster({ ...three, sessionTimeoutMs: 500 });
     cluster.broker(2).pause();
     const sent = send({ producerId: 1 });
@@ -228,7 +228,7 @@ describe('M6: a leader that was deposed without learning of it', () => {
     expect(cluster.partition('payments', 0).logEndOffset).toBe(1);
   });
 
-  it('drops what it stored beyond the new leader’s log, and forgets the numbers', async () => {
+  it('drops what it stored beyond the new leader’s log, and forgets its sequence numbers', async () => {
     const { cluster, late, runtime, produce, eventsOf } = await freezeTheLeader();
     expect(await produce({ producerId: 1, baseSequence: 1, count: 4, broker: 2 })).toMatchObject({ baseOffset: 1n });
     cluster.broker(1).resume();
@@ -262,7 +262,7 @@ describe('M6: a leader that was deposed without learning of it', () => {
 });
 
 describe('M6: leaders', () => {
-  it('a broker that does not lead says who does', async () => {
+  it('a broker that is not the leader names the leader', async () => {
     const { produce } = simulateCluster(three);
     expect(await produce({ producerId: 1, broker: 2 })).toMatchObject({
       errorCode: 6,
@@ -306,7 +306,7 @@ describe('M6: leaders', () => {
     expect(await runtime.runUntilSettled(sent)).toMatchObject({ errorCode: 6, currentLeader: { brokerId: 2 } });
   });
 
-  it('a killed broker is missed after the election delay only', async () => {
+  it('a killed broker is detected only after the election delay', async () => {
     const { runtime, cluster } = simulateCluster({ ...three, electionDelayMs: 100 });
     const partition = cluster.partition('payments', 0);
     cluster.broker(1).kill();
@@ -316,7 +316,7 @@ describe('M6: leaders', () => {
     expect([partition.leader, partition.leaderEpoch]).toEqual([2, 1]);
   });
 
-  it('a broker that is back before it was missed leads under a new epoch, or lets another lead', async () => {
+  it('a broker that restarts before its failure is detected leads under a new epoch, or lets another lead', async () => {
     const { runtime, cluster } = simulateCluster({ electionDelayMs: 100 });
     cluster.broker(1).kill();
     cluster.broker(1).restart();

@@ -40,7 +40,7 @@ it('all four codecs are there to be tested', () => {
 describe.each(codecs)('M3: $name', (codec) => {
   const plain = batchOf({ producerId: 1, count: 50, value: 'payment of 12.50' });
 
-  it('a batch is looked into, stored as it was sent, and decoded for consumers', async () => {
+  it('a batch is validated, stored as it was sent, and decoded for consumers', async () => {
     const sent = await compressBatch(plain, codec);
     const memory = cluster();
     expect(await store(memory, sent)).toEqual([0]);

@@ -105,7 +105,7 @@ it.each([10, 20, 30, 40, 50])(
   },
 );
 
-it('M7: with a seed of its own the cluster’s chance is repeatable on any runtime', () => {
+it('M7: with a seed of its own the cluster’s randomness is repeatable on any runtime', () => {
   const draw = (seed: number) => {
     const cluster = createMemoryCluster({ seed, topics: { payments: {} } });
     return cluster.transport().metadata(['payments']);

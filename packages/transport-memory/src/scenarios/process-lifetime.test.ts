@@ -60,7 +60,7 @@ it('nor does one whose brokers still have something to do: a session to end, a l
   expect(stdout).toBe('closed\n');
 });
 
-it('a record that is on its way to those who read committed ones does', async () => {
+it('a record that is pending for read_committed consumers does', async () => {
   const { stdout } = await run(`
     import { createProducer } from '@sendonce/producer-core';
     import { createMemoryCluster } from '@sendonce/transport-memory';

@@ -309,7 +309,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(scene.seen).toEqual(['a', 'b']);
   });
 
-  test('23, 25: offsets are committed with the records, behind the last one; a stranger’s are refused', async () => {
+  test('23, 25: offsets are committed with the records, behind the last one; a non-member’s are refused', async () => {
     const scene = new Scene(version);
     const producer = await scene.producer();
     const records = [{ topic: 'orders', partition: 0, offset: 41n }];
@@ -343,7 +343,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
     expect(await scene.committedOffset('ledger')).toBe(42n);
   });
 
-  test('24: while markers are written, nobody reads the offsets of before', async () => {
+  test('24: while markers are written, the previous offsets are not returned', async () => {
     const scene = new Scene(version);
     const producer = await scene.producer();
     scene.cluster.faults.delayTransactionMarkers(1_000);
@@ -392,7 +392,7 @@ describe.each([1, 2] as const)('transaction version %i', (version) => {
   });
 });
 
-test('30: the finalized feature decides, and a producer that lives through the change continues', async () => {
+test('30: the finalized feature decides, and a running producer continues through the change', async () => {
   const scene = new Scene(1);
   const producer = await scene.producer({ metadataMaxAgeMs: 1_000 });
   for (const [index, version] of ([1, 2, 1, 2] as const).entries()) {

@@ -64,7 +64,7 @@ export class TransactionClient {
     for (;;) {
       const response = await this.init(transactionalId, null, transactionTimeoutMs);
       if (response.errorCode === 0) return { producerId: response.producerId, epoch: response.producerEpoch };
-      if (response.errorCode !== 51) throw new Error(`InitProducerId was answered ${response.errorCode}`);
+      if (response.errorCode !== 51) throw new Error(`InitProducerId returned ${response.errorCode}`);
       await this.#runtime.advance(20);
     }
   }

@@ -16,7 +16,7 @@ const partitions = [0, 1];
 const readCommitted = 1;
 const concurrentTransactions = 51;
 
-/** Plays a script's steps against a cluster, and returns its responses in the words of the recording. */
+/** Plays a script's steps against a cluster, and returns its responses in the format of the recording. */
 class Player {
   readonly #version: 1 | 2;
   readonly #client: TransactionClient;

@@ -46,7 +46,7 @@ describe('when the epochs of a producer id are used up', () => {
     expect(initialise(renewed, { ...request, identity: { ...last, epoch: 5 } }, nextProducerId, 0, 2)).toBe(90);
   });
 
-  it('a transaction that is aborted for its age, or by a new instance, ends the same way', () => {
+  it('a transaction that is aborted by its timeout, or by a new instance, ends the same way', () => {
     const fenced = fence(ongoing, nextProducerId, 1) as Transaction;
     expect(fenced).toMatchObject({ state: 'PrepareAbort', producerId: 7n, epoch: 32_767 });
     const aborted = complete(fenced, 2);
@@ -60,7 +60,7 @@ describe('when the epochs of a producer id are used up', () => {
     expect(initialise(taken, { timeoutMs: 60_000, identity: last }, nextProducerId, 0, 4)).toBe(90);
   });
 
-  it('and none is there yet, it has to come again', () => {
+  it('and no new ID is available yet, the request must be retried', () => {
     expect(endAndRaiseEpoch(ongoing, last, true, () => null, 1)).toBe(14);
     expect(fence(ongoing, () => null, 1)).toBe(14);
     expect(initialise(undefined, { timeoutMs: 1, identity: null }, () => null, 0, 1)).toBe(14);

@@ -91,7 +91,7 @@ describe('M8: what is read', () => {
   });
 });
 
-describe('M8: while markers are on their way', () => {
+describe('M8: while markers are in flight', () => {
   it('version 1: the next request must be retried, and nothing of the transaction can be read', async () => {
     const { client, cluster, runtime, seen } = scene(1);
     cluster.faults.delayTransactionMarkers(1_000);
@@ -403,7 +403,7 @@ it('an administrator sees whose transaction holds a partition back, and can end 
   expect(await abort()).toMatchObject({ partitions: [{ errorCode: 47 }, { errorCode: 3 }] });
 });
 
-it('the coordinators’ log does not grow for ever, and loses nothing that counts', async () => {
+it('the transaction log stays bounded, and keeps the current state', async () => {
   const { client, cluster } = scene(2);
   const idle = await client.start('idle');
   let me = await client.start(id);

@@ -39,7 +39,7 @@ function connect() {
   return { runtime, cluster, socket, request };
 }
 
-it('after ten minutes without a word a connection ends, and an event says why', async () => {
+it('after ten idle minutes a connection is closed, and an event says why', async () => {
   const { runtime, cluster, socket, request } = connect();
   await runtime.advance(9 * minuteMs);
   request();

@@ -65,7 +65,7 @@ it('a thousand clients are served, the next one is refused, and comes in when an
   }
 });
 
-it('a client that never reads is not listened to for long, and others are', async () => {
+it('a client that never reads gets backpressure, and others are served', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using other = new RawClient(address.brokers[0]!);
@@ -139,7 +139,7 @@ it('corrupt requests get a response or close their connection, and the broker su
   await sound.request(apiVersions, 0, {});
 });
 
-it('a member whose subscription makes no sense is refused by a group of KIP-848, and the broker lives', async () => {
+it('a member with a malformed subscription is refused by a KIP-848 group, and the broker survives', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);
@@ -199,7 +199,7 @@ it('an offset that is committed with a retention time is there', async () => {
   expect(await committedOf(client, 'g')).toBe(7n);
 });
 
-it('the largest offset is committed for the longest time, and the broker lives', async () => {
+it('the largest offset is committed for the longest time, and the broker survives', async () => {
   await using address = await createMemoryCluster({ topics }).listen();
   using client = new RawClient(address.brokers[0]!);
   const largest = 2n ** 63n - 1n;
@@ -214,7 +214,7 @@ it.each([
       client.send(initProducerId, 4, 1, { transactionalId: 'x'.repeat(40_000), transactionTimeoutMs: 1_000 }),
   ],
   ['a response', (client: RawClient) => client.send(createTopics, 2, 1, { topics: [{ name: 'x'.repeat(32_767) }] })],
-])('a text that is too long for %s ends its connection, and the broker lives', async (_, send) => {
+])('a text that is too long for %s ends its connection, and the broker survives', async (_, send) => {
   const cluster = createMemoryCluster();
   await using address = await cluster.listen();
   using client = new RawClient(address.brokers[0]!);

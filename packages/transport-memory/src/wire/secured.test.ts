@@ -50,7 +50,7 @@ describe('kafkajs logs in', () => {
   );
 });
 
-it('TLS: kafkajs sends by it, one that does not speak it is turned away, and a killed broker ends its connections', async () => {
+it('TLS: kafkajs sends by it, a client without TLS is rejected, and a killed broker ends its connections', async () => {
   const cluster = createMemoryCluster({ topics });
   await using address = await cluster.listen({ tls: { key, cert }, users, advertisedHost: 'localhost' });
   const sasl = { mechanism: 'plain', username: 'payments', password: users.payments } as const;
@@ -68,7 +68,7 @@ it('TLS: kafkajs sends by it, one that does not speak it is turned away, and a k
   await disconnected;
 });
 
-it('a connection that says nothing before TLS does not hold up the end', async () => {
+it('a connection that stays silent before the TLS handshake does not delay close', async () => {
   const address = await createMemoryCluster().listen({ tls: { key, cert } });
   const silent = connect(Number(address.brokers[0]!.split(':')[1]), '127.0.0.1').on('error', () => {});
   await once(silent, 'connect');
@@ -79,7 +79,7 @@ it('an invalid certificate is reported before any port is opened', async () => {
   await expect(createMemoryCluster().listen({ tls: { key, cert: 'none' } })).rejects.toThrow(/^tls: /);
 });
 
-describe('who has not logged in', () => {
+describe('a client that has not authenticated', () => {
   it('gets no response to other requests, and the connection closes', async () => {
     const cluster = createMemoryCluster({ topics });
     await using address = await cluster.listen({ users });
@@ -89,7 +89,7 @@ describe('who has not logged in', () => {
     expect(cluster.events.at(-1)).toMatchObject({ reason: expect.stringContaining('before authentication') });
   });
 
-  it('can not do it out of turn, twice, or by a mechanism that is not there', async () => {
+  it('cannot authenticate out of order, twice, or with an unsupported mechanism', async () => {
     const cluster = createMemoryCluster({ topics });
     await using address = await cluster.listen({ users });
     using client = new RawClient(address.brokers[0]!);
@@ -100,7 +100,7 @@ describe('who has not logged in', () => {
     expect([await choose('PLAIN'), await say('nonsense'), await say('\0payments\0s=e,cret')]).toEqual([34, 58, 34]);
   });
 
-  it('needs not, where there are no users', async () => {
+  it('need not authenticate where there are no users', async () => {
     await using address = await createMemoryCluster().listen();
     using client = new RawClient(address.brokers[0]!);
     expect(await client.request(saslHandshake, 1, { mechanism: 'PLAIN' })).toEqual({ errorCode: 34, mechanisms: [] });

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { type MemoryHolder, SharedMemory } from './shared-memory.ts';
 
-it('who holds most has to go when all together hold too much; who left is not counted', () => {
+it('the connection that holds the most is closed when the total exceeds the limit; closed ones are not counted', () => {
   const memory = new SharedMemory(100);
   const refused: string[] = [];
   const hold = (name: string, heldBytes: number): MemoryHolder => {

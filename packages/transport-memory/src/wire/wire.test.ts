@@ -131,7 +131,7 @@ it('a client that is newer than the broker learns which versions there are', asy
   expect(body.apiKeys).toContainEqual({ apiKey: 18, minVersion: 0, maxVersion: 4 });
 });
 
-describe('bytes that make no sense end their connection, and an event says why', () => {
+describe('malformed bytes close their connection, and an event says why', () => {
   const frame = (...bytes: number[]): Buffer => Buffer.from([0, 0, 0, bytes.length, ...bytes]);
 
   it.each([

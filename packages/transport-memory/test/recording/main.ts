@@ -20,7 +20,7 @@ const file = new URL('../../vectors/consumer-groups-kafka-4.1.json', import.meta
 
 await using kafka = await startKafka();
 using client = new BrokerClient(kafka.brokerPort(1));
-// Whoever asks for a coordinator first has the log of all groups made.
+// The first FindCoordinator request creates the offsets topic.
 const isThere = async () =>
   (await client.ask('', findCoordinator, 4, { coordinatorKeys: ['any'] })).coordinators[0]!.errorCode === 0;
 while (!(await isThere())) await sleep(100);

@@ -161,7 +161,7 @@ export class RandomScript {
     const known = this.#known.get(member)!;
     const wasUpgraded = this.#isClassic;
     if (response.error !== 0) {
-      // Fenced, or unknown: it has to begin anew.
+      // Fenced, or unknown: it has to rejoin from epoch 0.
       if (said.epoch === known.epoch) Object.assign(known, out);
       return;
     }
@@ -214,7 +214,7 @@ export class RandomScript {
     this.#mustJoin = false;
   }
 
-  /** In a group of KIP-848 the coordinator deals the partitions, and nobody waits for others. */
+  /** In a group of KIP-848 the coordinator assigns the partitions, and nobody waits for others. */
   async #joinAlone(member: string, hasRestarted = false): Promise<void> {
     await this.#join([member], hasRestarted);
     await this.#sync([member]);

@@ -3,7 +3,7 @@ import { Coverage } from '../coverage.ts';
 import { consumingModes } from './plan.ts';
 import { runConsumingSeed } from './run-seed.ts';
 
-/** `npm run sim:consume -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7` for one with its story. */
+/** `npm run sim:consume -- --mode operations --from 0 --seeds 100 [--wire]`, or `--seed 7` for one with its trace. */
 const { values } = parseArgs({
   options: {
     mode: { type: 'string', default: 'operations' },

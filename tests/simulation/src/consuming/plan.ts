@@ -59,7 +59,7 @@ export interface ConsumingPlan {
   readonly messagesPerTransaction: number;
   /** Nothing happens that excuses running a handler twice. */
   readonly handlesOnce: boolean;
-  /** So many of the seats have a `groupInstanceId`. */
+  /** So many of the member slots have a `groupInstanceId`. */
   readonly staticSeats: number;
   /** Members that there are at once, at most. */
   readonly seats: number;

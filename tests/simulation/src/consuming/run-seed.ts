@@ -25,13 +25,13 @@ export interface ConsumingResult {
 }
 
 export interface ConsumingRun {
-  /** Keep the story of the run. */
+  /** Keep the trace of the run. */
   readonly isTraced?: boolean;
   /** Members have the transport that ships, over connections in the process. */
   readonly isOnWire?: boolean;
 }
 
-/** More than any run needs: who comes here spins. */
+/** More than any run needs: reaching it means a livelock. */
 const stepsMax = 2_000_000;
 /** Once nothing goes wrong any more, a group has to be done by then. */
 const catchUpMaxMs = { calm: 600_000, rough: 600_000, operations: 180_000, stalls: 600_000 };

@@ -3,7 +3,7 @@ import type { Coverage } from '../coverage.ts';
 import type { ConsumingMode } from './plan.ts';
 import { runConsumingRange } from './seed-range.ts';
 
-/** Runs the seeds, and fails with the command that tells the story of the first that broke something. */
+/** Runs the seeds, and fails with the command that prints the trace of the first failing one. */
 export async function expectNoFailure(
   mode: ConsumingMode,
   from: number,
@@ -13,6 +13,6 @@ export async function expectNoFailure(
   console.log(`simulating ${mode} groups of consumers, seeds ${from} to ${from + count - 1}`);
   const { failed, coverage } = await runConsumingRange({ from, count, mode, isOnWire });
   const again = `npm run sim:consume -- --mode ${mode}${isOnWire ? ' --wire' : ''} --seed ${failed?.seed}`;
-  expect(failed, `its story: ${again}`).toBeNull();
+  expect(failed, `its trace: ${again}`).toBeNull();
   return coverage;
 }

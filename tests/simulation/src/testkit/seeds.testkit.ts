@@ -4,7 +4,7 @@ import { describeFailure } from '../report.ts';
 import type { SeedWatch } from '../run-seed.ts';
 import { type RangeResult, runRange, type SeedRange } from '../seed-range.ts';
 
-/** Where fresh seeds begin: another place each time the tests run. */
+/** Where fresh seeds begin: another value each time the tests run. */
 export const freshFrom = 1_000_000 + Math.floor(Math.random() * 1_000_000_000);
 
 type RunSeeds = (range: SeedRange) => Promise<RangeResult>;
@@ -23,7 +23,7 @@ export async function expectNoFailure(
   return result;
 }
 
-/** One that `watch` looks on at: see {@link SpanBalance}. */
+/** One that `watch` observes: see {@link SpanBalance}. */
 export const watched =
   (watch: () => SeedWatch): RunSeeds =>
   (range) =>

@@ -57,7 +57,7 @@ export class SpanBalance {
 
   #violationsOf({ session, telemetry, producer }: Observed): Violation[] {
     const found: Violation[] = [];
-    // A process that died ended nothing; who continues without it switches its telemetry off.
+    // A process that died ended nothing; its successor switches its telemetry off.
     if (session.crashed) telemetry.disable();
     else if (telemetry.openSpans > 0) {
       found.push({

@@ -24,7 +24,7 @@ interface Running {
 
 /**
  * Takes inputs in turn, and writes an output for each in the transaction that commits the input's offset. Its processes crash, freeze and are
- * replaced. All have one transactional id, which fences who wakes up; or they are members of a group and have ids of their own, so that only the
+ * replaced. All have one transactional id, which fences a process that wakes up; or they are members of a group and have ids of their own, so that only the
  * group's generation does.
  */
 export class Application {

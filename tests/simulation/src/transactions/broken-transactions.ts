@@ -192,7 +192,7 @@ export const brokenTransactions: readonly BrokenProducer[] = [
     patches: [{ file: consumed, find: 'BigInt(offset) + 1n', replace: 'BigInt(offset)' }],
   },
   {
-    name: 'a fence after an unanswered commit is reported as an abort',
+    name: 'a fence after a commit without a response is reported as an abort',
     rule: 'X5',
     from: 63,
     seedsMax: 1_000,

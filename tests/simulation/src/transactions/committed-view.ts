@@ -21,7 +21,7 @@ const commitKind = 1;
 
 /**
  * What a partition's log shows to readers of committed records, by Kafka's rules and from the bytes alone: records of a transaction count from
- * its marker on, in the places where they lie.
+ * its marker on, at their own offsets.
  */
 export function committedView(batches: readonly Buffer[]): CommittedView {
   const visible: VisibleRecord[] = [];

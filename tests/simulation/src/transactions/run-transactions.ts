@@ -16,7 +16,7 @@ export interface RunTransactionSeedOptions {
   readonly seed: number;
   /** Default: drawn from the seed. */
   readonly profile?: ProfileName | undefined;
-  /** Keep the story of the run. */
+  /** Keep the trace of the run. */
   readonly traced?: boolean;
 }
 
@@ -31,7 +31,7 @@ export interface TransactionSeedResult {
 
 /** Then the faults end early: without a limit a tenth of the seeds took half of the time. */
 const transactionsMax = 40;
-/** More than any run needs: who comes here spins. */
+/** More than any run needs: reaching it means a livelock. */
 const stepsMax = 600_000;
 /** How often a coordinator looks for transactions that are too old, and a little more. */
 const timeoutCheckMs = 11_000;
@@ -100,12 +100,12 @@ async function runPlan(world: TransactionWorld): Promise<void> {
   world.network?.calm();
   faults.mend();
   trace.note('heal', () => 'no more faults from here on');
-  // A fault that had struck may still take a broker down.
+  // A fault that was already triggered may still take a broker down.
   await runtime.run({ untilMs: runtime.monotonicMs() + 6_000, maxSteps: stepsMax });
   faults.mend();
   const finished = Promise.all([...running, ...applications.map((application) => application.finish())]);
   await runtime.runUntilSettled(finished, { maxSteps: stepsMax });
-  // What nobody ends is aborted for its age, and requests that outlived their connections arrive.
+  // Transactions that are left open time out, and requests that outlived their connections arrive.
   const restMs = plan.producer.transactionTimeoutMs + timeoutCheckMs + heldBackMaxMs;
   await runtime.run({ untilMs: runtime.monotonicMs() + restMs, maxSteps: stepsMax });
   const views = Array.from({ length: plan.partitions }, (_, partition) =>

@@ -21,7 +21,7 @@ describe('transactions in simulation', () => {
   }, 180_000);
 });
 
-describe('the checker, on what a reader sees', () => {
+describe('the checker, on what a read_committed consumer sees', () => {
   const entry = (id: number, outcome: TransactionEntry['outcome'], more: Partial<TransactionEntry> = {}) => ({
     id,
     application: 'app',

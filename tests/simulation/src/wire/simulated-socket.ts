@@ -38,7 +38,7 @@ class Flow {
     this.move();
   }
 
-  /** The last word, behind everything that waits. */
+  /** The end of the stream, behind everything that is queued. */
   end(): void {
     this.#isEnding = true;
     this.move();

@@ -171,7 +171,7 @@ describe('snappy', () => {
 
 describe('lz4', () => {
   const lz4 = byName.get('lz4')!;
-  /** A Java frame whose bytes are changed at some places. */
+  /** A Java frame whose bytes are changed at some positions. */
   const javaFrame = javaBatches.find(({ compression }) => compression === 'lz4')!.bytes.subarray(batchHeaderBytes);
   const changed = (at: number, byte: number) =>
     Buffer.from(javaFrame.map((each, index) => (index === at ? byte : each)));

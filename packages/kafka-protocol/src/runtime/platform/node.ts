@@ -31,7 +31,7 @@ export const writeUtf8: (buffer: Buffer, text: string, at: number) => number =
     ? (buffer, text, at) => (buffer as Buffer & WritesUtf8).utf8Write(text, at, buffer.length - at)
     : (buffer, text, at) => buffer.write(text, at);
 
-/** Says something to whoever runs the program. */
+/** Emits a warning to the operator. */
 export const warn = (message: string, code: string): void =>
   process.emitWarning(message, { type: 'SendonceWarning', code });
 

@@ -107,7 +107,7 @@ export async function leaderOf(transport: Transport, topic: string, partition: n
   return leader;
 }
 
-/** Numbers and sends batches of one producer id to one partition, as a case tells it. */
+/** Numbers and sends batches of one producer id to one partition, as a case directs. */
 export class RawProducer {
   readonly transport: Transport;
   readonly topic: string;

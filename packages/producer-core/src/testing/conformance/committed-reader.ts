@@ -58,7 +58,7 @@ export class CommittedReader {
     return values;
   }
 
-  /** What the group goes on with in the topic's first partition; -1n while it has nothing committed. */
+  /** The group's committed offset in the topic's first partition; -1n while it has nothing committed. */
   async committedOffset(groupId: string): Promise<bigint> {
     let committed = -1n;
     await eventually(this.#environment, 'the group says where it is', async () => {

@@ -10,7 +10,7 @@ import {
 import type { ConformanceCase } from './environment.ts';
 
 const timeoutMs = 400;
-/** More than the system of whoever does not read takes in, and less than the smallest limit of a topic. */
+/** More than the socket buffers of a peer that does not read can hold, and less than the smallest limit of a topic. */
 const largeValueBytes = 900_000;
 
 /** Requests and replies that get lost, late or cut off. */
@@ -81,8 +81,8 @@ export const faultCases: readonly ConformanceCase[] = [
       const second = producer.send(producer.batch(1, ['second', 'third']));
       const third = producer.send(producer.batch(3, ['fourth']));
       held.release();
-      assert.equal((await second).baseOffset, 1n, 'the answer to the second request');
-      assert.equal((await third).baseOffset, 3n, 'the answer to the third request');
+      assert.equal((await second).baseOffset, 1n, 'the response to the second request');
+      assert.equal((await third).baseOffset, 3n, 'the response to the third request');
       assert.ok(environment.faults.connectionsOpened() > connections, 'a new connection was opened');
       assert.deepEqual(await producer.values(), ['first', 'second', 'third', 'fourth']);
     },
@@ -143,7 +143,7 @@ export const faultCases: readonly ConformanceCase[] = [
         const { errorCode } = await producer.send(batch);
         assert.ok(
           errorCode === 0 || errorCode === protocolErrorCodes.DUPLICATE_SEQUENCE_NUMBER,
-          `answered ${errorCode}`,
+          `returned ${errorCode}`,
         );
       }
       assert.deepEqual(await producer.values(), ['v0', 'v1', 'v2']);

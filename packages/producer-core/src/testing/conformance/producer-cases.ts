@@ -276,7 +276,7 @@ export const producerCases: readonly ConformanceCase[] = [
       const held = environment.faults.holdReplies({ api: 'produce', times: 1000 });
       const large = valuesFrom(0, 40).map((value) => `${value} ${'x'.repeat(1000)}`);
       const outcomes = sendEach(producer, topic, large);
-      await eventually(environment, 'answers are held', () => held.count > 0);
+      await eventually(environment, 'responses are held', () => held.count > 0);
       await delay(environment, 1000);
       environment.faults.clear();
       const settled = await outcomes;

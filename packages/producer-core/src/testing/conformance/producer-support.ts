@@ -112,9 +112,9 @@ export async function assertAcknowledgedStoredOnceInOrder(
     if (metadata === undefined) continue;
     const position = positions.get(value);
     assert.ok(position !== undefined, `${value} was acknowledged and is not stored`);
-    assert.equal(position.partition, metadata.partition, `${value} is in the partition that its answer named`);
+    assert.equal(position.partition, metadata.partition, `${value} is in the partition that its response named`);
     if (metadata.offset >= 0n) {
-      assert.equal(position.offset, metadata.offset, `${value} is at the offset that its answer named`);
+      assert.equal(position.offset, metadata.offset, `${value} is at the offset that its response named`);
     }
     const before = newest.get(position.partition);
     assert.ok(before === undefined || before < position.offset, `${value} is stored in send order`);

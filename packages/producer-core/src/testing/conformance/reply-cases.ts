@@ -48,7 +48,10 @@ function failsBatch(errorCode: number, errorClass: new (...args: never[]) => Del
       const refused = await sendEach(producer, topic, ['refused']);
       const { error } = refused[0]!;
       assert.ok(error instanceof errorClass, `a ${errorClass.name}, not ${String(error)}`);
-      assert.ok(error.message.includes(protocolErrorName(errorCode)), `the message names the answer: ${error.message}`);
+      assert.ok(
+        error.message.includes(protocolErrorName(errorCode)),
+        `the message names the error code: ${error.message}`,
+      );
       const after = await sendEach(producer, topic, valuesFrom(20, 20));
       for (const outcome of after) assert.equal(outcome.error, undefined);
       await assertAcknowledgedStoredOnceInOrder(environment, topic, [...before, ...refused, ...after]);

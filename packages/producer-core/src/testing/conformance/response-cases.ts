@@ -123,7 +123,7 @@ export const responseCases: readonly ConformanceCase[] = [
     } else {
       assert.ok(
         first.errorCode === code.OUT_OF_ORDER_SEQUENCE_NUMBER || first.errorCode === code.UNKNOWN_PRODUCER_ID,
-        `answered ${first.errorCode}`,
+        `returned ${first.errorCode}`,
       );
     }
   }),
@@ -258,7 +258,7 @@ export const responseCases: readonly ConformanceCase[] = [
         const { errorCode } = await producer.send(batch);
         assert.ok(
           errorCode === code.CORRUPT_MESSAGE || errorCode === code.INVALID_RECORD,
-          `${what}: answered ${errorCode}`,
+          `${what}: returned ${errorCode}`,
         );
       }
       assert.equal((await producer.send(producer.batch(0, ['whole']))).baseOffset, 0n);

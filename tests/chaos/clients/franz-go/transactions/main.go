@@ -38,7 +38,7 @@ func milliseconds(text string) time.Duration {
 	return time.Duration(ms) * time.Millisecond
 }
 
-// The error says that the client can't go on.
+// The error says that the client can't continue.
 func transact(client *kgo.Client, id string, isCommit bool, partitions []string) (string, error) {
 	ctx := context.Background()
 	if err := client.BeginTransaction(); err != nil {
