@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from 'node:fs';
 import { join } from 'node:path';
 import { opening } from './src/chapters/double-payment.ts';
+import { EventFinder } from './src/film/event-finder.ts';
 import { type Film, filmOf, lineAt, storyMsAt } from './src/film/film.ts';
-import { FindNews } from './src/film/find-news.ts';
 import { drawScene } from './src/page/draw-scene.ts';
 import type { Sprite } from './src/stage/sprite.ts';
 import { play } from './src/story/play.ts';
@@ -161,7 +161,7 @@ text{font-family:Figtree,Avenir Next,Segoe UI,system-ui,sans-serif;font-weight:6
 export async function lostReplyFilm(): Promise<string> {
   const trace = await play(opening.story);
   const twin = await play({ ...opening.story, numbers: false });
-  const film = filmOf(trace, opening.lines(new FindNews(trace)), opening.pace);
+  const film = filmOf(trace, opening.lines(new EventFinder(trace)), opening.pace);
   const totalMs = film.lengthMs + endMs;
   const percent = (ms: number): string => `${((100 * ms) / totalMs).toFixed(3)}%`;
   const rules: string[] = [];

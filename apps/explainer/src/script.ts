@@ -1,7 +1,7 @@
 /** The script: for who tells the same stories elsewhere. */
 export { chapters } from './chapters/index.ts';
 export type { Scene as PageScene } from './chapters/scene.ts';
-export { FindNews } from './film/find-news.ts';
+export { EventFinder } from './film/event-finder.ts';
 export { play } from './story/play.ts';
 export { price } from './story/story.ts';
 export type { BatchLabel, BrokerView, Flight, Since, StoredBatch, Trace } from './story/trace.ts';

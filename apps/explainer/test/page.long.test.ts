@@ -24,7 +24,7 @@ afterEach(() => expect(built.takeProblems()).toEqual([]));
 
 describe('on a phone', () => {
   it.each(addresses)('%s: everything is in sight and can be read, in every moment', async (address) => {
-    expect(await built.faultsOf(address, phoneSize)).toEqual([]);
+    expect(await built.visibilityProblemsOf(address, phoneSize)).toEqual([]);
   });
 });
 
@@ -38,7 +38,7 @@ describe('a visitor', () => {
     const shown = on();
     await shown.goTo('#lab');
     const broken: string[] = [];
-    for (const [looks, accident] of [
+    for (const [looks, fault] of [
       ['button.reply', 'lose-reply=1'],
       ['button.letter', 'lose-request=2'],
       ['button.leads', 'kill-broker=1'],
@@ -47,7 +47,7 @@ describe('a visitor', () => {
       const wanted = shown.page.locator(looks);
       await shown.shows(wanted);
       await press(wanted);
-      broken.push(accident);
+      broken.push(fault);
       await shown.hasBroken(...broken);
     }
   });
@@ -169,13 +169,13 @@ describe('a visitor', () => {
   it('is asked “once or twice?” by a chapter, too, also after a guess elsewhere', async () => {
     const { page } = desk;
     await desk.goTo('#restart');
-    for (const [guess, answer] of [
+    for (const [guess, feedback] of [
       ['#twice', /^Right! For the broker this is somebody new/],
       ['#twice', /^No\. It is stored twice\. But the ledger knows the key/],
     ] as const) {
       await desk.shows(page.locator(guess));
       await page.locator(guess).click();
-      await desk.says(answer);
+      await desk.says(feedback);
       await page.locator('#next').click();
     }
   });

@@ -5,7 +5,7 @@ import { pathToFileURL } from 'node:url';
 import { chromiumArguments, programs, provideProgram } from '@sendonce/test-services/programs';
 import { type BrowserContextOptions, chromium, type Locator, type Page } from 'playwright-core';
 import { buildPage } from '../build.ts';
-import { faults } from './sight.testkit.ts';
+import { visibilityProblems } from './sight.testkit.ts';
 
 export interface BuiltPage extends AsyncDisposable {
   readonly html: string;
@@ -15,7 +15,7 @@ export interface BuiltPage extends AsyncDisposable {
   open(address: string, options?: BrowserContextOptions): Promise<ShownPage>;
   openInRealTime(address: string, options?: BrowserContextOptions): Promise<ShownPage>;
   /** What a visitor would not see, or could not read, in any moment of the film at an address. */
-  faultsOf(address: string, size: { readonly width: number; readonly height: number }): Promise<string[]>;
+  visibilityProblemsOf(address: string, size: { readonly width: number; readonly height: number }): Promise<string[]>;
   /** Errors of scripts and of the console since the last call. */
   takeProblems(): readonly string[];
 }
@@ -53,12 +53,12 @@ export async function openFromDisk(): Promise<BuiltPage> {
     takeProblems: () => problems.splice(0),
     open: (address, options = {}) => open(address, options, false),
     openInRealTime: (address, options = {}) => open(address, options, true),
-    async faultsOf(address, size) {
+    async visibilityProblemsOf(address, size) {
       looked ??= open('', {}, true);
       const { page } = await looked;
       await page.setViewportSize(size);
       await page.evaluate(hasTakenSize, size.width);
-      return page.evaluate(faults, address);
+      return page.evaluate(visibilityProblems, address);
     },
     async [Symbol.asyncDispose]() {
       await browser.close();
@@ -132,8 +132,8 @@ export class ShownPage implements AsyncDisposable {
   }
 
   /** Waits until the address says that these were broken, and nothing else. */
-  async hasBroken(...accidents: readonly string[]): Promise<void> {
-    const words = accidents.map((accident) => `${accident}@\\d+`);
+  async hasBroken(...faults: readonly string[]): Promise<void> {
+    const words = faults.map((fault) => `${fault}@\\d+`);
     await this.page.waitForURL(({ hash }) => new RegExp(`\\?${words.join('&')}$`).test(hash));
   }
 

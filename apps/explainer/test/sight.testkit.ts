@@ -2,9 +2,9 @@
  * Runs in the page: goes to an address, looks at its film twice a second, and says what a visitor would not see, or could not read. What
  * has not changed since the last look is not looked at again.
  */
-export async function faults(address: string): Promise<string[]> {
+export async function visibilityProblems(address: string): Promise<string[]> {
   location.hash = address;
-  while (document.body.dataset.place !== address) await new Promise((resolve) => setTimeout(resolve, 10));
+  while (document.body.dataset.address !== address) await new Promise((resolve) => setTimeout(resolve, 10));
 
   /** Shorter than any sentence stands there. */
   const everyMs = 500;
@@ -15,8 +15,8 @@ export async function faults(address: string): Promise<string[]> {
   const isInside = ({ left, top, right, bottom }: DOMRect) =>
     left >= -1 && top >= -1 && right <= innerWidth + 1 && bottom <= innerHeight + 1;
   const controls = [...document.querySelectorAll('footer button, footer a')];
-  const placesOf = () => controls.map((control) => JSON.stringify(control.getBoundingClientRect()));
-  const places = placesOf();
+  const boundsOf = () => controls.map((control) => JSON.stringify(control.getBoundingClientRect()));
+  const initialBounds = boundsOf();
   const seen = new Set<string>();
 
   for (let ms = 0; ms <= Number(time.max) + everyMs; ms += everyMs) {
@@ -24,8 +24,8 @@ export async function faults(address: string): Promise<string[]> {
     time.dispatchEvent(new Event('input'));
     const sentence = say.textContent!;
     if (sentence === '') found.add('nothing is said');
-    for (const [index, place] of placesOf().entries())
-      if (place !== places[index]) found.add(`moves under the finger: ${controls[index]!.id}`);
+    for (const [index, bounds] of boundsOf().entries())
+      if (bounds !== initialBounds[index]) found.add(`moves under the finger: ${controls[index]!.id}`);
     if (/ €?\d/.test(sentence)) found.add(`a number may lose its word: ${sentence}`);
     if (sentence.split(/\s/).length > 20) found.add(`more than twenty words: ${sentence}`);
     if (say.scrollHeight > say.clientHeight + 2 || say.scrollWidth > say.clientWidth + 1)

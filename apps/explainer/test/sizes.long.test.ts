@@ -12,6 +12,6 @@ afterAll(() => built?.[Symbol.asyncDispose]());
 
 describe.each(sizes)('in a window of $window.width by $window.height', ({ window }) => {
   it.each(addresses)('%s: everything is in sight and can be read, in every moment', async (address) => {
-    expect(await built.faultsOf(address, window)).toEqual([]);
+    expect(await built.visibilityProblemsOf(address, window)).toEqual([]);
   });
 });

@@ -4,10 +4,10 @@ import { Narration } from './narration/narration.ts';
 import { nobody, TerminalReader } from './narration/reader.ts';
 import type { Printer, WalkthroughSummary } from './narration/script.ts';
 import { TextPrinter, type TextStream } from './narration/text-printer.ts';
+import { chaos } from './scenes/chaos.ts';
 import { scenes, storyLength } from './scenes/index.ts';
 import type { Scene } from './scenes/stage.ts';
-import { storm } from './scenes/storm.ts';
-import { runWalkthrough, Verdict } from './walkthrough.ts';
+import { CheckTally, runWalkthrough } from './walkthrough.ts';
 
 /** What a process gives the demo. */
 export interface DemoSurroundings {
@@ -103,14 +103,14 @@ async function playOnKafka(
   signal: AbortSignal,
 ): Promise<WalkthroughSummary> {
   // Loaded only here: the walkthrough itself needs no Kafka client.
-  const { playKafkaStorm } = await import('./kafka/kafka-storm.ts');
-  const verdict = new Verdict();
-  printer.sceneStarts(scenes.indexOf(storm) + 1, 'The storm, on a real broker');
+  const { playKafkaChaos } = await import('./kafka/kafka-chaos.ts');
+  const tally = new CheckTally();
+  printer.sceneStarts(scenes.indexOf(chaos) + 1, 'The storm, on a real broker');
   const narration = new Narration((item) => {
     printer.item(item);
-    verdict.note(item);
+    tally.note(item);
   });
-  await playKafkaStorm(narration, { kafka, seed, payments: kafkaPayments, signal });
-  printer.end(verdict.summary);
-  return verdict.summary;
+  await playKafkaChaos(narration, { kafka, seed, payments: kafkaPayments, signal });
+  printer.end(tally.summary);
+  return tally.summary;
 }

@@ -2,7 +2,7 @@ import { ZipkinExporter } from '@opentelemetry/exporter-zipkin';
 import { startZipkin } from '@sendonce/test-services/observability';
 import { TextPrinter } from './narration/text-printer.ts';
 import { runUntilStopped } from './start/run.ts';
-import { playTracedStorm, serviceName } from './traces/traced-storm.ts';
+import { playTracedChaos, serviceName } from './traces/traced-chaos.ts';
 
 const seed = 2026;
 
@@ -13,7 +13,7 @@ await runUntilStopped(async () => {
   const zipkin = await startZipkin();
   try {
     say('Playing the storm with telemetry on.');
-    const { script, traces } = await playTracedStorm(seed, new ZipkinExporter({ url: zipkin.spansUrl }));
+    const { script, traces } = await playTracedChaos(seed, new ZipkinExporter({ url: zipkin.spansUrl }));
     const printer = new TextPrinter(process.stdout);
     for (const item of script) if (item.type === 'table' || item.type === 'check') printer.item(item);
     const link = (traceId: string): string => `${zipkin.url}/zipkin/traces/${traceId}`;

@@ -88,10 +88,10 @@ describe('a walkthrough', () => {
   });
 
   it('a scene plays on virtual time: a day passes at once', async () => {
-    const patient = scene('Patient', async (stage) => {
+    const waiting = scene('Patient', async (stage) => {
       await stage.wait(86_400_000);
       stage.checkEqual('a day passed', stage.runtime.monotonicMs(), 86_400_000);
     });
-    expect((await run([patient]).summary).failedChecks).toEqual([]);
+    expect((await run([waiting]).summary).failedChecks).toEqual([]);
   });
 });

@@ -1,6 +1,6 @@
 import type { Reader } from './narration/reader.ts';
 import type { Printer, ScriptItem, WalkthroughSummary } from './narration/script.ts';
-import { type Scene, tellScene } from './scenes/stage.ts';
+import { type Scene, streamScene } from './scenes/stage.ts';
 
 export interface WalkthroughOptions {
   /** By their numbers. */
@@ -11,7 +11,7 @@ export interface WalkthroughOptions {
 }
 
 /** Collects the checks of what is shown. */
-export class Verdict {
+export class CheckTally {
   #checks = 0;
   readonly #failed: string[] = [];
 
@@ -35,18 +35,18 @@ export async function runWalkthrough({
   printer,
   reader,
 }: WalkthroughOptions): Promise<WalkthroughSummary> {
-  const verdict = new Verdict();
+  const tally = new CheckTally();
   let isFirst = true;
   for (const [number, scene] of scenes) {
     if (!isFirst) await reader.turnPage(scene.title);
     isFirst = false;
     printer.sceneStarts(number, scene.title);
-    for await (const item of tellScene(scene, seed)) {
+    for await (const item of streamScene(scene, seed)) {
       printer.item(item);
-      verdict.note(item);
+      tally.note(item);
       await reader.read(item);
     }
   }
-  printer.end(verdict.summary);
-  return verdict.summary;
+  printer.end(tally.summary);
+  return tally.summary;
 }

@@ -1,12 +1,12 @@
 import { expect, it } from 'vitest';
-import { playKafkaStorm } from '../src/kafka/kafka-storm.ts';
+import { playKafkaChaos } from '../src/kafka/kafka-chaos.ts';
 import { Narration } from '../src/narration/narration.ts';
 import type { ScriptItem } from '../src/narration/script.ts';
 
 it('the chaos scene on a real broker ends with every payment stored exactly once, in order', async () => {
   const script: ScriptItem[] = [];
   const narration = new Narration((item) => script.push(item));
-  await playKafkaStorm(narration, {
+  await playKafkaChaos(narration, {
     kafka: process.env.KAFKA_BROKERS?.split(',')[0] ?? 'start',
     seed: 2026,
     payments: 2_000,
@@ -20,7 +20,7 @@ it('the chaos scene on a real broker ends with every payment stored exactly once
 it('Ctrl-C in the middle of the scene ends it, and takes the broker down', async () => {
   const interruption = new AbortController();
   const narration = new Narration(() => interruption.abort(new Error('Ctrl-C')));
-  const playing = playKafkaStorm(narration, {
+  const playing = playKafkaChaos(narration, {
     kafka: 'start',
     seed: 1,
     payments: 1_000_000,

@@ -127,9 +127,9 @@ it('while Postgres is down nothing is accepted, the consumer waits, and it skips
   expect([status, body.error]).toEqual([503, { code: 'DATABASE_UNAVAILABLE', message: expect.any(String) }]);
   expect((await fetch(`${system.url}/readyz`)).status).toBe(503);
   expect((await fetch(`${system.url}/healthz`)).status).toBe(200);
-  const goesOn = resumed('ledger');
+  const resumes = resumed('ledger');
   await postgres.start();
-  await goesOn;
+  await resumes;
   expect(await settledBooks(system)).toMatchObject({ applied: applied + 21, pending: 0, isBalanced: true });
 });
 

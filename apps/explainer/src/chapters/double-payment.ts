@@ -1,6 +1,6 @@
 import type { Scene } from './scene.ts';
 
-const view = { labels: 'money', slots: 1, notebook: true, ledger: 'heading', hands: [] } as const;
+const view = { labels: 'money', slots: 1, notebook: true, ledger: 'heading', targets: [] } as const;
 
 export const opening: Scene = {
   id: 'lost-reply',
@@ -13,18 +13,18 @@ export const opening: Scene = {
     brokers: 1,
     before: [[0], [1], [2]],
     orders: [{ atMs: 900, payments: [3] }],
-    accidents: [{ what: 'lose-reply', nth: 1, atMs: 1_920 }],
+    faults: [{ what: 'lose-reply', nth: 1, atMs: 1_920 }],
     // While the broker still says that it knows the payment.
     lengthMs: 7_200,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'A reply gets lost. Does the customer pay twice?', forMs: 2_500 },
-    { atMs: news.judged(1, 'stored'), say: 'The broker stores the payment.', forMs: 1_600 },
-    { atMs: news.lost(1), say: 'Its reply gets lost.', forMs: 1_400 },
-    { atMs: news.lost(1) + 900, say: 'So the service sends it again.', forMs: 2_200 },
+    { atMs: events.handled(1, 'stored'), say: 'The broker stores the payment.', forMs: 1_600 },
+    { atMs: events.lost(1), say: 'Its reply gets lost.', forMs: 1_400 },
+    { atMs: events.lost(1) + 900, say: 'So the service sends it again.', forMs: 2_200 },
     // The film stops on this one, so it may be longer.
     {
-      atMs: news.judged(2, 'recognised'),
+      atMs: events.handled(2, 'recognised'),
       say: 'Without a number it is paid twice. With a number the broker spots the repeat.',
       forMs: 1_300,
     },
@@ -38,7 +38,7 @@ export const breakIt: Scene = {
   title: 'Now you break it',
   hasSwitch: true,
   pace: 2,
-  view: { labels: 'money', slots: 5, notebook: true, ledger: 'card', hands: ['request', 'reply', 'broker'] },
+  view: { labels: 'money', slots: 5, notebook: true, ledger: 'card', targets: ['request', 'reply', 'broker'] },
   story: {
     seed: 2,
     numbers: true,
@@ -46,13 +46,13 @@ export const breakIt: Scene = {
     brokers: 3,
     before: [[0], [1], [2]],
     orders: Array.from({ length: 12 }, (_, index) => ({ atMs: 700 + index * payEveryMs, payments: [3 + index] })),
-    accidents: [],
+    faults: [],
     lengthMs: 34_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'Now there are three brokers. One leads. The others copy it: their dots are its numbers.' },
     { atMs: 500, say: 'Your turn: lose a reply. When a green tick flies back, tap it.', aim: 'reply' },
-    { atMs: news.settled(1), say: 'Missed. Here comes another: tap the green tick.', aim: 'reply' },
-    { atMs: news.settled(2), say: 'Too fast? Press pause while a green tick flies. Then tap it.', aim: 'reply' },
+    { atMs: events.settled(1), say: 'Missed. Here comes another: tap the green tick.', aim: 'reply' },
+    { atMs: events.settled(2), say: 'Too fast? Press pause while a green tick flies. Then tap it.', aim: 'reply' },
   ],
 };

@@ -12,7 +12,7 @@ import {
   restart,
   timeRunsOut,
   transaction,
-  wrongHeir,
+  uncleanElection,
 } from './worked-example.ts';
 
 /** Its first scene gives it its name. */
@@ -25,7 +25,7 @@ export const chapters: readonly Chapter[] = [
   { scenes: [notebook] },
   { scenes: [order, late] },
   { scenes: [five] },
-  { scenes: [leaderDies, wrongHeir] },
+  { scenes: [leaderDies, uncleanElection] },
   { scenes: [timeRunsOut, forgotten] },
   { scenes: [restart, businessKey] },
   { scenes: [transaction] },

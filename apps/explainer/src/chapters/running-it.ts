@@ -3,7 +3,7 @@ import type { Scene } from './scene.ts';
 export const running: Scene = {
   id: 'running-it',
   title: 'For programmers',
-  view: { labels: 'numbers', slots: 5, notebook: true, details: true, places: true, ledger: 'card', hands: [] },
+  view: { labels: 'numbers', slots: 5, notebook: true, details: true, offsets: true, ledger: 'card', targets: [] },
   pace: 1.6,
   story: {
     seed: 1,
@@ -17,29 +17,29 @@ export const running: Scene = {
       { atMs: 9_000, payments: [3] },
       { atMs: 14_500, payments: [4] },
     ],
-    accidents: [
+    faults: [
       { what: 'lose-reply', nth: 1, atMs: 0 },
       { what: 'restart-service', atMs: 11_000 },
       { what: 'kill-broker', brokerId: 3, atMs: 19_500, backAfterMs: 60_000 },
     ],
     lengthMs: 22_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'In your own service: leave the settings alone. Numbers are on, and every copy counts.' },
     {
-      atMs: news.sent(1),
+      atMs: events.sent(1),
       say: 'Whoever may write to the broker could send payments, too. Let only your service write.',
     },
-    { atMs: news.sent(2), say: 'No answer? It asks again by itself. You have nothing to do.' },
+    { atMs: events.sent(2), say: 'No answer? It asks again by itself. You have nothing to do.' },
     {
-      atMs: news.judged(2, 'recognised'),
+      atMs: events.handled(2, 'recognised'),
       say: 'It tells you: stored, not stored, or unknown. If not stored, send it again. If unknown, look first.',
     },
-    { atMs: news.sent(3), say: 'The part that sends is called a producer. Keep one for the whole service.' },
-    { atMs: news.first('service-started'), say: 'A new one has another name: 5002.' },
-    { atMs: news.judged(4, 'stored') + 300, say: 'And it fills a new page in every notebook, for a day.' },
+    { atMs: events.sent(3), say: 'The part that sends is called a producer. Keep one for the whole service.' },
+    { atMs: events.first('service-started'), say: 'A new one has another name: 5002.' },
+    { atMs: events.handled(4, 'stored') + 300, say: 'And it fills a new page in every notebook, for a day.' },
     {
-      atMs: news.first('broker-died'),
+      atMs: events.first('broker-died'),
       say: 'One broker dies: sleep on. Wake up when payments fail, or the service can’t send any more.',
     },
   ],
@@ -50,7 +50,13 @@ export const lab: Scene = {
   title: 'Break everything',
   hasSwitch: true,
   pace: 2,
-  view: { labels: 'money', slots: 5, notebook: true, ledger: 'card', hands: ['request', 'reply', 'broker', 'service'] },
+  view: {
+    labels: 'money',
+    slots: 5,
+    notebook: true,
+    ledger: 'card',
+    targets: ['request', 'reply', 'broker', 'service'],
+  },
   story: {
     seed: 3,
     numbers: true,
@@ -58,7 +64,7 @@ export const lab: Scene = {
     brokers: 3,
     before: [[0], [1], [2]],
     orders: Array.from({ length: 24 }, (_, index) => ({ atMs: 700 + index * 1_900, payments: [3 + index] })),
-    accidents: [],
+    faults: [],
     lengthMs: 54_000,
   },
   lines: () => [

@@ -1,5 +1,5 @@
+import type { EventFinder } from '../film/event-finder.ts';
 import type { Line } from '../film/film.ts';
-import type { FindNews } from '../film/find-news.ts';
 import type { View } from '../stage/painting.ts';
 import type { Story } from '../story/story.ts';
 
@@ -16,5 +16,5 @@ export interface Scene {
   readonly hasSwitch?: boolean;
   /** How much slower than the story the film runs. Default 1; more where a hand has to catch what flies. */
   readonly pace?: number;
-  readonly lines: (news: FindNews) => readonly Line[];
+  readonly lines: (events: EventFinder) => readonly Line[];
 }

@@ -1,11 +1,11 @@
 import { expect, it } from 'vitest';
-import { FindNews } from '../film/find-news.ts';
+import { EventFinder } from '../film/event-finder.ts';
 import { play } from '../story/play.ts';
 import { chapters } from './index.ts';
 
 const sentences: string[] = [];
 for (const { story, lines } of chapters.flatMap(({ scenes }) => scenes)) {
-  sentences.push(...lines(new FindNews(await play(story))).map(({ say }) => say));
+  sentences.push(...lines(new EventFinder(await play(story))).map(({ say }) => say));
 }
 
 it.each([

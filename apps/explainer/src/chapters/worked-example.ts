@@ -9,11 +9,11 @@ const view: View = {
   slots: 5,
   notebook: true,
   details: true,
-  places: true,
+  offsets: true,
   ledger: 'card',
-  hands: [],
+  targets: [],
 };
-const hands: View['hands'] = ['request', 'reply', 'broker'];
+const targets: View['targets'] = ['request', 'reply', 'broker'];
 
 const base = {
   seed: 1,
@@ -21,14 +21,14 @@ const base = {
   brokers: 1,
   firstOffset: 900,
   firstProducerId: 5001,
-  accidents: [],
+  faults: [],
 } as const satisfies Partial<Story>;
 
 export const notebook: Scene = {
   id: 'notebook',
   title: 'Numbers and notebook',
-  // One kind of number at a time: the next scene has the places.
-  view: { ...view, places: false },
+  // One kind of number at a time: the next scene has the offsets.
+  view: { ...view, offsets: false },
   pace: 1.7,
   story: {
     ...base,
@@ -37,21 +37,21 @@ export const notebook: Scene = {
       { atMs: 1_000, payments: [0, 1, 2, 3] },
       { atMs: 3_200, payments: [4, 5] },
     ],
-    accidents: [{ what: 'lose-reply', nth: 2, atMs: 4_200 }],
+    faults: [{ what: 'lose-reply', nth: 2, atMs: 4_200 }],
     lengthMs: 10_500,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'The broker gives each service a name, its producer id. This one is called 5001.' },
-    { atMs: news.sent(1), say: 'Four payments leave together, as one batch. It shows their sequence numbers: 0–3.' },
+    { atMs: events.sent(1), say: 'Four payments leave together, as one batch. It shows their sequence numbers: 0–3.' },
     {
-      atMs: news.judged(1, 'stored'),
+      atMs: events.handled(1, 'stored'),
       say: 'The broker stores them. Each gets a place in the list, called its offset.',
     },
-    { atMs: news.judged(1, 'stored') + 600, say: 'The green row is its notebook. There it notes: 5001 sent 0–3.' },
-    { atMs: news.sent(2), say: 'Two more leave: 4 and 5.' },
-    { atMs: news.lost(2), say: 'Their reply gets lost. The service can only ask again.' },
-    { atMs: news.sent(3), say: 'It sends them once more, with the same numbers.' },
-    { atMs: news.judged(3, 'recognised'), say: 'The notebook has 4–5 already. So they are not stored again.' },
+    { atMs: events.handled(1, 'stored') + 600, say: 'The green row is its notebook. There it notes: 5001 sent 0–3.' },
+    { atMs: events.sent(2), say: 'Two more leave: 4 and 5.' },
+    { atMs: events.lost(2), say: 'Their reply gets lost. The service can only ask again.' },
+    { atMs: events.sent(3), say: 'It sends them once more, with the same numbers.' },
+    { atMs: events.handled(3, 'recognised'), say: 'The notebook has 4–5 already. So they are not stored again.' },
   ],
 };
 
@@ -70,17 +70,20 @@ export const order: Scene = {
       { atMs: 800, payments: [6, 7, 8] },
       { atMs: 1_700, payments: [9, 10, 11] },
     ],
-    accidents: [{ what: 'lose-request', nth: 1, atMs: 1_050 }],
+    faults: [{ what: 'lose-request', nth: 1, atMs: 1_050 }],
     lengthMs: 8_500,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'Below each batch is its place in the list. Four payments take four places: 900, then 904.' },
-    { atMs: news.sent(1), say: 'The next batch leaves: 6–8.' },
-    { atMs: news.lost(1), say: 'It gets lost on its way.' },
-    { atMs: news.judged(2, 'refused'), say: 'Now 9–11 come first. The broker expects 6, and refuses them.' },
-    { atMs: news.judged(2, 'refused') + 700, say: 'So nothing is ever stored out of order.' },
-    { atMs: news.sent(3), say: 'The service sends both again, the oldest first.' },
-    { atMs: news.judged(4, 'stored'), say: 'Stored at 906 and 909: once, and in the order in which they were sent.' },
+    { atMs: events.sent(1), say: 'The next batch leaves: 6–8.' },
+    { atMs: events.lost(1), say: 'It gets lost on its way.' },
+    { atMs: events.handled(2, 'refused'), say: 'Now 9–11 come first. The broker expects 6, and refuses them.' },
+    { atMs: events.handled(2, 'refused') + 700, say: 'So nothing is ever stored out of order.' },
+    { atMs: events.sent(3), say: 'The service sends both again, the oldest first.' },
+    {
+      atMs: events.handled(4, 'stored'),
+      say: 'Stored at 906 and 909: once, and in the order in which they were sent.',
+    },
   ],
 };
 
@@ -98,15 +101,15 @@ export const late: Scene = {
       [9, 10, 11],
     ],
     orders: [{ atMs: 800, payments: [12] }],
-    accidents: [{ what: 'delay-request', nth: 1, atMs: 0, byMs: 6_000 }],
+    faults: [{ what: 'delay-request', nth: 1, atMs: 0, byMs: 6_000 }],
     lengthMs: 10_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'Some payments are not lost. They are late.' },
-    { atMs: news.sent(1), say: 'Number 12 takes a very long way.' },
-    { atMs: news.sent(2), say: 'The service can’t know that. It sends 12 again.' },
-    { atMs: news.judged(2, 'stored'), say: 'What was sent second arrives first, and is stored.' },
-    { atMs: news.judged(1, 'recognised'), say: 'The first arrives at last. Its number is known: nothing happens.' },
+    { atMs: events.sent(1), say: 'Number 12 takes a very long way.' },
+    { atMs: events.sent(2), say: 'The service can’t know that. It sends 12 again.' },
+    { atMs: events.handled(2, 'stored'), say: 'What was sent second arrives first, and is stored.' },
+    { atMs: events.handled(1, 'recognised'), say: 'The first arrives at last. Its number is known: nothing happens.' },
   ],
 };
 
@@ -121,19 +124,19 @@ export const five: Scene = {
     orders: Array.from({ length: 7 }, (_, index) => ({ atMs: 900 + index * 130, payments: [4 + index] })),
     lengthMs: 5_500,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'The service need not wait for each reply.' },
-    { atMs: news.sent(1), say: 'Five batches may be on their way at once.' },
-    { atMs: news.sent(5) + 80, say: 'But not six. Why?' },
-    { atMs: news.judged(2, 'stored'), say: 'The notebook keeps the last five batches. Older ones are forgotten.' },
-    { atMs: news.sent(6), say: 'Five on the way, five remembered: none is missed.' },
+    { atMs: events.sent(1), say: 'Five batches may be on their way at once.' },
+    { atMs: events.sent(5) + 80, say: 'But not six. Why?' },
+    { atMs: events.handled(2, 'stored'), say: 'The notebook keeps the last five batches. Older ones are forgotten.' },
+    { atMs: events.sent(6), say: 'Five on the way, five remembered: none is missed.' },
   ],
 };
 
 export const leaderDies: Scene = {
   id: 'leader-dies',
   title: 'The leader dies',
-  view: { ...view, hands },
+  view: { ...view, targets },
   pace: 1.7,
   story: {
     ...base,
@@ -145,23 +148,23 @@ export const leaderDies: Scene = {
       [9, 10, 11],
     ],
     orders: [{ atMs: 800, payments: [12, 13] }],
-    accidents: [{ what: 'kill-broker', brokerId: 1, atMs: 1_850 }],
+    faults: [{ what: 'kill-broker', brokerId: 1, atMs: 1_850 }],
     lengthMs: 11_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'Three brokers. The one with the crown leads, the others copy.' },
-    { atMs: news.sent(1), say: '12–13 are on their way to the leader.' },
-    { atMs: news.judged(1, 'stored'), say: 'It stores them. It answers only when both others have a copy.' },
-    { atMs: news.first('broker-died'), say: 'Then it dies, and its answer with it.' },
-    { atMs: news.first('leader-elected'), say: 'Broker B takes the crown. Its notebook is filled already.' },
+    { atMs: events.sent(1), say: '12–13 are on their way to the leader.' },
+    { atMs: events.handled(1, 'stored'), say: 'It stores them. It answers only when both others have a copy.' },
+    { atMs: events.first('broker-died'), say: 'Then it dies, and its answer with it.' },
+    { atMs: events.first('leader-elected'), say: 'Broker B takes the crown. Its notebook is filled already.' },
     {
-      atMs: news.sent(2),
+      atMs: events.sent(2),
       say: 'The service sends 12–13 again, to B.',
-      guess: { atMs: news.judged(2, 'recognised'), times: 1 },
+      guess: { atMs: events.handled(2, 'recognised'), times: 1 },
     },
-    { atMs: news.judged(2, 'recognised'), say: 'B knows them. They are stored once, at 912.' },
+    { atMs: events.handled(2, 'recognised'), say: 'B knows them. They are stored once, at 912.' },
     {
-      atMs: news.first('broker-back'),
+      atMs: events.first('broker-back'),
       say: 'A has every payment again, but had saved only its last note. Now B’s notebook counts.',
     },
   ],
@@ -175,7 +178,7 @@ const twelveBefore = [
   [9, 10, 11],
 ];
 
-export const wrongHeir: Scene = {
+export const uncleanElection: Scene = {
   id: 'wrong-heir',
   title: 'The wrong heir',
   view,
@@ -185,22 +188,22 @@ export const wrongHeir: Scene = {
     brokers: 3,
     before: twelveBefore,
     orders: [{ atMs: 1_800, payments: [12] }],
-    accidents: [
+    faults: [
       { what: 'kill-broker', brokerId: 2, atMs: 600, backAfterMs: 5_200 },
       { what: 'kill-broker', brokerId: 3, atMs: 900, backAfterMs: 60_000 },
       { what: 'kill-broker', brokerId: 1, atMs: 4_400, backAfterMs: 60_000 },
-      { what: 'elect-anyone', atMs: 7_000 },
+      { what: 'unclean-election', atMs: 7_000 },
     ],
     lengthMs: 9_500,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'A copy protects only if it is complete.' },
-    { atMs: news.first('broker-died'), say: 'B and C die. A goes on alone.' },
-    { atMs: news.sent(1), say: 'It takes payment 12, and there is nobody to copy it.' },
-    { atMs: news.settled(1), say: 'The customer has paid. Then A dies, too.' },
-    { atMs: news.first('broker-back'), say: 'B comes back. It never saw payment 12.' },
+    { atMs: events.first('broker-died'), say: 'B and C die. A goes on alone.' },
+    { atMs: events.sent(1), say: 'It takes payment 12, and there is nobody to copy it.' },
+    { atMs: events.settled(1), say: 'The customer has paid. Then A dies, too.' },
+    { atMs: events.first('broker-back'), say: 'B comes back. It never saw payment 12.' },
     {
-      atMs: news.first('records-lost'),
+      atMs: events.first('records-lost'),
       say: 'B gets the crown, and payment 12 is lost. Brokers do this only if their settings allow it.',
     },
   ],
@@ -218,7 +221,7 @@ export const timeRunsOut: Scene = {
       { atMs: 800, payments: [2] },
       { atMs: 11_500, payments: [3] },
     ],
-    accidents: [
+    faults: [
       { what: 'lose-reply', nth: 1, atMs: 0 },
       { what: 'lose-reply', nth: 2, atMs: 0 },
       { what: 'delay-request', nth: 3, atMs: 0, byMs: 6_000 },
@@ -226,18 +229,18 @@ export const timeRunsOut: Scene = {
     deliveryTimeoutMs: 9_000,
     lengthMs: 18_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'How long does a service go on asking?' },
-    { atMs: news.sent(1), say: 'Payment 2 is stored, but no reply ever comes back.' },
-    { atMs: news.sent(2), say: 'It asks again, and again.' },
-    { atMs: news.settled(1), say: 'Its time is up. It says honestly: perhaps stored, perhaps not.' },
+    { atMs: events.sent(1), say: 'Payment 2 is stored, but no reply ever comes back.' },
+    { atMs: events.sent(2), say: 'It asks again, and again.' },
+    { atMs: events.settled(1), say: 'Its time is up. It says honestly: perhaps stored, perhaps not.' },
     {
-      atMs: news.first('epoch-bumped'),
+      atMs: events.first('epoch-bumped'),
       say: 'It begins anew, and counts from 0. Each such beginning is called an epoch.',
     },
-    { atMs: news.judged(4, 'stored'), say: 'The next payment is number 0 of epoch 1.' },
+    { atMs: events.handled(4, 'stored'), say: 'The next payment is number 0 of epoch 1.' },
     {
-      atMs: news.judged(3, 'refused'),
+      atMs: events.handled(3, 'refused'),
       say: 'Now a late payment from epoch 0 arrives. The new epoch shuts it out: that is called fencing.',
     },
   ],
@@ -259,14 +262,14 @@ export const forgotten: Scene = {
     ],
     lengthMs: 2 * dayMs + 9_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'A notebook can’t keep everybody for ever.' },
-    { atMs: news.sent(1), say: 'The service sends a payment on Friday evening.' },
-    { atMs: news.settled(1) + 300, say: 'Then it sleeps for two days, and the broker forgets it.', forMs: 3_600 },
-    { atMs: news.sent(2), say: 'On Sunday it sends number 2.' },
-    { atMs: news.judged(2, 'stored'), say: 'The broker’s notebook is empty. So it takes any number, and notes it.' },
+    { atMs: events.sent(1), say: 'The service sends a payment on Friday evening.' },
+    { atMs: events.settled(1) + 300, say: 'Then it sleeps for two days, and the broker forgets it.', forMs: 3_600 },
+    { atMs: events.sent(2), say: 'On Sunday it sends number 2.' },
+    { atMs: events.handled(2, 'stored'), say: 'The broker’s notebook is empty. So it takes any number, and notes it.' },
     {
-      atMs: news.judged(2, 'stored') + 900,
+      atMs: events.handled(2, 'stored') + 900,
       say: 'The broker would not know Friday’s payment again. But no service goes on asking for days.',
     },
   ],
@@ -281,20 +284,20 @@ export const restart: Scene = {
     ...base,
     before: [...twelveBefore, [12]],
     orders: [{ atMs: 800, payments: [13] }],
-    accidents: [{ what: 'restart-service', atMs: 1_700 }],
+    faults: [{ what: 'restart-service', atMs: 1_700 }],
     lengthMs: 8_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'And if the service itself dies?' },
-    { atMs: news.sent(1), say: 'Payment 13 leaves, and is stored at 913.' },
-    { atMs: news.first('service-died'), say: 'The service dies before it hears of it.' },
-    { atMs: news.first('service-started'), say: 'It starts again. Now its name is 5002, and it counts from 0.' },
+    { atMs: events.sent(1), say: 'Payment 13 leaves, and is stored at 913.' },
+    { atMs: events.first('service-died'), say: 'The service dies before it hears of it.' },
+    { atMs: events.first('service-started'), say: 'It starts again. Now its name is 5002, and it counts from 0.' },
     {
-      atMs: news.sent(2),
+      atMs: events.sent(2),
       say: 'Did payment 13 go out? It can’t know, and sends it again: now as number 0.',
-      guess: { atMs: news.judged(2, 'stored'), times: 2 },
+      guess: { atMs: events.handled(2, 'stored'), times: 2 },
     },
-    { atMs: news.judged(2, 'stored'), say: 'For the broker this is somebody new. The customer pays twice.' },
+    { atMs: events.handled(2, 'stored'), say: 'For the broker this is somebody new. The customer pays twice.' },
   ],
 };
 
@@ -304,17 +307,17 @@ export const businessKey: Scene = {
   view: { ...view, keys: true },
   pace: 1.7,
   story: { ...restart.story, ledgerKnowsKeys: true },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'Numbers last for one life of the service. Beyond it, a payment needs a name: its key.' },
-    { atMs: news.sent(1), say: 'Payment 13 carries its key. The ledger, which takes the money, notes it.' },
-    { atMs: news.first('service-died'), say: 'The same accident.' },
+    { atMs: events.sent(1), say: 'Payment 13 carries its key. The ledger, which takes the money, notes it.' },
+    { atMs: events.first('service-died'), say: 'The same accident.' },
     {
-      atMs: news.sent(2),
+      atMs: events.sent(2),
       say: 'Payment 13 comes again, from a service with a new name.',
-      guess: { atMs: news.judged(2, 'stored'), times: 1 },
+      guess: { atMs: events.handled(2, 'stored'), times: 1 },
     },
     {
-      atMs: news.judged(2, 'stored'),
+      atMs: events.handled(2, 'stored'),
       say: 'It is stored twice. But the ledger knows the key, and takes the money once.',
     },
   ],
@@ -330,20 +333,20 @@ export const transaction: Scene = {
     transactionalId: 'shop',
     before: [[10], [11]],
     orders: [{ atMs: 800, payments: [12, 13] }],
-    accidents: [{ what: 'restart-service', atMs: 1_700 }],
+    faults: [{ what: 'restart-service', atMs: 1_700 }],
     lengthMs: 16_000,
   },
-  lines: (news) => [
+  lines: (events) => [
     { atMs: 0, say: 'Payments 12 and 13 belong together: both, or none.' },
-    { atMs: news.sent(1), say: 'It sends the first in a transaction: nothing in it counts before all is stored.' },
-    { atMs: news.judged(1, 'stored'), say: 'It is stored, but only in pencil: it does not count yet.' },
-    { atMs: news.first('service-died'), say: 'The service dies, with half of it done.' },
+    { atMs: events.sent(1), say: 'It sends the first in a transaction: nothing in it counts before all is stored.' },
+    { atMs: events.handled(1, 'stored'), say: 'It is stored, but only in pencil: it does not count yet.' },
+    { atMs: events.first('service-died'), say: 'The service dies, with half of it done.' },
     {
-      atMs: news.first('aborted'),
+      atMs: events.first('aborted'),
       say: 'It comes back, and the broker strikes out what was half done.',
     },
-    { atMs: news.sent(2), say: 'Now both again, in a new transaction.' },
-    { atMs: news.judged(3, 'stored'), say: 'Both are there, still in pencil.' },
-    { atMs: news.first('committed'), say: 'The transaction is complete. Now both count.' },
+    { atMs: events.sent(2), say: 'Now both again, in a new transaction.' },
+    { atMs: events.handled(3, 'stored'), say: 'Both are there, still in pencil.' },
+    { atMs: events.first('committed'), say: 'The transaction is complete. Now both count.' },
   ],
 };

@@ -1,9 +1,9 @@
-import type { News, StoredBatch, Trace } from '../story/trace.ts';
+import type { StoredBatch, Trace, TraceEvent } from '../story/trace.ts';
 import { brokerName, numbersOf } from '../story/words.ts';
 import type { Line } from './film.ts';
 
 /** What a sentence is worth when another wants its place: the more surprising one stays. */
-interface Told {
+interface Caption {
   readonly say: string;
   readonly weight: number;
   readonly guess?: NonNullable<Line['guess']>;
@@ -12,7 +12,7 @@ interface Told {
 /** Sentences that come closer than that are too many. */
 const apartMsAtLeast = 450;
 
-type Judged = News & { readonly type: 'judged' };
+type HandledEvent = TraceEvent & { readonly type: 'judged' };
 
 class Narrator {
   readonly #trace: Trace;
@@ -22,25 +22,24 @@ class Narrator {
   }
 
   /** What the broker has in its log when it has judged a batch. */
-  #logAfter({ atMs, brokerId }: Judged): readonly StoredBatch[] {
+  #logAfter({ atMs, brokerId }: HandledEvent): readonly StoredBatch[] {
     return this.#trace.cluster.findLast((each) => each.atMs <= atMs + 1)?.now.brokers[brokerId - 1]?.log ?? [];
   }
 
   /** How often the payment has been stored by then. */
-  #timesStored(judged: Judged): number {
-    return this.#logAfter(judged).filter(({ payments }) => payments.includes(judged.batch.payments[0]!)).length;
+  #timesStored(handled: HandledEvent): number {
+    return this.#logAfter(handled).filter(({ payments }) => payments.includes(handled.batch.payments[0]!)).length;
   }
 
-  #isRepeat(judged: Judged): boolean {
-    const { verdict } = judged;
+  #isRepeat(handled: HandledEvent): boolean {
+    const { verdict: result } = handled;
     return (
-      verdict.kind === 'stored' &&
-      this.#logAfter(judged).some((each) => each.offset === verdict.offset && each.isRepeat)
+      result.kind === 'stored' && this.#logAfter(handled).some((each) => each.offset === result.offset && each.isRepeat)
     );
   }
 
   /** Another broker has stored the batch, and this one has a copy. */
-  #isOfAnotherLeader({ batch, brokerId }: Judged): boolean {
+  #isOfAnotherLeader({ batch, brokerId }: HandledEvent): boolean {
     return this.#trace.news.some(
       (each) =>
         each.type === 'judged' &&
@@ -51,70 +50,70 @@ class Narrator {
   }
 
   #isRetry(nth: number): boolean {
-    return this.#trace.news.some((news) => news.type === 'sent' && news.nth === nth && news.attempt > 1);
+    return this.#trace.news.some((event) => event.type === 'sent' && event.nth === nth && event.attempt > 1);
   }
 
   /** Once or twice? Where the answer is another, nobody is asked. */
-  #guess(nth: number): Pick<Told, 'guess'> {
-    const judged = this.#trace.news.find((each): each is Judged => each.type === 'judged' && each.nth === nth);
-    const times = judged === undefined ? 0 : this.#timesStored(judged);
-    return judged !== undefined && (times === 1 || times === 2) ? { guess: { atMs: judged.atMs, times } } : {};
+  #guess(nth: number): Pick<Caption, 'guess'> {
+    const handled = this.#trace.news.find((each): each is HandledEvent => each.type === 'judged' && each.nth === nth);
+    const times = handled === undefined ? 0 : this.#timesStored(handled);
+    return handled !== undefined && (times === 1 || times === 2) ? { guess: { atMs: handled.atMs, times } } : {};
   }
 
-  tell(news: News): Told | null {
-    switch (news.type) {
+  captionOf(event: TraceEvent): Caption | null {
+    switch (event.type) {
       case 'lost':
-        return news.kind === 'reply'
+        return event.kind === 'reply'
           ? { say: 'The reply is lost. Was the payment stored? The service can’t know.', weight: 3 }
           : { say: 'The payment is lost on its way. The service waits for an answer.', weight: 3 };
       case 'sent':
-        if (news.attempt === 1) return null;
+        if (event.attempt === 1) return null;
         return {
           say: 'No answer. So the service sends the same payment again.',
           weight: 3,
-          ...this.#guess(news.nth),
+          ...this.#guess(event.nth),
         };
       case 'judged': {
-        const { verdict } = news;
-        const number = numbersOf(news.batch);
-        if (verdict.kind === 'recognised')
+        const { verdict: result } = event;
+        const number = numbersOf(event.batch);
+        if (result.kind === 'recognised')
           return {
-            say: `The ${this.#isOfAnotherLeader(news) ? 'new leader' : 'broker'} knows number ${number}. It does not store it a second time: paid once.`,
+            say: `The ${this.#isOfAnotherLeader(event) ? 'new leader' : 'broker'} knows number ${number}. It does not store it a second time: paid once.`,
             weight: 6,
           };
-        if (verdict.kind === 'refused' && verdict.expects !== null)
-          return { say: `Number ${number} must wait: ${verdict.expects} is missing.`, weight: 4 };
-        if (this.#isRepeat(news)) {
+        if (result.kind === 'refused' && result.expects !== null)
+          return { say: `Number ${number} must wait: ${result.expects} is missing.`, weight: 4 };
+        if (this.#isRepeat(event)) {
           // A ledger that knows the payment's key takes it once, whatever is stored.
           if (!this.#trace.news.some(({ type }) => type === 'taken-twice')) return null;
-          const times = this.#timesStored(news);
+          const times = this.#timesStored(event);
           const often = ['twice', 'three times', 'four times'][times - 2] ?? 'again and again';
           const why =
-            news.batch.first === null
+            event.batch.first === null
               ? `Stored again: nobody can tell. The customer pays ${often}.`
               : `After a restart it counts anew. The broker can’t recognise the payment: paid ${often}.`;
           return { say: why, weight: 6 };
         }
-        if (verdict.kind !== 'stored' || !this.#isRetry(news.nth)) return null;
-        if (verdict.mayBeRepeat) return { say: 'Now there is an answer: stored, and paid once.', weight: 4 };
+        if (result.kind !== 'stored' || !this.#isRetry(event.nth)) return null;
+        if (result.mayBeRepeat) return { say: 'Now there is an answer: stored, and paid once.', weight: 4 };
         return { say: 'This time it arrived. It is stored, and paid once.', weight: 4 };
       }
       case 'settled':
         return null;
       case 'broker-died':
-        return { say: `${brokerName(news.brokerId)} is dead.`, weight: 4 };
+        return { say: `${brokerName(event.brokerId)} is dead.`, weight: 4 };
       case 'leader-elected':
-        return { say: `${brokerName(news.brokerId)} takes the crown. It has a copy of every payment.`, weight: 5 };
+        return { say: `${brokerName(event.brokerId)} takes the crown. It has a copy of every payment.`, weight: 5 };
       case 'broker-back':
-        return { say: `${brokerName(news.brokerId)} is back, and copies what it missed.`, weight: 1 };
+        return { say: `${brokerName(event.brokerId)} is back, and copies what it missed.`, weight: 1 };
       case 'service-died':
         return { say: 'The service is gone, and with it all it knew.', weight: 4 };
       case 'service-started':
         // The first time there is nothing to tell.
-        if (!this.#trace.news.some(({ type, atMs }) => type === 'service-died' && atMs <= news.atMs)) return null;
+        if (!this.#trace.news.some(({ type, atMs }) => type === 'service-died' && atMs <= event.atMs)) return null;
         return { say: 'It starts again, and sends whatever it has no answer for.', weight: 4 };
       case 'told':
-        return { say: news.say, weight: 5 };
+        return { say: event.say, weight: 5 };
       default:
         return null;
     }
@@ -125,15 +124,15 @@ class Narrator {
 export function narrate(trace: Trace, fromMs: number): Line[] {
   const narrator = new Narrator(trace);
   const lines: (Line & { readonly weight: number })[] = [];
-  for (const news of trace.news) {
-    const told = news.atMs < fromMs ? null : narrator.tell(news);
-    if (told === null) continue;
+  for (const event of trace.news) {
+    const caption = event.atMs < fromMs ? null : narrator.captionOf(event);
+    if (caption === null) continue;
     const last = lines.at(-1);
-    if (last !== undefined && news.atMs - last.atMs < apartMsAtLeast) {
-      if (last.weight >= told.weight) continue;
+    if (last !== undefined && event.atMs - last.atMs < apartMsAtLeast) {
+      if (last.weight >= caption.weight) continue;
       lines.pop();
     }
-    lines.push({ atMs: news.atMs, ...told });
+    lines.push({ atMs: event.atMs, ...caption });
   }
   return lines;
 }

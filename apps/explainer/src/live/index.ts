@@ -1,4 +1,4 @@
-export { LiveNews, wholeOf } from './live-news.ts';
 export { type LiveSource, LiveTrace, liveLatencyMs } from './live-trace.ts';
+export { LiveUpdates, wholeOf } from './live-updates.ts';
 export type { LiveControl, LiveDetails, LiveState } from './message.ts';
 export { OutsideTrace } from './outside-trace.ts';

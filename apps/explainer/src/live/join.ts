@@ -37,16 +37,16 @@ function joinedTrace(known: Trace, piece: TracePiece): Trace {
 }
 
 /** What is told again has changed. */
-function withNewer<T>(known: readonly T[], news: readonly T[], nameOf: (item: T) => string): readonly T[] {
+function withNewer<T>(known: readonly T[], updates: readonly T[], nameOf: (item: T) => string): readonly T[] {
   const all = new Map(known.map((item) => [nameOf(item), item]));
-  for (const item of news) all.set(nameOf(item), item);
+  for (const item of updates) all.set(nameOf(item), item);
   return [...all.values()];
 }
 
 /** Who has just come is told some things once more. */
-function followedBy<T>(known: readonly Since<T>[], news: readonly Since<T>[]): readonly Since<T>[] {
+function followedBy<T>(known: readonly Since<T>[], updates: readonly Since<T>[]): readonly Since<T>[] {
   const lastMs = known.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY;
-  return [...known, ...news.filter(({ atMs }) => atMs > lastMs)];
+  return [...known, ...updates.filter(({ atMs }) => atMs > lastMs)];
 }
 
 function withView(views: Trace['cluster'], { atMs, now }: TracePiece['cluster'][number]): Trace['cluster'] {

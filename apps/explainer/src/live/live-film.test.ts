@@ -3,8 +3,8 @@ import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster } from '@sendonce/transport-memory';
 import { beforeAll, describe, expect, it } from 'vitest';
 import type { Flight } from '../story/trace.ts';
-import { LiveNews, LiveTrace, liveLatencyMs, wholeOf } from './index.ts';
-import { calm, crowded, LiveFilm } from './live-film.ts';
+import { LiveTrace, LiveUpdates, liveLatencyMs, wholeOf } from './index.ts';
+import { crowdedCaption, idleCaption, LiveFilm } from './live-film.ts';
 
 const requestTimeoutMs = 1_200;
 const messageEveryMs = 150;
@@ -33,14 +33,14 @@ async function startLive(isStill = false) {
   const options = { transport: cluster.transport(), runtime, requestTimeoutMs, lingerMs: 0, hooks: live.hooks };
   const producer = await runtime.runUntilSettled(createProducer(options));
   const state = () => ({ trace: live.trace(), controls: [], details: {} });
-  const news = new LiveNews();
+  const updates = new LiveUpdates();
   const film = new LiveFilm(wholeOf(state()), runtime.monotonicMs(), isStill);
   const messageBytes: number[] = [];
   const frames: Frame[] = [];
   let paid = 0;
   const pay = (): void =>
     void producer.enqueue({ topic: 'payments', value: `payment ${++paid}` }, (error) => {
-      if (error === null) live.took(20);
+      if (error === null) live.paymentApplied(20);
     });
   const look = (): void => {
     film.advance(runtime.monotonicMs());
@@ -64,9 +64,9 @@ async function startLive(isStill = false) {
         if (paymentsPerSecond > 0 && ms % (1_000 / paymentsPerSecond) === 0) pay();
         await runtime.run({ untilMs: runtime.monotonicMs() + frameMs });
         if (ms % messageEveryMs === 0 && !isBusy) {
-          const message = JSON.stringify(news.next(state()));
+          const message = JSON.stringify(updates.next(state()));
           messageBytes.push(message.length);
-          film.hear(JSON.parse(message), runtime.monotonicMs());
+          film.receive(JSON.parse(message), runtime.monotonicMs());
         }
         look();
       }
@@ -118,7 +118,7 @@ describe('a stream of ten payments a second', () => {
     expect(followed.size).toBeLessThan(12);
     for (const number of [...followed].slice(0, -1))
       expect(kindsSeen(frames, number)).toEqual(['request 1', 'reply 1']);
-    expect(sentences(frames)).toEqual([calm, crowded]);
+    expect(sentences(frames)).toEqual([idleCaption, crowdedCaption]);
   });
 
   it('shows and describes what happens to one of them', async () => {
@@ -127,7 +127,7 @@ describe('a stream of ten payments a second', () => {
     const again = after.flatMap(({ flying }) => flying).find(({ attempt }) => attempt === 2)!;
     expect(kindsSeen(after, again.batch.first!)).toEqual(['request 1', 'reply 1', 'request 2', 'reply 2']);
     expect(sentences(after)).toEqual([
-      crowded,
+      crowdedCaption,
       'The reply is lost. Was the payment stored? The service can’t know.',
       'No answer. So the service sends the same payment again.',
       `The broker knows number ${again.batch.first}. It does not store it a second time: paid once.`,
@@ -148,7 +148,7 @@ describe('a few payments', () => {
     }
     await live.watch(6_000);
     for (const number of [0, 1, 2]) expect(kindsSeen(live.frames, number)).toEqual(['request 1', 'reply 1']);
-    expect(live.film.say).toBe(calm);
+    expect(live.film.say).toBe(idleCaption);
   });
 
   it('are shown also when the system was too busy to report them at once', async () => {

@@ -3,7 +3,7 @@ import { narrate } from '../film/narrate.ts';
 import { latencyMs, slowMotion } from '../story/slow-motion.ts';
 import type { BatchLabel, Flight, Trace } from '../story/trace.ts';
 import { joined } from './join.ts';
-import { traceFrom } from './live-news.ts';
+import { traceFrom } from './live-updates.ts';
 import type { LiveMessage, LiveState } from './message.ts';
 
 // On the viewer's clock.
@@ -28,13 +28,13 @@ const unseenMsLow = 5_000;
 /** What was is kept for as long, since sentences speak of it. */
 const pastMs = 20_000;
 
-export const calm = 'A payment system, live. Pay, or break it.';
-export const crowded = 'Payments come faster than you can watch. You see some of them fly.';
+export const idleCaption = 'A payment system, live. Pay, or break it.';
+export const crowdedCaption = 'Payments come faster than you can watch. You see some of them fly.';
 
 /** A payment names its batch. */
 const nameOf = ({ batch }: { readonly batch: BatchLabel }): number => batch.payments[0]!;
 const endOf = ({ breaksMs, arrivesMs }: Flight): number => (breaksMs ?? arrivesMs) + afterglowMs;
-const isTrouble = ({ attempt, breaksMs, says }: Flight): boolean =>
+const isFaulty = ({ attempt, breaksMs, says }: Flight): boolean =>
   attempt > 1 || breaksMs !== null || (says !== undefined && says.kind !== 'stored');
 
 /**
@@ -58,7 +58,7 @@ export class LiveFilm {
   /** Of accidents, in their order. */
   #lines: readonly Line[] = [];
   /** The one that was told last, and when. */
-  #told: { readonly line: Line; readonly sinceMs: number } | null = null;
+  #caption: { readonly line: Line; readonly sinceMs: number } | null = null;
 
   /** For who wants no motion: nothing flies, and what is stored is there. */
   readonly #isStill: boolean;
@@ -88,15 +88,15 @@ export class LiveFilm {
   }
 
   get say(): string {
-    if (this.#told !== null && this.#filmMs - this.#told.sinceMs < sentenceMs) return this.#told.line.say;
-    return this.#filmMs - this.#lastLeftOutMs < sentenceMs ? crowded : calm;
+    if (this.#caption !== null && this.#filmMs - this.#caption.sinceMs < sentenceMs) return this.#caption.line.say;
+    return this.#filmMs - this.#lastLeftOutMs < sentenceMs ? crowdedCaption : idleCaption;
   }
 
-  hear(message: LiveMessage, nowMs: number): void {
+  receive(message: LiveMessage, nowMs: number): void {
     this.#state = joined(this.#state, message);
     this.#receivedMs = nowMs;
     this.#forget();
-    for (const flight of this.#state.trace.flights) if (isTrouble(flight)) this.#isSeen.set(nameOf(flight), true);
+    for (const flight of this.#state.trace.flights) if (isFaulty(flight)) this.#isSeen.set(nameOf(flight), true);
     this.#lines = narrate(this.#state.trace, 0);
     this.#choose();
     this.#goBack();
@@ -136,8 +136,8 @@ export class LiveFilm {
   /** How much faster than the viewer's clock the story's runs. */
   #pace(liveMs: number): number {
     const pace = this.#isFlying ? 1 : Math.max(0, liveMs - this.#storyMs) / reserveMs;
-    if (this.#told === null) return pace;
-    const unreadMs = readingMs(this.#told.line.say) - (this.#filmMs - this.#told.sinceMs);
+    if (this.#caption === null) return pace;
+    const unreadMs = readingMs(this.#caption.line.say) - (this.#filmMs - this.#caption.sinceMs);
     const next = this.#lines.find(({ atMs }) => atMs > this.#storyMs);
     return next === undefined || unreadMs <= 0 ? pace : Math.min(pace, (next.atMs - this.#storyMs) / unreadMs);
   }
@@ -152,8 +152,8 @@ export class LiveFilm {
   /** Tells what happens now, and decides which of the payments that leave are to be seen. */
   #arrive(): void {
     const line = this.#lines.findLast(({ atMs }) => atMs <= this.#storyMs);
-    if (line !== undefined && line.atMs > (this.#told?.line.atMs ?? Number.NEGATIVE_INFINITY))
-      this.#told = { line, sinceMs: this.#filmMs };
+    if (line !== undefined && line.atMs > (this.#caption?.line.atMs ?? Number.NEGATIVE_INFINITY))
+      this.#caption = { line, sinceMs: this.#filmMs };
     const leaving = this.#shown.flights.filter(
       (flight) => flight.leavesMs <= this.#storyMs && !this.#isSeen.has(nameOf(flight)),
     );

@@ -22,8 +22,8 @@ async function loseReply(source: Source, ...sentLater: readonly string[]): Promi
     cluster.faults.loseReply({ topic: 'payments' });
     await producer.send({ topic: 'payments', value: 'second' });
     for (const value of sentLater) await producer.send({ topic: 'payments', value });
-    live.took(20.1);
-    live.took(0.2);
+    live.paymentApplied(20.1);
+    live.paymentApplied(0.2);
     live.close();
     return live.trace();
   };
@@ -93,7 +93,7 @@ describe('a running system', () => {
     ]);
     cluster.broker(1).restart();
     expect(views().brokers[0]).toMatchObject({ isUp: true, log: [{ offset: 0 }, { offset: 1 }] });
-    const told = live.trace().news.filter(({ type }) => type.startsWith('broker') || type === 'leader-elected');
-    expect(told.map(({ type }) => type)).toEqual(['broker-died', 'leader-elected', 'broker-back']);
+    const brokerEvents = live.trace().news.filter(({ type }) => type.startsWith('broker') || type === 'leader-elected');
+    expect(brokerEvents.map(({ type }) => type)).toEqual(['broker-died', 'leader-elected', 'broker-back']);
   });
 });

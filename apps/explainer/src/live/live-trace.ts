@@ -1,7 +1,7 @@
 import type { ProducerHooks, Runtime, TimerHandle } from '@sendonce/producer-core';
 import { platformRuntime } from '@sendonce/producer-core/transport';
 import type { MemoryCluster, PartitionHandle } from '@sendonce/transport-memory';
-import { ClusterEye, type PaymentOf, topic } from '../story/cluster-eye.ts';
+import { ClusterObserver, type PaymentOf, topic } from '../story/cluster-observer.ts';
 import { Recorder } from '../story/recorder.ts';
 import { latencyMs, real, slowMotion } from '../story/slow-motion.ts';
 import type { Ledger, ServiceView, Since, Trace } from '../story/trace.ts';
@@ -30,9 +30,9 @@ export interface LiveSource {
   /** For the system's producer. */
   readonly hooks: ProducerHooks;
   /** The ledger applied a payment. */
-  took(euros: number): void;
+  paymentApplied(euros: number): void;
   /** Something happened that the stage does not show. */
-  tell(say: string): void;
+  announce(say: string): void;
   trace(): Trace;
   /** Calls back whenever the trace has changed. */
   onChange: () => void;
@@ -48,7 +48,7 @@ export function plusEuros(ledger: Trace['ledger'], euros: number): Ledger {
 export class LiveTrace implements LiveSource {
   readonly hooks: ProducerHooks;
   readonly #recorder: Recorder;
-  readonly #eye: ClusterEye;
+  readonly #observer: ClusterObserver;
   readonly #partition: PartitionHandle;
   onChange = (): void => {};
   readonly #runtime: Runtime;
@@ -64,8 +64,8 @@ export class LiveTrace implements LiveSource {
     this.#runtime = runtime;
     this.#beganMs = runtime.monotonicMs();
     this.#recorder = new Recorder(this.#nowMs, this.#paymentOf, [], requestTimeoutMs * slowMotion);
-    this.#eye = new ClusterEye(cluster, brokers, this.#paymentOf, batchesKept);
-    this.#eye.look(0);
+    this.#observer = new ClusterObserver(cluster, brokers, this.#paymentOf, batchesKept);
+    this.#observer.observe(0);
     this.#partition = cluster.partition(topic, 0);
     this.hooks = {
       ...this.#recorder.hooks,
@@ -74,7 +74,7 @@ export class LiveTrace implements LiveSource {
     };
     this.#stop = cluster.onEvent((event) => {
       this.#recorder.clusterEvent(event);
-      this.#look();
+      this.#observe();
       // Consumers ask all the time, also when nothing happens.
       if (event.type !== 'request-sent' || event.api === 'produce') this.onChange();
     });
@@ -94,13 +94,13 @@ export class LiveTrace implements LiveSource {
     return payment;
   };
 
-  took(euros: number): void {
+  paymentApplied(euros: number): void {
     this.#ledger.push({ atMs: this.#nowMs(), now: plusEuros(this.#ledger, euros) });
     this.onChange();
   }
 
-  tell(say: string): void {
-    this.#recorder.tell({ type: 'told', say });
+  announce(say: string): void {
+    this.#recorder.record({ type: 'told', say });
     this.onChange();
   }
 
@@ -111,7 +111,7 @@ export class LiveTrace implements LiveSource {
       lengthMs: this.#nowMs(),
       flights,
       waiting,
-      cluster: this.#eye.views,
+      cluster: this.#observer.views,
       service: this.#service,
       ordered: [],
       ledger: this.#ledger,
@@ -128,7 +128,7 @@ export class LiveTrace implements LiveSource {
   #forget(): number {
     const beginsMs = Math.max(0, this.#nowMs() - keptMs * slowMotion);
     this.#recorder.forgetBefore(beginsMs);
-    for (const list of [this.#eye.views, this.#service, this.#ledger] as Since<unknown>[][]) {
+    for (const list of [this.#observer.views, this.#service, this.#ledger] as Since<unknown>[][]) {
       // What held when the rest begins is kept.
       const first = list.findLastIndex(({ atMs }) => atMs <= beginsMs);
       if (first > 0) list.splice(0, first);
@@ -138,24 +138,26 @@ export class LiveTrace implements LiveSource {
 
   #serviceIs(now: ServiceView): void {
     this.#service.push({ atMs: this.#nowMs(), now });
-    this.#recorder.tell(now.isUp ? { type: 'service-started', producerId: now.producerId } : { type: 'service-died' });
+    this.#recorder.record(
+      now.isUp ? { type: 'service-started', producerId: now.producerId } : { type: 'service-died' },
+    );
     this.onChange();
   }
 
-  #look(): void {
-    this.#lookOnce();
+  #observe(): void {
+    this.#observeOnce();
     this.#afterwards ??= this.#runtime.schedule(afterwardsMs, () => {
       this.#afterwards = null;
       // Also when nobody looks at the page.
       this.#forget();
-      this.#lookOnce();
+      this.#observeOnce();
     });
   }
 
-  #lookOnce(): void {
-    const last = this.#eye.views.at(-1);
-    this.#eye.look(this.#nowMs());
+  #observeOnce(): void {
+    const last = this.#observer.views.at(-1);
+    this.#observer.observe(this.#nowMs());
     this.#recorder.committed(this.#partition.highWatermark);
-    if (this.#eye.views.at(-1) !== last) this.onChange();
+    if (this.#observer.views.at(-1) !== last) this.onChange();
   }
 }

@@ -2,8 +2,8 @@ import type { AttemptInfo, AttemptOutcome, BatchInfo, ProducerHooks, Runtime } f
 import { platformRuntime } from '@sendonce/producer-core/transport';
 import { latencyMs, slowMotion } from '../story/slow-motion.ts';
 import type { ClusterView, ServiceView, Trace, Waiting } from '../story/trace.ts';
-import { traceFrom } from './live-news.ts';
 import { batchesKept, keptMs, type LiveSource, plusEuros } from './live-trace.ts';
+import { traceFrom } from './live-updates.ts';
 
 /** Followers have a copy before the leader answers. */
 const copiedMs = latencyMs / 3;
@@ -42,8 +42,8 @@ export class OutsideTrace implements LiveSource {
     this.hooks = {
       onProducerStarted: (producer) => this.#serviceIs({ isUp: true, producerId: Number(producer.stats().producerId) }),
       onProducerClosed: () => this.#serviceIs({ isUp: false, producerId: null }),
-      onAttemptStarted: (attempt) => this.#asked(attempt),
-      onAttemptEnded: (attempt, outcome) => this.#answered(attempt, outcome),
+      onAttemptStarted: (attempt) => this.#attemptStarted(attempt),
+      onAttemptEnded: (attempt, outcome) => this.#attemptEnded(attempt, outcome),
       onBatchSettled: (batch, { fate }) => {
         const waiting = this.#waiting.get(batch);
         if (waiting === undefined) return;
@@ -55,16 +55,16 @@ export class OutsideTrace implements LiveSource {
     };
   }
 
-  took(euros: number): void {
+  paymentApplied(euros: number): void {
     this.#add('ledger', { atMs: this.#nowMs() + latencyMs, now: plusEuros(this.#trace.ledger, euros) });
   }
 
-  tell(say: string): void {
+  announce(say: string): void {
     this.#add('news', { atMs: this.#nowMs(), type: 'told', say });
   }
 
   trace(): Trace {
-    this.#look();
+    this.#observeBrokers();
     return this.#known();
   }
 
@@ -100,7 +100,7 @@ export class OutsideTrace implements LiveSource {
   }
 
   /** A broker that dies tells nobody. */
-  #look(): void {
+  #observeBrokers(): void {
     const { leader, brokers } = this.#cluster;
     const log = brokers.find(({ brokerId }) => brokerId === leader)?.log ?? [];
     for (const broker of brokers) {
@@ -126,9 +126,9 @@ export class OutsideTrace implements LiveSource {
     if (leader > 0) this.#add('news', { atMs: this.#nowMs(), type: 'leader-elected', brokerId });
   }
 
-  #asked({ batch, number, brokerId: asked }: AttemptInfo): void {
-    const brokerId = this.#own === null ? 1 : asked;
-    this.#look();
+  #attemptStarted({ batch, number, brokerId: targetId }: AttemptInfo): void {
+    const brokerId = this.#own === null ? 1 : targetId;
+    this.#observeBrokers();
     this.#leads(brokerId);
     const leavesMs = this.#nowMs();
     let waiting = this.#waiting.get(batch);
@@ -144,7 +144,7 @@ export class OutsideTrace implements LiveSource {
     this.#add('news', { ...sent, type: 'sent', atMs: leavesMs });
   }
 
-  #answered({ batch }: AttemptInfo, { errorCode, baseOffset }: AttemptOutcome): void {
+  #attemptEnded({ batch }: AttemptInfo, { errorCode, baseOffset }: AttemptOutcome): void {
     const label = this.#waiting.get(batch)?.batch;
     const request = this.#trace.flights.findLast((flight) => flight.kind === 'request' && flight.batch === label);
     if (request === undefined || errorCode === null) return;

@@ -1,31 +1,31 @@
 import type { Scene } from '../chapters/scene.ts';
-import type { Accident } from '../story/story.ts';
+import type { Fault } from '../story/story.ts';
 
 /** Where a visitor is, as the address says it: `#break-it/3?numbers=off&lose-reply=4@5200`. */
-export interface Place {
+export interface Route {
   readonly scene: Scene;
   /** Which sentence, from 0. */
   readonly moment: number;
   readonly numbers: boolean;
   /** What the visitor broke. */
-  readonly accidents: readonly Accident[];
+  readonly faults: readonly Fault[];
 }
 
-export function addressOf({ scene, moment, numbers, accidents }: Place): string {
+export function addressOf({ scene, moment, numbers, faults }: Route): string {
   const words = numbers ? [] : ['numbers=off'];
-  for (const accident of accidents) {
-    const { what, atMs } = accident;
-    const whom = 'nth' in accident ? accident.nth : 'brokerId' in accident ? accident.brokerId : 0;
+  for (const fault of faults) {
+    const { what, atMs } = fault;
+    const whom = 'nth' in fault ? fault.nth : 'brokerId' in fault ? fault.brokerId : 0;
     words.push(`${what}=${whom}@${Math.round(atMs)}`);
   }
   return `#${scene.id}${moment > 0 ? `/${moment}` : ''}${words.length > 0 ? `?${words.join('&')}` : ''}`;
 }
 
 /** The accident that a hand can cause there; null for any other. */
-function accidentIn({ story, view }: Scene, what: string, value: string): Accident | null {
+function faultIn({ story, view }: Scene, what: string, value: string): Fault | null {
   const [whom = Number.NaN, atMs = Number.NaN] = value.split('@').map(Number);
   if (!Number.isSafeInteger(whom) || !(atMs >= 0 && atMs <= story.lengthMs)) return null;
-  const can = (hand: Scene['view']['hands'][number]): boolean => view.hands.includes(hand);
+  const can = (kind: Scene['view']['targets'][number]): boolean => view.targets.includes(kind);
   if (what === 'restart-service' && can('service')) return { what, atMs };
   if (whom < 1) return null;
   if (what === 'lose-request' && can('request')) return { what, nth: whom, atMs };
@@ -35,7 +35,7 @@ function accidentIn({ story, view }: Scene, what: string, value: string): Accide
 }
 
 /** What an address does not say, or says wrongly, is left out: a link may be cut on its way, and older than the page. */
-export function placeOf(address: string, scenes: readonly Scene[]): Place {
+export function routeOf(address: string, scenes: readonly Scene[]): Route {
   const [path = '', query = ''] = address.replace(/^#/, '').split('?');
   const [id = '', moment = '0'] = path.split('/');
   const scene = scenes.find((each) => each.id === id) ?? scenes[0]!;
@@ -44,6 +44,6 @@ export function placeOf(address: string, scenes: readonly Scene[]): Place {
     scene,
     moment: Math.max(0, Math.floor(Number(moment)) || 0),
     numbers: !(scene.hasSwitch && words.some(([what, value]) => what === 'numbers' && value === 'off')),
-    accidents: words.flatMap(([what, value]) => accidentIn(scene, what, value) ?? []),
+    faults: words.flatMap(([what, value]) => faultIn(scene, what, value) ?? []),
   };
 }

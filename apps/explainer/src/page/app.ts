@@ -4,8 +4,8 @@ import { type Film, filmMsAt, lineAt, storyMsAt } from '../film/film.ts';
 import { stillsOf } from '../film/stills.ts';
 import type { Sprite, Target } from '../stage/sprite.ts';
 import { Stage } from '../stage/stage.ts';
-import type { Accident } from '../story/story.ts';
-import { addressOf, type Place, placeOf } from './address.ts';
+import type { Fault } from '../story/story.ts';
+import { addressOf, type Route, routeOf } from './address.ts';
 import { Contents } from './contents.ts';
 import { keptTogether } from './sentence.ts';
 import { pictureOf, type Showing, showingOf } from './showing.ts';
@@ -37,7 +37,7 @@ export class App {
   /** Questions that were answered. */
   readonly #guessed = new Set<string>();
   /** Where the visitor wants to be. It takes a moment until that is shown. */
-  #place: Place;
+  #route: Route;
   #showing: Showing | null = null;
   #filmMs = 0;
   #isPlaying = true;
@@ -47,11 +47,11 @@ export class App {
   #endedMs = Number.NEGATIVE_INFINITY;
   /** The sentence that waits for a guess. */
   #asking: number | null = null;
-  #answer: { readonly line: number; readonly word: string } | null = null;
+  #feedback: { readonly line: number; readonly word: string } | null = null;
 
   constructor(chapters: readonly Chapter[]) {
     this.#scenes = chapters.flatMap(({ scenes }) => scenes);
-    this.#place = placeOf(location.hash, this.#scenes);
+    this.#route = routeOf(location.hash, this.#scenes);
     this.#contents = new Contents($<HTMLDialogElement>('contents'), chapters);
   }
 
@@ -61,16 +61,16 @@ export class App {
 
   /** A chapter has its own. After accidents of one's own one guess with numbers and one without is enough. */
   get #question(): string {
-    const { scene, numbers, accidents } = this.#place;
-    return numbers && accidents.length === 0 ? scene.id : `numbers: ${numbers}`;
+    const { scene, numbers, faults } = this.#route;
+    return numbers && faults.length === 0 ? scene.id : `numbers: ${numbers}`;
   }
 
-  get #isThere(): boolean {
-    return this.#showing?.place === this.#place;
+  get #isShown(): boolean {
+    return this.#showing?.route === this.#route;
   }
 
   async start(): Promise<void> {
-    $('menu').addEventListener('click', () => this.#contents.open(this.#place, this.#film.lines));
+    $('menu').addEventListener('click', () => this.#contents.open(this.#route, this.#film.lines));
     $('play').addEventListener('click', () => this.#toggle());
     $('back').addEventListener('click', () => this.#back());
     $('slow').addEventListener('click', () => {
@@ -94,8 +94,8 @@ export class App {
 
   /** To the place that the address names. */
   async #go(): Promise<void> {
-    const place = placeOf(location.hash, this.#scenes);
-    if (await this.#show(place)) this.#begin(this.#film.startsMs[place.moment] ?? 0);
+    const route = routeOf(location.hash, this.#scenes);
+    if (await this.#show(route)) this.#begin(this.#film.startsMs[route.moment] ?? 0);
   }
 
   /**
@@ -103,18 +103,18 @@ export class App {
    * back. Not in every frame: browsers allow a page some hundred changes in half a minute.
    */
   #remember(): void {
-    if (!this.#isThere) return;
+    if (!this.#isShown) return;
     const moment = Math.max(0, lineAt(this.#film, this.#filmMs));
-    history.replaceState(null, '', addressOf({ ...this.#place, moment }));
+    history.replaceState(null, '', addressOf({ ...this.#route, moment }));
   }
 
   /** False when the visitor has gone on to another place meanwhile. */
-  async #show(place: Place): Promise<boolean> {
-    this.#place = place;
-    const showing = await showingOf(place);
-    if (place !== this.#place) return false;
+  async #show(route: Route): Promise<boolean> {
+    this.#route = route;
+    const showing = await showingOf(route);
+    if (route !== this.#route) return false;
     this.#showing = showing;
-    document.body.dataset.place = addressOf(place);
+    document.body.dataset.address = addressOf(route);
     return true;
   }
 
@@ -122,7 +122,7 @@ export class App {
     this.#filmMs = filmMs;
     if (this.#isStill.matches) this.#filmMs = this.#nextStillMs();
     this.#asking = null;
-    this.#answer = null;
+    this.#feedback = null;
     this.#isPlaying = true;
     this.#draw();
   }
@@ -133,7 +133,7 @@ export class App {
     const passedMs = Math.min(frameMsMax, nowMs - this.#lastFrameMs);
     this.#lastFrameMs = nowMs;
     const isStopped = !this.#isPlaying || this.#asking !== null || this.#isStill.matches || this.#contents.isOpen;
-    if (this.#isThere && !isStopped) {
+    if (this.#isShown && !isStopped) {
       const before = this.#filmMs;
       this.#advance(before + passedMs * this.#speed);
       if (before < this.#filmMs && this.#filmMs === this.#film.lengthMs) this.#endedMs = nowMs;
@@ -158,8 +158,8 @@ export class App {
   }
 
   #stillsMs(): number[] {
-    const { hands } = this.#place.scene.view;
-    return stillsOf(this.#film, hands.includes('reply'));
+    const { targets } = this.#route.scene.view;
+    return stillsOf(this.#film, targets.includes('reply'));
   }
 
   /** The next moment that stands still and tells something; the last one when there is none. */
@@ -242,33 +242,33 @@ export class App {
   }
 
   #break(target: Target): void {
-    if (!this.#isThere) return;
+    if (!this.#isShown) return;
     const atMs = Math.round(storyMsAt(this.#film, this.#filmMs));
     // What was broken later than now belongs to another future.
-    const earlier = this.#place.accidents.filter((each) => each.atMs <= atMs);
-    void this.#replay({ accidents: [...earlier, accidentOn(target, atMs)] }, atMs);
+    const earlier = this.#route.faults.filter((each) => each.atMs <= atMs);
+    void this.#replay({ faults: [...earlier, faultOn(target, atMs)] }, atMs);
   }
 
   /** The same scene with something changed, from a time of the story on. */
-  async #replay(change: Partial<Place>, storyMs: number): Promise<void> {
-    const place = { ...this.#place, ...change, moment: 0 };
-    if (!(await this.#show(place))) return;
-    history.replaceState(null, '', addressOf(place));
+  async #replay(change: Partial<Route>, storyMs: number): Promise<void> {
+    const route = { ...this.#route, ...change, moment: 0 };
+    if (!(await this.#show(route))) return;
+    history.replaceState(null, '', addressOf(route));
     this.#begin(filmMsAt(this.#film, storyMs));
   }
 
   /** The same accidents again, from the first on, the other way. */
   async #switchNumbers(): Promise<void> {
-    const { numbers, accidents } = this.#place;
-    const firstMs = Math.min(...accidents.map(({ atMs }) => atMs));
-    const storyMs = accidents.length === 0 ? storyMsAt(this.#film, this.#filmMs) : firstMs - runUpMs;
+    const { numbers, faults } = this.#route;
+    const firstMs = Math.min(...faults.map(({ atMs }) => atMs));
+    const storyMs = faults.length === 0 ? storyMsAt(this.#film, this.#filmMs) : firstMs - runUpMs;
     await this.#replay({ numbers: !numbers }, Math.max(0, storyMs));
   }
 
   #guess(times: number): void {
     if (this.#asking === null) return;
     const isRight = this.#film.lines[this.#asking]!.guess!.times === times;
-    this.#answer = { line: this.#asking + 1, word: isRight ? 'Right!' : 'No.' };
+    this.#feedback = { line: this.#asking + 1, word: isRight ? 'Right!' : 'No.' };
     this.#guessed.add(this.#question);
     this.#isPlaying = true;
     this.#advance(this.#isStill.matches ? this.#nextStillMs() : this.#filmMs + 2);
@@ -284,13 +284,13 @@ export class App {
     if (this.#asking !== null) return 'Your guess: the customer pays …';
     const index = lineAt(this.#film, this.#filmMs);
     const say = this.#film.lines[index]?.say ?? '';
-    return this.#answer?.line === index ? `${this.#answer.word} ${say}` : say;
+    return this.#feedback?.line === index ? `${this.#feedback.word} ${say}` : say;
   }
 
   #draw(): void {
     if (this.#showing === null) return;
-    const { film, place } = this.#showing;
-    const { scene, numbers } = place;
+    const { film, route } = this.#showing;
+    const { scene, numbers } = route;
     this.#stage.show(this.#picture());
     const say = keptTogether(this.#sentence());
     if (this.#say.textContent !== say) this.#say.textContent = say;
@@ -318,7 +318,7 @@ export class App {
   }
 }
 
-function accidentOn(target: Target, atMs: number): Accident {
+function faultOn(target: Target, atMs: number): Fault {
   if ('nth' in target) return { what: target.on === 'request' ? 'lose-request' : 'lose-reply', nth: target.nth, atMs };
   if (target.on === 'broker') return { what: 'kill-broker', brokerId: target.brokerId, atMs };
   return { what: 'restart-service', atMs };

@@ -1,6 +1,6 @@
 import type { Chapter } from '../chapters/index.ts';
 import type { Line } from '../film/film.ts';
-import { addressOf, type Place } from './address.ts';
+import { addressOf, type Route } from './address.ts';
 import { Sheet } from './sheet.ts';
 
 function link(text: string, address: string, isHere = false): HTMLLIElement {
@@ -31,7 +31,7 @@ export class Contents {
   }
 
   /** @param here With what the visitor broke: its sentences tell of that. */
-  open(here: Place, lines: readonly Line[]): void {
+  open(here: Route, lines: readonly Line[]): void {
     const list = document.createElement('ol');
     for (const { scenes } of this.#chapters) {
       const parts = scenes.map((scene) => {

@@ -1,4 +1,4 @@
-import { type Box, placesIn } from '../stage/layout.ts';
+import { type Box, layoutIn } from '../stage/layout.ts';
 import type { View } from '../stage/painting.ts';
 import { leaderShare, pictureAt } from '../stage/picture.ts';
 import type { Sprite } from '../stage/sprite.ts';
@@ -32,7 +32,7 @@ export function drawScene({ trace, twin, view, storyMs, w, h }: Shot): Sprite[] 
 function drawIn(box: Box, trace: Trace, storyMs: number, view: View): Sprite[] {
   const timeline = timelineOf(trace);
   const brokers = trace.cluster[0]?.now.brokers ?? [];
-  const places = placesIn(box, {
+  const layout = layoutIn(box, {
     shares: brokers.map(({ brokerId }) => leaderShare(timeline, brokerId, storyMs)),
     slots: view.slots,
     hasNotebook: view.notebook,
@@ -41,5 +41,5 @@ function drawIn(box: Box, trace: Trace, storyMs: number, view: View): Sprite[] {
     hasLedger: view.ledger === 'card',
     hasHeading: view.ledger === 'heading',
   });
-  return pictureAt(timeline, storyMs, places, view);
+  return pictureAt(timeline, storyMs, layout, view);
 }

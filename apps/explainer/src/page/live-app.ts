@@ -14,10 +14,10 @@ const view: View = {
   slots: 5,
   notebook: true,
   details: true,
-  places: true,
+  offsets: true,
   captions: true,
   ledger: 'card',
-  hands: ['broker', 'service', 'ledger'],
+  targets: ['broker', 'service', 'ledger'],
   opens: true,
 };
 const payAction = 'pay-one';
@@ -53,7 +53,7 @@ export class LiveApp {
   #receive(message: LiveMessage): void {
     const nowMs = performance.now();
     if (this.#film === null || message.isWhole) this.#film = new LiveFilm(message, nowMs, this.#isStill.matches);
-    else this.#film.hear(message, nowMs);
+    else this.#film.receive(message, nowMs);
     if (message.details.path !== undefined) $('path').replaceChildren(...message.details.path.rows.map(stepOf));
     if (this.#details.isOpen && this.#opened !== null && this.#opened in message.details) this.#fill(this.#opened);
   }

@@ -1,7 +1,7 @@
 import { expect, it } from 'vitest';
 import { chapters } from '../chapters/index.ts';
 import type { Sprite } from '../stage/sprite.ts';
-import { placeOf } from './address.ts';
+import { routeOf } from './address.ts';
 import { addresses } from './addresses.testkit.ts';
 import { pictureOf, showingOf } from './showing.ts';
 import { stages } from './sizes.testkit.ts';
@@ -35,7 +35,7 @@ function isSeen({ x, y, w, h, opacity = 1 }: Sprite, stage: { readonly w: number
 }
 
 it.each(addresses)('%s: what a sentence speaks of is on the stage', async (address) => {
-  const showing = await showingOf(placeOf(address, scenes));
+  const showing = await showingOf(routeOf(address, scenes));
   const { lines, startsMs, lengthMs } = showing.film;
   const missing = new Set<string>();
   for (const [index, { say }] of lines.entries()) {

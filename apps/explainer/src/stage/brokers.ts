@@ -1,35 +1,35 @@
 import type { BrokerView, StoredBatch } from '../story/trace.ts';
 import { brokerName, shortRange } from '../story/words.ts';
-import { type BrokerPlaces, notesMax } from './layout.ts';
-import { copyMs, landMs, lastJudged, lookOf, type Painting, tagMs, textOn } from './painting.ts';
+import { type BrokerLayout, notesMax } from './layout.ts';
+import { copyMs, landMs, lastHandled, lookOf, type Painting, tagMs, textOn } from './painting.ts';
 import { moved, type Sprite } from './sprite.ts';
 import { at, ease } from './timeline.ts';
 
 /** As long as followers need to fetch a batch, and a little more. */
 const copyingMs = 300;
 /** From this share on a broker is drawn as the leader is, with words. */
-const isReadable = (places: BrokerPlaces): boolean => places.share > 0.6;
+const isReadable = (layout: BrokerLayout): boolean => layout.share > 0.6;
 
 /** Every broker with its notebook and its log, and the crown. */
 export function paintBrokers(painting: Painting): Sprite[] {
-  const { brokers, places } = painting;
+  const { brokers, layout } = painting;
   return [
     ...brokers.flatMap((broker, index) => {
-      const there = places.brokers[index]!;
-      return [...paintBroker(painting, broker, there), ...paintLog(painting, broker, there)];
+      const brokerLayout = layout.brokers[index]!;
+      return [...paintBroker(painting, broker, brokerLayout), ...paintLog(painting, broker, brokerLayout)];
     }),
     ...(painting.view.notebook
-      ? brokers.flatMap((broker, index) => paintNotebook(painting, broker, places.brokers[index]!))
+      ? brokers.flatMap((broker, index) => paintNotebook(painting, broker, layout.brokers[index]!))
       : []),
     ...paintCopies(painting),
     ...(brokers.length > 1 ? [crown(painting)] : []),
   ];
 }
 
-function paintBroker(painting: Painting, { brokerId, isUp }: BrokerView, there: BrokerPlaces): Sprite[] {
-  const { places, view, brokers } = painting;
-  const { font } = places;
-  const { box, share, name } = there;
+function paintBroker(painting: Painting, { brokerId, isUp }: BrokerView, brokerLayout: BrokerLayout): Sprite[] {
+  const { layout, view, brokers } = painting;
+  const { font } = layout;
+  const { box, share, name } = brokerLayout;
   const leads = share > 0.5;
   const isAlone = brokers.length === 1;
   const x = name.x + (isAlone ? 0 : font * 1.5 * share);
@@ -39,7 +39,7 @@ function paintBroker(painting: Painting, { brokerId, isUp }: BrokerView, there: 
       key: `broker ${brokerId}`,
       looks: `card broker${isUp ? '' : ' dead'}${leads ? ' leads' : ''}`,
       ...box,
-      ...(view.hands.includes('broker') &&
+      ...(view.targets.includes('broker') &&
         isUp && {
           target: { on: 'broker', brokerId },
           label: isAlone
@@ -78,40 +78,40 @@ function paintBroker(painting: Painting, { brokerId, isUp }: BrokerView, there: 
 
 /** What a broker says of a batch that it does not store. */
 function saidBy(painting: Painting, brokerId: number): (Pick<Sprite, 'looks' | 'opacity'> & { text: string }) | null {
-  const judged = lastJudged(painting, brokerId);
-  if (judged === undefined || judged.verdict.kind === 'stored') return null;
-  const { verdict, atMs } = judged;
+  const handled = lastHandled(painting, brokerId);
+  if (handled === undefined || handled.verdict.kind === 'stored') return null;
+  const { verdict: result, atMs } = handled;
   const { ms } = painting;
   const opacity = ease(ms, atMs + landMs, atMs + landMs + 200) * (1 - ease(ms, atMs + tagMs - 300, atMs + tagMs));
-  if (verdict.kind === 'recognised') return { looks: 'tag', text: 'known already', opacity };
+  if (result.kind === 'recognised') return { looks: 'tag', text: 'known already', opacity };
   // Why a real broker refuses is not for a newcomer: another leads by now, or something before it is missing.
-  const why = verdict.reason === '' ? 'not now' : 'too old';
-  return { looks: 'tag no', text: verdict.expects === null ? why : `expects ${verdict.expects}`, opacity };
+  const why = result.reason === '' ? 'not now' : 'too old';
+  return { looks: 'tag no', text: result.expects === null ? why : `expects ${result.expects}`, opacity };
 }
 
-function paintLog(painting: Painting, { brokerId, log }: BrokerView, there: BrokerPlaces): Sprite[] {
-  const { ms, view, places } = painting;
+function paintLog(painting: Painting, { brokerId, log }: BrokerView, brokerLayout: BrokerLayout): Sprite[] {
+  const { ms, view, layout } = painting;
   const arrivals = log.map(({ atMs }) => {
     const storedMs = atMs ?? Number.NEGATIVE_INFINITY;
-    return there.share > 0.5
+    return brokerLayout.share > 0.5
       ? ease(ms, storedMs + landMs * 0.6, storedMs + landMs)
       : ease(ms, storedMs + copyMs * 0.8, storedMs + copyMs);
   });
   const count = arrivals.reduce((sum, arrival) => sum + arrival, 0);
   // The newest are in sight; the others have moved out to the left.
-  const shift = Math.max(0, count - there.cellsMax);
-  const size = there.cell;
+  const shift = Math.max(0, count - brokerLayout.cellsMax);
+  const size = brokerLayout.cell;
   return log.flatMap((stored, index) => {
-    const seat = index - shift;
-    if (seat <= -1) return [];
+    const cellIndex = index - shift;
+    if (cellIndex <= -1) return [];
     const isOld = stored.atMs === null;
-    const hasText = isReadable(there) && (view.labels === 'numbers' || !isOld);
-    const place = there.logCell(seat);
-    const opacity = arrivals[index]! * Math.min(1, 1 + seat);
+    const hasText = isReadable(brokerLayout) && (view.labels === 'numbers' || !isOld);
+    const position = brokerLayout.logCell(cellIndex);
+    const opacity = arrivals[index]! * Math.min(1, 1 + cellIndex);
     const cell: Sprite = {
       key: `cell ${brokerId} ${stored.offset}`,
       looks: `cell ${cellLook(stored, isOld)} ${lookOf(stored)}`,
-      ...place,
+      ...position,
       ...size,
       ...(hasText && {
         text: stored.isMarker ? markerText(stored) : textOn(painting, stored).text,
@@ -120,11 +120,11 @@ function paintLog(painting: Painting, { brokerId, log }: BrokerView, there: Brok
       }),
       opacity,
     };
-    if (!view.places || !isReadable(there)) return [cell];
-    const fontPx = Math.max(16, places.font * 0.9);
-    const below = { x: place.x - 8, y: place.y + size.h + 2, w: size.w + 16, h: fontPx * 1.2 };
+    if (!view.offsets || !isReadable(brokerLayout)) return [cell];
+    const fontPx = Math.max(16, layout.font * 0.9);
+    const below = { x: position.x - 8, y: position.y + size.h + 2, w: size.w + 16, h: fontPx * 1.2 };
     const text = String(stored.offset);
-    return [cell, { key: `offset ${brokerId} ${stored.offset}`, looks: 'place', ...below, text, fontPx, opacity }];
+    return [cell, { key: `offset ${brokerId} ${stored.offset}`, looks: 'offset', ...below, text, fontPx, opacity }];
   });
 }
 
@@ -132,7 +132,7 @@ function paintLog(painting: Painting, { brokerId, log }: BrokerView, there: Brok
 function cellLook({ transaction, isMarker, isRepeat }: StoredBatch, isOld: boolean): string {
   if (isMarker) return 'marker';
   if (transaction === 'open') return 'pencil';
-  if (transaction === 'aborted') return 'struck';
+  if (transaction === 'aborted') return 'aborted';
   if (isRepeat) return 'twice';
   return isOld ? 'old' : '';
 }
@@ -140,16 +140,16 @@ function cellLook({ transaction, isMarker, isRepeat }: StoredBatch, isOld: boole
 const markerText = ({ transaction }: StoredBatch): string => (transaction === 'committed' ? '✓' : '✕');
 
 /** Followers fetch what the leader has stored, and fill their own notebooks from it. */
-function paintCopies({ timeline, trace, ms, places }: Painting): Sprite[] {
+function paintCopies({ timeline, trace, ms, layout }: Painting): Sprite[] {
   const leader = at(timeline.leaders, ms) ?? 0;
-  const from = places.brokers[leader - 1];
+  const from = layout.brokers[leader - 1];
   // A little later than now: a copy is under way before it is there.
   const soon = at(trace.cluster, ms + copyingMs)?.brokers ?? [];
   const original = soon.find(({ brokerId }) => brokerId === leader)?.log ?? [];
   if (from === undefined) return [];
   return soon.flatMap(({ brokerId, log }) => {
     if (brokerId === leader) return [];
-    const to = places.brokers[brokerId - 1]!;
+    const to = layout.brokers[brokerId - 1]!;
     return log.flatMap(({ offset, atMs }, index) => {
       const storedMs = original.find((batch) => batch.offset === offset)?.atMs;
       if (atMs === null || storedMs == null) return [];
@@ -164,40 +164,40 @@ function paintCopies({ timeline, trace, ms, places }: Painting): Sprite[] {
   });
 }
 
-function paintNotebook(painting: Painting, { brokerId }: BrokerView, there: BrokerPlaces): Sprite[] {
-  const { trace, landedMs, view, places } = painting;
+function paintNotebook(painting: Painting, { brokerId }: BrokerView, brokerLayout: BrokerLayout): Sprite[] {
+  const { trace, landedMs, view, layout } = painting;
   const page = at(trace.cluster, landedMs)?.brokers[brokerId - 1]?.notebook?.at(-1);
-  const judged = lastJudged(painting, brokerId);
-  const hit = judged?.verdict.kind === 'recognised' ? judged.batch.first : null;
+  const handled = lastHandled(painting, brokerId);
+  const hit = handled?.verdict.kind === 'recognised' ? handled.batch.first : null;
   const notes = Array.from({ length: notesMax }, (_, index): Sprite => {
     const batch = page?.batches[index];
     const text = batch === undefined ? '' : shortRange(batch.first, batch.last);
     const isHit = hit !== null && batch?.first === hit;
     return {
       key: `note ${brokerId} ${index}`,
-      looks: `note${isReadable(there) ? '' : ' dot'}${batch === undefined ? ' empty' : ''}${isHit ? ' hit' : ''}`,
-      ...there.noteCell(index),
-      ...there.note,
-      ...(isReadable(there) && { text, fontPx: Math.max(14, there.note.h * 0.38) }),
+      looks: `note${isReadable(brokerLayout) ? '' : ' dot'}${batch === undefined ? ' empty' : ''}${isHit ? ' hit' : ''}`,
+      ...brokerLayout.noteCell(index),
+      ...brokerLayout.note,
+      ...(isReadable(brokerLayout) && { text, fontPx: Math.max(14, brokerLayout.note.h * 0.38) }),
     };
   });
-  if (!view.details || page === undefined || !isReadable(there)) return notes;
-  const { font } = places;
-  const first = there.noteCell(0);
+  if (!view.details || page === undefined || !isReadable(brokerLayout)) return notes;
+  const { font } = layout;
+  const first = brokerLayout.noteCell(0);
   const w = font * (view.captions ? 8 : 2.6);
-  const isBelowName = view.captions || first.x < there.name.x + font * 5;
+  const isBelowName = view.captions || first.x < brokerLayout.name.x + font * 5;
   // Whose page of the notebook it is.
-  const place = isBelowName
-    ? { x: there.box.x + there.box.w - w - 12, y: there.name.y }
+  const position = isBelowName
+    ? { x: brokerLayout.box.x + brokerLayout.box.w - w - 12, y: brokerLayout.name.y }
     : { x: first.x - w - 4, y: first.y };
   const label = view.captions
     ? { looks: 'soft right', text: `producer id ${page.producerId}`, fontPx: Math.max(14, font * 0.8) }
     : { looks: 'page', text: String(page.producerId), fontPx: font };
-  return [...notes, { key: `page ${brokerId}`, ...place, w, h: font * 1.5, ...label }];
+  return [...notes, { key: `page ${brokerId}`, ...position, w, h: font * 1.5, ...label }];
 }
 
-function crown({ places }: Painting): Sprite {
-  const { font, brokers } = places;
+function crown({ layout }: Painting): Sprite {
+  const { font, brokers } = layout;
   let x = 0;
   let y = 0;
   /** Nobody wears it while nobody is known to lead. */

@@ -1,26 +1,26 @@
-import type { BrokerPlaces } from './layout.ts';
+import type { BrokerLayout } from './layout.ts';
 import type { Painting } from './painting.ts';
 import type { Sprite } from './sprite.ts';
 import { at } from './timeline.ts';
 
 /** Says what each number is, where no story introduces it. */
 export function paintCaptions(painting: Painting): Sprite[] {
-  const { view, brokers, places } = painting;
+  const { view, brokers, layout } = painting;
   if (!view.captions) return [];
-  const fontPx = Math.max(14, places.font * 0.8);
+  const fontPx = Math.max(14, layout.font * 0.8);
   const captions = [
     ...ofService(painting, fontPx),
     ...brokers.flatMap(({ brokerId, isUp }, index) =>
-      isUp ? ofBroker(painting, brokerId, places.brokers[index]!, fontPx) : [],
+      isUp ? ofBroker(painting, brokerId, layout.brokers[index]!, fontPx) : [],
     ),
   ];
   return captions.map((caption) => ({ fontPx, ...caption }));
 }
 
-function ofService({ trace, ms, places }: Painting, fontPx: number): Sprite[] {
-  const { service, font, isTall, slot } = places;
+function ofService({ trace, ms, layout }: Painting, fontPx: number): Sprite[] {
+  const { service, font, isTall, slot } = layout;
   const producerId = at(trace.service, ms)?.producerId ?? null;
-  const slotsY = places.slotAt(0).y;
+  const slotsY = layout.slotAt(0).y;
   const line = { looks: 'soft', x: service.x, w: service.w, h: fontPx * 1.2 };
   const idY = service.y + 12 + font * 1.15;
   const inFlightY = slotsY + slot + (isTall ? 2 : 6);
@@ -30,9 +30,9 @@ function ofService({ trace, ms, places }: Painting, fontPx: number): Sprite[] {
   ];
 }
 
-function ofBroker({ places, view }: Painting, brokerId: number, there: BrokerPlaces, fontPx: number): Sprite[] {
-  const { name, share, cell, note, gutter } = there;
-  const { font } = places;
+function ofBroker({ layout, view }: Painting, brokerId: number, brokerLayout: BrokerLayout, fontPx: number): Sprite[] {
+  const { name, share, cell, note, gutter } = brokerLayout;
+  const { font } = layout;
   const row = (text: string, y: number, h: number): Sprite => ({
     key: `${text} ${brokerId}`,
     looks: 'soft left',
@@ -44,9 +44,9 @@ function ofBroker({ places, view }: Painting, brokerId: number, there: BrokerPla
   });
   if (share < 0.1) return [{ ...row('replica', name.y, font * 1.35), x: name.x + font * 4.5 }];
   if (share < 0.9) return [];
-  const logY = there.logCell(0).y;
+  const logY = brokerLayout.logCell(0).y;
   return [
-    ...(view.notebook ? [row('last seen', there.noteCell(0).y, note.h)] : []),
+    ...(view.notebook ? [row('last seen', brokerLayout.noteCell(0).y, note.h)] : []),
     row('sequence', logY, cell.h),
     row('offset', logY + cell.h + 2, Math.max(16, fontPx * 1.125) * 1.2),
   ];

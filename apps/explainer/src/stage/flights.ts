@@ -7,12 +7,12 @@ import { ease } from './timeline.ts';
 const tearMs = 1_100;
 
 /** The ways between the service and whoever leads. */
-export function paintWires({ places }: Painting): Sprite[] {
+export function paintWires({ layout }: Painting): Sprite[] {
   return (['request', 'reply'] as const).map((kind) => {
     const end = (progress: number): Point => {
       const sum = { x: 0, y: 0 };
-      for (const [index, { share }] of places.brokers.entries()) {
-        const { x, y } = places.wayTo(index, kind, progress);
+      for (const [index, { share }] of layout.brokers.entries()) {
+        const { x, y } = layout.wayTo(index, kind, progress);
         sum.x += share * x;
         sum.y += share * y;
       }
@@ -38,32 +38,32 @@ export function paintFlights(painting: Painting): Sprite[] {
 }
 
 function paintFlight(painting: Painting, flight: Flight): Sprite[] {
-  const { ms, places, view } = painting;
+  const { ms, layout, view } = painting;
   const { kind, nth, leavesMs, arrivesMs, breaksMs, brokerId, batch, says } = flight;
   const isRequest = kind === 'request';
-  const judgedMs = painting.timeline.judged.get(nth)?.atMs ?? arrivesMs;
+  const handledMs = painting.timeline.handled.get(nth)?.atMs ?? arrivesMs;
   // A reply leaves when one has seen the batch land, and its copies, too.
   const fromMs = isRequest ? leavesMs : leavesMs + landMs;
   if (ms < fromMs) return [];
-  const isOver = ms > (breaksMs ?? arrivesMs) + tearMs && (!isRequest || ms > judgedMs + tagMs);
+  const isOver = ms > (breaksMs ?? arrivesMs) + tearMs && (!isRequest || ms > handledMs + tagMs);
   if (isOver) return [];
   const isRefusal = says?.kind === 'refused';
   // Where the log shows its places, the reply names the one that the broker answers with.
-  const answer = says === undefined || isRefusal ? '✕' : view.places ? String(says.offset) : '✓';
-  const h = places.letter.h * 0.86;
-  const fontPx = Math.max(14, places.letter.h * 0.42);
-  const size = isRequest ? places.letter : { w: Math.max(h, fontPx * (answer.length * 0.62 + 0.9)), h };
+  const replyText = says === undefined || isRefusal ? '✕' : view.offsets ? String(says.offset) : '✓';
+  const h = layout.letter.h * 0.86;
+  const fontPx = Math.max(14, layout.letter.h * 0.42);
+  const size = isRequest ? layout.letter : { w: Math.max(h, fontPx * (replyText.length * 0.62 + 0.9)), h };
   const { text, badge } = textOn(painting, batch);
   const spriteAt = (time: number): Sprite => {
     const share = ease(time, fromMs, arrivesMs);
-    const center = places.wayTo(brokerId - 1, kind, isRequest ? share : 1 - share);
+    const center = layout.wayTo(brokerId - 1, kind, isRequest ? share : 1 - share);
     return {
       key: `${kind} ${nth}`,
       looks: isRequest ? `letter ${lookOf(batch)}${view.keys ? ' keyed' : ''}` : `reply${isRefusal ? ' no' : ''}`,
       x: center.x - size.w / 2,
       y: center.y - size.h / 2,
       ...size,
-      text: isRequest ? text : answer,
+      text: isRequest ? text : replyText,
       fontPx,
       ...(isRequest && badge !== undefined && { badge }),
     };
@@ -72,7 +72,7 @@ function paintFlight(painting: Painting, flight: Flight): Sprite[] {
   if (ms >= arrivesMs) return isRequest ? landed(painting, flight, spriteAt(arrivesMs)) : [];
   const label = isRequest ? `Lose the payment ${text}` : `Lose the reply to ${text}`;
   const opacity = ease(ms, fromMs, fromMs + 60);
-  return [{ ...spriteAt(ms), opacity, ...(view.hands.includes(kind) && { target: { on: kind, nth }, label }) }];
+  return [{ ...spriteAt(ms), opacity, ...(view.targets.includes(kind) && { target: { on: kind, nth }, label }) }];
 }
 
 /** Two halves that fall apart. */
@@ -91,37 +91,37 @@ function torn(whole: Sprite, sinceMs: number): Sprite[] {
 }
 
 /** From the broker's door into its log, to its place in the notebook, or back. */
-function landed(painting: Painting, { nth, brokerId, batch }: Flight, atDoor: Sprite): Sprite[] {
-  const { timeline, ms, places, brokers } = painting;
-  const there = places.brokers[brokerId - 1]!;
-  const judged = timeline.judged.get(nth);
+function landed(painting: Painting, { nth, brokerId, batch }: Flight, arrived: Sprite): Sprite[] {
+  const { timeline, ms, layout, brokers } = painting;
+  const brokerLayout = layout.brokers[brokerId - 1]!;
+  const handled = timeline.handled.get(nth);
   // What arrives at a dead broker ends there.
-  if (judged === undefined) return [];
-  const sinceMs = ms - judged.atMs;
-  if (sinceMs < 0) return [atDoor];
-  const { verdict } = judged;
+  if (handled === undefined) return [];
+  const sinceMs = ms - handled.atMs;
+  if (sinceMs < 0) return [arrived];
+  const { verdict: result } = handled;
   const broker = brokers[brokerId - 1];
-  if (verdict.kind === 'stored') {
+  if (result.kind === 'stored') {
     if (sinceMs > landMs) return [];
-    const index = broker?.log.findLastIndex((each) => each.offset === verdict.offset) ?? 0;
-    const seat = there.logCell(Math.min(Math.max(0, index), there.cellsMax - 1));
-    return [moved(atDoor, { ...seat, ...there.cell }, ease(sinceMs, 0, landMs))];
+    const index = broker?.log.findLastIndex((each) => each.offset === result.offset) ?? 0;
+    const cellIndex = brokerLayout.logCell(Math.min(Math.max(0, index), brokerLayout.cellsMax - 1));
+    return [moved(arrived, { ...cellIndex, ...brokerLayout.cell }, ease(sinceMs, 0, landMs))];
   }
   if (sinceMs > tagMs) return [];
-  if (verdict.kind === 'recognised') {
+  if (result.kind === 'recognised') {
     const index = broker?.notebook?.at(-1)?.batches.findIndex((each) => each.first === batch.first) ?? 0;
-    const note = { ...there.noteCell(Math.max(0, index)), ...there.note };
+    const note = { ...brokerLayout.noteCell(Math.max(0, index)), ...brokerLayout.note };
     const opacity = 1 - ease(sinceMs, landMs * 0.7, landMs);
-    return opacity > 0 ? [{ ...moved(atDoor, note, ease(sinceMs, 0, landMs)), opacity }] : [];
+    return opacity > 0 ? [{ ...moved(arrived, note, ease(sinceMs, 0, landMs)), opacity }] : [];
   }
   const bounce = Math.sin(Math.min(1, sinceMs / 500) * Math.PI * 0.5);
-  const back = places.wayTo(brokerId - 1, 'request', 1 - bounce * 0.22);
+  const back = layout.wayTo(brokerId - 1, 'request', 1 - bounce * 0.22);
   return [
     {
-      ...atDoor,
+      ...arrived,
       looks: 'letter no',
-      x: back.x - atDoor.w / 2,
-      y: back.y - atDoor.h / 2,
+      x: back.x - arrived.w / 2,
+      y: back.y - arrived.h / 2,
       turnDeg: -14 * bounce,
       opacity: 1 - ease(sinceMs, 500, 1_000),
     },

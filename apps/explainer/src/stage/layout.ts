@@ -16,7 +16,7 @@ export interface Point {
 }
 
 /** Where a broker's things are. */
-export interface BrokerPlaces {
+export interface BrokerLayout {
   readonly box: Box;
   /** 1 for the leader and 0 for a follower, and in between while that changes. */
   readonly share: number;
@@ -31,7 +31,7 @@ export interface BrokerPlaces {
   noteCell(index: number): Point;
 }
 
-export interface Places {
+export interface Layout {
   readonly isTall: boolean;
   readonly font: number;
   /** Above everything, where the shape asks for it: whose story it is, and what was paid. */
@@ -43,7 +43,7 @@ export interface Places {
   /** The way of a request, and that of its reply, to a broker. `progress` 0 is the service. */
   wayTo(brokerIndex: number, kind: 'request' | 'reply', progress: number): Point;
   readonly letter: Size;
-  readonly brokers: readonly BrokerPlaces[];
+  readonly brokers: readonly BrokerLayout[];
 }
 
 export interface Shape {
@@ -73,7 +73,7 @@ const brokersHeightMin = 230;
 export const notesMax = 5;
 
 /** Places for everything in a box of the stage. Nothing here knows what is shown. */
-export function placesIn(whole: Box, shape: Shape): Places {
+export function layoutIn(whole: Box, shape: Shape): Layout {
   const { hasHeading, hasLedger, hasCaptions, slots } = shape;
   /** 1 on a laptop, 0 on a small phone. */
   const room = clamp((Math.min(whole.w, whole.h * 2.4) - 330) / 800, 0, 1);
@@ -149,7 +149,7 @@ export function placesIn(whole: Box, shape: Shape): Places {
  * One below the other. Where the service stands above them (`isTall`), the leader is the first, and a new one rises to that place: else
  * everything would fly to it across the old one.
  */
-function brokersIn(column: Box, shape: Shape, room: number, gap: number, isTall: boolean): BrokerPlaces[] {
+function brokersIn(column: Box, shape: Shape, room: number, gap: number, isTall: boolean): BrokerLayout[] {
   const { shares } = shape;
   const weights = shares.map((share) => mix(1, leaderWeight, share));
   const total = weights.reduce((sum, weight) => sum + weight, 0);
@@ -171,7 +171,7 @@ function brokerIn(
   share: number,
   { hasNotebook, hasDetails, hasCaptions }: Shape,
   room: number,
-): BrokerPlaces {
+): BrokerLayout {
   const pad = mix(10, 20, room);
   const gutter = hasCaptions ? mix(68, 88, room) : 0;
   const inner = box.w - 2 * pad - gutter;
@@ -204,8 +204,9 @@ function brokerIn(
     Math.floor((inner + bigGap) / (bigWidth + bigGap)),
     Math.floor((inner + gutter - smallNameWidth + smallGap) / (smallCell + smallGap)),
   );
-  const seats = Math.max(4, cellsMax);
-  const smallX = box.x + box.w - pad - Math.max(seats, hasCaptions ? notesMax : 0) * (smallCell + smallGap) + smallGap;
+  const cellCount = Math.max(4, cellsMax);
+  const smallX =
+    box.x + box.w - pad - Math.max(cellCount, hasCaptions ? notesMax : 0) * (smallCell + smallGap) + smallGap;
   const middle = box.y + box.h / 2;
   const smallHeight = hasNotebook ? smallCell + smallNote + 5 : smallCell;
   return {
@@ -214,7 +215,7 @@ function brokerIn(
     gutter,
     name: mixPoint({ x: box.x + pad, y: middle - nameHeight / 2 }, { x: box.x + pad, y: box.y + pad * 0.9 }, share),
     cell: { w: mix(smallCell, bigWidth, share), h: mix(smallCell, bigCell, share) },
-    cellsMax: seats,
+    cellsMax: cellCount,
     logCell: (index) =>
       mixPoint(
         { x: smallX + index * (smallCell + smallGap), y: middle + smallHeight / 2 - smallCell },

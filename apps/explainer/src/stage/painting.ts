@@ -1,9 +1,9 @@
 import { price } from '../story/story.ts';
 import type { BrokerView, Trace } from '../story/trace.ts';
 import { shortRange } from '../story/words.ts';
-import type { Places } from './layout.ts';
+import type { Layout } from './layout.ts';
 import type { Target } from './sprite.ts';
-import { at, type Judged, type Timeline } from './timeline.ts';
+import { at, type HandledEvent, type Timeline } from './timeline.ts';
 
 /** What of a story is shown, and how. */
 export interface View {
@@ -14,7 +14,7 @@ export interface View {
   /** Whether producers show their ids. */
   readonly details?: boolean;
   /** Whether the log shows its offsets. */
-  readonly places?: boolean;
+  readonly offsets?: boolean;
   /** Whether numbers have captions. */
   readonly captions?: boolean;
   /** Whether letters carry the payment's own key. */
@@ -22,7 +22,7 @@ export interface View {
   /** Where one sees what customers paid. */
   readonly ledger: 'card' | 'heading';
   /** What a hand may break, or open. */
-  readonly hands: readonly Target['on'][];
+  readonly targets: readonly Target['on'][];
   /** Whether a hand opens what is behind a thing, and breaks nothing. */
   readonly opens?: boolean;
 }
@@ -38,23 +38,23 @@ export interface Painting {
   readonly timeline: Timeline;
   readonly trace: Trace;
   readonly ms: number;
-  readonly places: Places;
+  readonly layout: Layout;
   readonly view: View;
   readonly brokers: readonly BrokerView[];
   /** A batch is on its way into the log for a moment. What follows from it is shown as of this time, when it lies there. */
   readonly landedMs: number;
 }
 
-export function paintingOf(timeline: Timeline, ms: number, places: Places, view: View): Painting {
+export function paintingOf(timeline: Timeline, ms: number, layout: Layout, view: View): Painting {
   const { trace } = timeline;
   const landedMs = Math.max(trace.beginsMs ?? 0, ms - landMs);
-  return { timeline, trace, ms, places, view, brokers: at(trace.cluster, ms)?.brokers ?? [], landedMs };
+  return { timeline, trace, ms, layout, view, brokers: at(trace.cluster, ms)?.brokers ?? [], landedMs };
 }
 
 /** What a broker made of the last batch that it got: from when that lies there, for as long as it is news. */
-export function lastJudged({ trace, ms }: Painting, brokerId: number): Judged | undefined {
+export function lastHandled({ trace, ms }: Painting, brokerId: number): HandledEvent | undefined {
   const last = trace.news.findLast(
-    (news): news is Judged => news.type === 'judged' && news.brokerId === brokerId && news.atMs <= ms,
+    (event): event is HandledEvent => event.type === 'judged' && event.brokerId === brokerId && event.atMs <= ms,
   );
   return last !== undefined && ms > last.atMs + landMs && ms < last.atMs + tagMs ? last : undefined;
 }

@@ -23,8 +23,8 @@ describe.each(scenes)('the picture of “$title”', ({ story, view, isTwin }) =
     const trace = await play(story);
     const twin = isTwin ? await play({ ...story, numbers: false }) : null;
     const found = new Set<string>();
-    const judged = trace.news.filter((news) => news.type === 'judged');
-    for (const { atMs } of judged) {
+    const handled = trace.news.filter((event) => event.type === 'judged');
+    for (const { atMs } of handled) {
       for (const stage of stages) {
         for (let storyMs = atMs; storyMs < atMs + 2_200; storyMs += 50) {
           const sprites = drawScene({ trace, twin, view, storyMs, ...stage }).filter(isSeen);
@@ -43,13 +43,13 @@ describe.each(scenes)('the picture of “$title”', ({ story, view, isTwin }) =
 
   it('shows a payment land before its number, its money and its reply', async () => {
     const trace = await play(story);
-    for (const { atMs, nth, verdict, brokerId } of trace.news.filter((news) => news.type === 'judged')) {
-      if (verdict.kind !== 'stored') continue;
+    for (const { atMs, nth, verdict: result, brokerId } of trace.news.filter((event) => event.type === 'judged')) {
+      if (result.kind !== 'stored') continue;
       const draw = (storyMs: number) => drawScene({ trace, twin: null, view, storyMs, ...stages[1]! });
       const [before, landing] = [draw(atMs - 1), draw(atMs + landMs * 0.9)];
       expect(landing.some(({ key }) => key === `reply ${nth}`)).toBe(false);
       const isAlone = trace.news.every(
-        (news) => news.type !== 'judged' || Math.abs(news.atMs - atMs) > 800 || news.nth === nth,
+        (event) => event.type !== 'judged' || Math.abs(event.atMs - atMs) > 800 || event.nth === nth,
       );
       if (!isAlone) continue;
       const textsOf = (sprites: readonly Sprite[]) =>
@@ -65,7 +65,7 @@ describe.each(scenes)('the picture of “$title”', ({ story, view, isTwin }) =
 });
 
 it.each(stages)('what flies to a new leader crosses no other broker, on $w by $h', async (stage) => {
-  const trace = await play({ ...breakIt.story, accidents: [{ what: 'kill-broker', brokerId: 1, atMs: 5_000 }] });
+  const trace = await play({ ...breakIt.story, faults: [{ what: 'kill-broker', brokerId: 1, atMs: 5_000 }] });
   const found = new Set<string>();
   let flying = 0;
   for (let storyMs = 0; storyMs < trace.lengthMs; storyMs += 50) {

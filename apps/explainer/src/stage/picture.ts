@@ -1,7 +1,7 @@
 import { paintBrokers } from './brokers.ts';
 import { paintCaptions } from './captions.ts';
 import { paintFlights, paintWires } from './flights.ts';
-import { mix, type Places } from './layout.ts';
+import { type Layout, mix } from './layout.ts';
 import { paintingOf, type View } from './painting.ts';
 import { paintLedger, paintService } from './service.ts';
 import type { Sprite } from './sprite.ts';
@@ -21,8 +21,8 @@ export function leaderShare({ leaders, trace }: Timeline, brokerId: number, ms: 
 }
 
 /** Everything that is to be seen at a time. The same trace, time and size give the same picture. */
-export function pictureAt(timeline: Timeline, ms: number, places: Places, view: View): Sprite[] {
-  const painting = paintingOf(timeline, ms, places, view);
+export function pictureAt(timeline: Timeline, ms: number, layout: Layout, view: View): Sprite[] {
+  const painting = paintingOf(timeline, ms, layout, view);
   return [
     ...paintWires(painting),
     ...paintService(painting),

@@ -11,8 +11,8 @@ const withCents = new Intl.NumberFormat('en', { minimumFractionDigits: 2 });
 
 /** The service, and the batches for which it waits. */
 export function paintService(painting: Painting): Sprite[] {
-  const { timeline, trace, ms, places, view } = painting;
-  const { service, font, slot, slotAt } = places;
+  const { timeline, trace, ms, layout, view } = painting;
+  const { service, font, slot, slotAt } = layout;
   const now = at(trace.service, ms);
   const isUp = now?.isUp ?? true;
   const id = view.details && !view.captions && now?.producerId != null ? ` ${now.producerId}` : '';
@@ -23,7 +23,7 @@ export function paintService(painting: Painting): Sprite[] {
       ...service,
       text: isUp ? `Service${id}` : 'down',
       fontPx: font,
-      ...(view.hands.includes('service') &&
+      ...(view.targets.includes('service') &&
         isUp && { target: { on: 'service' }, label: view.opens ? 'Open the service' : 'Restart the service' }),
     },
   ];
@@ -37,7 +37,7 @@ export function paintService(painting: Painting): Sprite[] {
 }
 
 function paintWaiting(painting: Painting, waiting: Waiting, index: number): Sprite[] {
-  const { trace, ms, places } = painting;
+  const { trace, ms, layout } = painting;
   const { fromMs, untilMs, attempts, fate, batch } = waiting;
   const endMs = untilMs ?? Number.POSITIVE_INFINITY;
   if (ms < fromMs || ms > endMs + fadeMs) return [];
@@ -57,11 +57,11 @@ function paintWaiting(painting: Painting, waiting: Waiting, index: number): Spri
     {
       key: `waiting ${fromMs} ${batch.payments[0]}`,
       looks: `chip${look}`,
-      ...places.slotAt(index),
-      w: places.slot,
-      h: places.slot,
+      ...layout.slotAt(index),
+      w: layout.slot,
+      h: layout.slot,
       text: isDone ? (fate === 'stored' ? '✓' : '?') : textOn(painting, batch).text,
-      fontPx: Math.max(14, places.slot * 0.36),
+      fontPx: Math.max(14, layout.slot * 0.36),
       opacity: isDone ? 1 - ease(ms, endMs + fadeMs * 0.4, endMs + fadeMs) : ease(ms, fromMs, fromMs + 200),
       ring: isDone ? 0 : Math.max(0, left),
     },
@@ -69,8 +69,8 @@ function paintWaiting(painting: Painting, waiting: Waiting, index: number): Spri
 }
 
 /** What customers paid: in a card, or in the line above a story. */
-export function paintLedger({ trace, landedMs, places, view }: Painting): Sprite[] {
-  const { ledger, heading, font } = places;
+export function paintLedger({ trace, landedMs, layout, view }: Painting): Sprite[] {
+  const { ledger, heading, font } = layout;
   const now = at(trace.ledger, landedMs) ?? { taken: 0, tooMuch: 0 };
   const { tooMuch } = now;
   // What others paid before a story is not in it; a running system has no such beginning.
@@ -113,7 +113,7 @@ export function paintLedger({ trace, landedMs, places, view }: Painting): Sprite
       key: 'ledger',
       looks: `card${wrong}`,
       ...ledger,
-      ...(view.hands.includes('ledger') && { target: { on: 'ledger' }, label: 'Open the ledger' }),
+      ...(view.targets.includes('ledger') && { target: { on: 'ledger' }, label: 'Open the ledger' }),
     },
     { key: 'taken', looks: `money${wrong}`, x: ledger.x, y: top, w: ledger.w, h: size, text: money, fontPx: size },
     { key: 'taken word', looks: `soft${wrong}`, ...below, text, fontPx: small },

@@ -1,4 +1,4 @@
-import type { ClusterView, News, Since, Trace, Waiting } from '../story/trace.ts';
+import type { ClusterView, Since, Trace, TraceEvent, Waiting } from '../story/trace.ts';
 
 /** What holds at a time; undefined before the first. */
 export function at<T>(since: readonly Since<T>[], ms: number): T | undefined {
@@ -17,14 +17,14 @@ export function ease(ms: number, fromMs: number, toMs: number): number {
   return share * share * (3 - 2 * share);
 }
 
-export type Judged = Extract<News, { readonly type: 'judged' }>;
+export type HandledEvent = Extract<TraceEvent, { readonly type: 'judged' }>;
 
 /** What drawing asks of a trace again and again, found once. */
 export interface Timeline {
   readonly trace: Trace;
   readonly leaders: readonly Since<number>[];
   /** What a broker made of each request, by its number. */
-  readonly judged: ReadonlyMap<number, Judged>;
+  readonly handled: ReadonlyMap<number, HandledEvent>;
   /** The slot of the service in which each batch waits for its response. */
   readonly slots: ReadonlyMap<Waiting, number>;
 }
@@ -36,7 +36,7 @@ export function timelineOf(trace: Trace): Timeline {
   if (timeline === undefined) {
     timeline = {
       trace,
-      judged: judgedOf(trace.news),
+      handled: handledOf(trace.news),
       leaders: leadersOf(trace.cluster),
       slots: slotsOf(trace.waiting),
     };
@@ -65,6 +65,6 @@ function slotsOf(waiting: readonly Waiting[]): Map<Waiting, number> {
   return slots;
 }
 
-function judgedOf(news: readonly News[]): Map<number, Judged> {
+function handledOf(news: readonly TraceEvent[]): Map<number, HandledEvent> {
   return new Map(news.flatMap((each) => (each.type === 'judged' ? [[each.nth, each]] : [])));
 }

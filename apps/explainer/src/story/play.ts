@@ -1,10 +1,10 @@
 import { createSimulatedRuntime } from '@sendonce/producer-core/testing';
 import { createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
-import { ClusterEye, type PaymentOf, topic } from './cluster-eye.ts';
+import { ClusterObserver, type PaymentOf, topic } from './cluster-observer.ts';
 import { Recorder } from './recorder.ts';
 import { Service } from './service.ts';
 import { latencyMs, real, slowMotion } from './slow-motion.ts';
-import { type Accident, price, type Story } from './story.ts';
+import { type Fault, price, type Story } from './story.ts';
 import type { Ledger, Since, Trace } from './trace.ts';
 
 // On the story's clock.
@@ -12,7 +12,7 @@ const replicationDelayMs = 200;
 const electionDelayMs = 700;
 const brokerReturnsAfterMs = 7_000;
 /** A broker forgets in silence. Who waits for days looks at it now and then. */
-const lookEveryMs = 36_000_000;
+const observeEveryMs = 36_000_000;
 
 /** Payments are numbered, and their records have these numbers as keys. */
 const paymentOf: PaymentOf = ({ key }) => Number(key);
@@ -43,7 +43,7 @@ class Play {
   readonly #runtime: Runtime;
   readonly #cluster: MemoryCluster;
   readonly #recorder: Recorder;
-  readonly #eye: ClusterEye;
+  readonly #observer: ClusterObserver;
   readonly #service: Service;
   readonly #ledger: Since<Ledger>[] = [{ atMs: 0, now: { taken: 0, tooMuch: 0 } }];
   #beganMs = 0;
@@ -53,8 +53,8 @@ class Play {
     this.#story = story;
     this.#runtime = runtime;
     this.#cluster = cluster;
-    this.#recorder = new Recorder(nowMs, paymentOf, story.accidents);
-    this.#eye = new ClusterEye(cluster, story.brokers, paymentOf);
+    this.#recorder = new Recorder(nowMs, paymentOf, story.faults);
+    this.#observer = new ClusterObserver(cluster, story.brokers, paymentOf);
     this.#service = new Service(story, runtime, cluster, this.#recorder, nowMs);
     void this.#keepLedger();
   }
@@ -63,7 +63,7 @@ class Play {
   readonly #nowMs = (): number => Math.round((this.#runtime.monotonicMs() - this.#beganMs) * slowMotion * 1e3) / 1e3;
 
   async run(): Promise<Trace> {
-    const { before, orders, accidents, lengthMs } = this.#story;
+    const { before, orders, faults, lengthMs } = this.#story;
     const service = this.#service;
     await this.#runtime.runUntilSettled(service.start());
     for (const payments of before) {
@@ -73,20 +73,20 @@ class Play {
     await this.#runtime.settle();
     this.#begin();
     for (const { atMs, payments } of orders) this.#at(atMs, () => service.order(payments));
-    for (const accident of accidents) this.#arrange(accident);
-    for (let atMs = lookEveryMs; atMs < lengthMs; atMs += lookEveryMs) this.#at(atMs, () => {});
-    const look = (): false => {
-      this.#eye.look(this.#nowMs());
+    for (const fault of faults) this.#arrange(fault);
+    for (let atMs = observeEveryMs; atMs < lengthMs; atMs += observeEveryMs) this.#at(atMs, () => {});
+    const observe = (): false => {
+      this.#observer.observe(this.#nowMs());
       this.#recorder.committed(this.#cluster.partition(topic, 0).highWatermark);
       return false;
     };
-    await this.#runtime.run({ untilMs: this.#beganMs + real(lengthMs), until: look });
+    await this.#runtime.run({ untilMs: this.#beganMs + real(lengthMs), until: observe });
     const { flights, waiting, news } = this.#recorder;
     return {
       lengthMs,
       flights,
       waiting,
-      cluster: this.#eye.views,
+      cluster: this.#observer.views,
       service: service.views,
       ordered: service.ordered,
       ledger: this.#ledger,
@@ -102,7 +102,7 @@ class Play {
   #begin(): void {
     this.#beganMs = this.#runtime.monotonicMs();
     this.#cluster.onEvent((event) => this.#recorder.clusterEvent(event));
-    this.#eye.look(0);
+    this.#observer.observe(0);
     const { views, ordered } = this.#service;
     views.splice(0, views.length, { ...views.at(-1)!, atMs: 0 });
     const { flights, waiting, news } = this.#recorder;
@@ -118,7 +118,7 @@ class Play {
       const isRepeat = known.has(payment);
       known.add(payment);
       if (isRepeat) {
-        this.#recorder.tell({ type: this.#story.ledgerKnowsKeys ? 'passed-over' : 'taken-twice', payment });
+        this.#recorder.record({ type: this.#story.ledgerKnowsKeys ? 'skipped' : 'taken-twice', payment });
         if (this.#story.ledgerKnowsKeys) continue;
       }
       const { taken, tooMuch } = this.#ledger.at(-1)!.now;
@@ -127,26 +127,26 @@ class Play {
     }
   }
 
-  #arrange(accident: Accident): void {
+  #arrange(fault: Fault): void {
     const { faults } = this.#cluster;
-    switch (accident.what) {
+    switch (fault.what) {
       case 'lose-request':
-        faults.loseRequest({ nth: accident.nth });
+        faults.loseRequest({ nth: fault.nth });
         break;
       case 'lose-reply':
-        faults.loseReply({ nth: accident.nth });
+        faults.loseReply({ nth: fault.nth });
         break;
       case 'delay-request':
-        faults.delay({ nth: accident.nth }, { requestMs: real(accident.byMs) });
+        faults.delay({ nth: fault.nth }, { requestMs: real(fault.byMs) });
         break;
       case 'restart-service':
-        this.#at(accident.atMs, () => void this.#service.restart());
+        this.#at(fault.atMs, () => void this.#service.restart());
         break;
       case 'kill-broker':
-        this.#at(accident.atMs, () => this.#killBroker(accident.brokerId, accident.backAfterMs));
+        this.#at(fault.atMs, () => this.#killBroker(fault.brokerId, fault.backAfterMs));
         break;
-      case 'elect-anyone':
-        this.#at(accident.atMs, () => this.#cluster.partition(topic, 0).uncleanElection());
+      case 'unclean-election':
+        this.#at(fault.atMs, () => this.#cluster.partition(topic, 0).uncleanElection());
     }
   }
 

@@ -1,29 +1,29 @@
 import type { AttemptInfo, AttemptOutcome, BatchInfo, BatchOutcome, ProducerHooks } from '@sendonce/producer-core';
 import type { ClusterEvent } from '@sendonce/transport-memory';
-import type { PaymentOf } from './cluster-eye.ts';
+import type { PaymentOf } from './cluster-observer.ts';
 import { latencyMs, requestTimeoutMs } from './slow-motion.ts';
-import type { Accident } from './story.ts';
-import type { BatchLabel, Flight, News, Verdict, Waiting } from './trace.ts';
+import type { Fault } from './story.ts';
+import type { AppendResult, BatchLabel, Flight, TraceEvent, Waiting } from './trace.ts';
 
 interface Request {
   readonly flight: Flight;
   readonly nth: number;
-  verdict: Verdict | null;
+  result: AppendResult | null;
   /** When its reply left, or would have: a stored batch is answered once it is replicated. */
   replyLeavesMs: number | null;
   hasReply: boolean;
 }
 
-type NewsBody = News extends infer N ? (N extends News ? Omit<N, 'atMs'> : never) : never;
+type EventBody = TraceEvent extends infer N ? (N extends TraceEvent ? Omit<N, 'atMs'> : never) : never;
 
 /** Turns what producer and cluster say into flights, waiting batches and news. */
 export class Recorder {
   readonly flights: Flight[] = [];
   readonly waiting: Waiting[] = [];
-  readonly news: News[] = [];
+  readonly news: TraceEvent[] = [];
   readonly #nowMs: () => number;
   readonly #paymentOf: PaymentOf;
-  readonly #accidents: readonly Accident[];
+  readonly #faults: readonly Fault[];
   readonly #timeoutMs: number;
   readonly #labels = new Map<BatchInfo, { readonly payments: number[]; waiting: Waiting | null }>();
   /** Attempts whose request has not left, by broker, in their order. */
@@ -32,20 +32,15 @@ export class Recorder {
   #sent = 0;
 
   /** @param paymentOf The number that a payment has in the story. */
-  constructor(
-    nowMs: () => number,
-    paymentOf: PaymentOf,
-    accidents: readonly Accident[] = [],
-    timeoutMs = requestTimeoutMs,
-  ) {
+  constructor(nowMs: () => number, paymentOf: PaymentOf, faults: readonly Fault[] = [], timeoutMs = requestTimeoutMs) {
     this.#nowMs = nowMs;
     this.#paymentOf = paymentOf;
-    this.#accidents = accidents;
+    this.#faults = faults;
     this.#timeoutMs = timeoutMs;
   }
 
-  tell(body: NewsBody): void {
-    this.news.push({ atMs: this.#nowMs(), ...body } as News);
+  record(body: EventBody): void {
+    this.news.push({ atMs: this.#nowMs(), ...body } as TraceEvent);
   }
 
   /** Hooks for one producer of the story. */
@@ -58,7 +53,7 @@ export class Recorder {
     onAttemptEnded: (attempt, outcome) => this.#attemptEnded(attempt, outcome),
     onBatchSettled: (batch, outcome) => this.#settled(batch, outcome),
     onEvent: (event) => {
-      if (event.type === 'epoch-bumped') this.tell({ type: 'epoch-bumped', epoch: event.epoch });
+      if (event.type === 'epoch-bumped') this.record({ type: 'epoch-bumped', epoch: event.epoch });
     },
   };
 
@@ -99,26 +94,26 @@ export class Recorder {
     );
     const request = this.#requests.get(attempt);
     if (request === undefined) return;
-    const { flight, verdict } = request;
+    const { flight, result } = request;
     if (request.hasReply) {
       if (outcome.errorName === 'REQUEST_TIMEOUT')
-        this.tell({ type: 'timed-out', batch: flight.batch, nth: request.nth });
+        this.record({ type: 'timed-out', batch: flight.batch, nth: request.nth });
       return;
     }
-    const isAnswered = outcome.action !== 'lost';
-    if (isAnswered) this.#reply(request, nowMs - latencyMs, null);
-    else if (request.replyLeavesMs !== null && verdict !== null) {
+    const hasResponse = outcome.action !== 'lost';
+    if (hasResponse) this.#reply(request, nowMs - latencyMs, null);
+    else if (request.replyLeavesMs !== null && result !== null) {
       // It went down with its connection: on its way, whenever the service learns of that.
       this.#reply(request, request.replyLeavesMs, Math.min(nowMs, request.replyLeavesMs + latencyMs * 0.95));
     }
     if (outcome.errorName === 'REQUEST_TIMEOUT')
-      this.tell({ type: 'timed-out', batch: flight.batch, nth: request.nth });
+      this.record({ type: 'timed-out', batch: flight.batch, nth: request.nth });
   }
 
   #reply(request: Request, leavesMs: number, breaksMs: number | null): void {
     request.hasReply = true;
     const { brokerId, batch, attempt, nth } = request.flight;
-    const says = request.verdict ?? { kind: 'refused' as const, expects: null, reason: '' };
+    const says = request.result ?? { kind: 'refused' as const, expects: null, reason: '' };
     const arrivesMs = leavesMs + latencyMs;
     this.flights.push({ kind: 'reply', nth, brokerId, batch, attempt, leavesMs, arrivesMs, breaksMs, says });
   }
@@ -128,19 +123,19 @@ export class Recorder {
     if (waiting === null) return;
     waiting.untilMs = this.#nowMs();
     waiting.fate = fate;
-    this.tell({ type: 'settled', batch: waiting.batch, fate });
+    this.record({ type: 'settled', batch: waiting.batch, fate });
   }
 
   /** Tells when the visitor, or the story, breaks what flies; halfway where it is before that. */
-  #breaksMs(what: Accident['what'], nth: number, leavesMs: number): number {
-    const accident = this.#accidents.find((each) => each.what === what && 'nth' in each && each.nth === nth);
+  #breaksMs(what: Fault['what'], nth: number, leavesMs: number): number {
+    const fault = this.#faults.find((each) => each.what === what && 'nth' in each && each.nth === nth);
     // One sees a batch land before its reply leaves.
     const seen = what === 'lose-reply' ? 0.5 : 0.1;
-    return Math.min(leavesMs + latencyMs * 0.95, Math.max(leavesMs + latencyMs * seen, accident?.atMs ?? 0));
+    return Math.min(leavesMs + latencyMs * 0.95, Math.max(leavesMs + latencyMs * seen, fault?.atMs ?? 0));
   }
 
   #delayMs(nth: number): number {
-    const delayed = this.#accidents.find((each) => each.what === 'delay-request' && each.nth === nth);
+    const delayed = this.#faults.find((each) => each.what === 'delay-request' && each.nth === nth);
     return delayed?.what === 'delay-request' ? delayed.byMs : 0;
   }
 
@@ -155,9 +150,9 @@ export class Recorder {
       const { flight, nth } = this.#latest();
       (flight as { arrivesMs: number }).arrivesMs += this.#delayMs(nth);
     } else if (event.type === 'reply-lost') {
-      const lost = this.#accidents.flatMap((each) => (each.what === 'lose-reply' ? [each.nth] : []));
+      const lost = this.#faults.flatMap((each) => (each.what === 'lose-reply' ? [each.nth] : []));
       for (const request of [...this.#requests.values()].reverse()) {
-        if (request.verdict === null || request.hasReply) continue;
+        if (request.result === null || request.hasReply) continue;
         // Where nobody planned it, it is the newest that was worked on.
         if (lost.length > 0 && !lost.includes(request.nth)) continue;
         const breaksMs = this.#breaksMs('lose-reply', request.nth, nowMs);
@@ -165,16 +160,16 @@ export class Recorder {
         this.news.push({ atMs: breaksMs, type: 'lost', kind: 'reply', batch: request.flight.batch, nth: request.nth });
         break;
       }
-    } else if (event.type === 'batch-stored') this.#judged(event, { kind: 'stored', offset: event.baseOffset });
-    else if (event.type === 'batch-recognised') this.#judged(event, { kind: 'recognised', offset: event.baseOffset });
+    } else if (event.type === 'batch-stored') this.#handled(event, { kind: 'stored', offset: event.baseOffset });
+    else if (event.type === 'batch-recognised') this.#handled(event, { kind: 'recognised', offset: event.baseOffset });
     else if (event.type === 'batch-refused')
-      this.#judged(event, { kind: 'refused', expects: event.expectedSequence, reason: event.reason });
+      this.#handled(event, { kind: 'refused', expects: event.expectedSequence, reason: event.reason });
     else if (event.type === 'broker-killed') this.#brokerDied(event.brokerId, nowMs);
-    else if (event.type === 'broker-started') this.tell({ type: 'broker-back', brokerId: event.brokerId });
-    else if (event.type === 'leader-elected') this.tell({ type: 'leader-elected', brokerId: event.leader });
-    else if (event.type === 'transaction-ended') this.tell({ type: event.isCommit ? 'committed' : 'aborted' });
-    else if (event.type === 'unclean-election') this.tell({ type: 'records-lost', records: event.recordsLost });
-    else if (event.type === 'producer-forgotten') this.tell({ type: 'producer-forgotten', brokerId: event.brokerId });
+    else if (event.type === 'broker-started') this.record({ type: 'broker-back', brokerId: event.brokerId });
+    else if (event.type === 'leader-elected') this.record({ type: 'leader-elected', brokerId: event.leader });
+    else if (event.type === 'transaction-ended') this.record({ type: event.isCommit ? 'committed' : 'aborted' });
+    else if (event.type === 'unclean-election') this.record({ type: 'records-lost', records: event.recordsLost });
+    else if (event.type === 'producer-forgotten') this.record({ type: 'producer-forgotten', brokerId: event.brokerId });
   }
 
   #latest(): Request {
@@ -199,25 +194,25 @@ export class Recorder {
       breaksMs: null,
     };
     this.flights.push(flight);
-    this.#requests.set(attempt, { flight, nth, verdict: null, replyLeavesMs: null, hasReply: false });
+    this.#requests.set(attempt, { flight, nth, result: null, replyLeavesMs: null, hasReply: false });
     const { waiting } = this.#of(attempt.batch);
     waiting?.attempts.push({ fromMs: nowMs, untilMs: fromMs + this.#timeoutMs });
-    this.tell({ type: 'sent', batch, attempt: attempt.number, nth });
+    this.record({ type: 'sent', batch, attempt: attempt.number, nth });
   }
 
   /** A broker works on requests in the order in which they arrived, and on one at a time. */
-  #judged(
+  #handled(
     { brokerId, baseSequence }: { readonly brokerId: number; readonly baseSequence: number },
-    verdict: Verdict,
+    result: AppendResult,
   ): void {
     const nowMs = this.#nowMs();
     for (const request of this.#requests.values()) {
       const { flight } = request;
-      const isIt = flight.brokerId === brokerId && flight.breaksMs === null && request.verdict === null;
+      const isIt = flight.brokerId === brokerId && flight.breaksMs === null && request.result === null;
       if (!isIt || flight.arrivesMs > nowMs + 1 || (flight.batch.first ?? -1) !== baseSequence) continue;
-      request.verdict = verdict;
-      if (verdict.kind !== 'stored') request.replyLeavesMs = nowMs;
-      this.tell({ type: 'judged', batch: flight.batch, verdict, brokerId, nth: request.nth });
+      request.result = result;
+      if (result.kind !== 'stored') request.replyLeavesMs = nowMs;
+      this.record({ type: 'judged', batch: flight.batch, verdict: result, brokerId, nth: request.nth });
       return;
     }
   }
@@ -225,8 +220,8 @@ export class Recorder {
   /** Every in-sync replica has all records below this offset: what waited for that is answered now. */
   committed(upTo: number): void {
     for (const request of this.#requests.values()) {
-      const { verdict } = request;
-      if (verdict?.kind === 'stored' && request.replyLeavesMs === null && verdict.offset < upTo)
+      const { result } = request;
+      if (result?.kind === 'stored' && request.replyLeavesMs === null && result.offset < upTo)
         request.replyLeavesMs = this.#nowMs();
     }
   }
@@ -236,7 +231,7 @@ export class Recorder {
     for (const { flight } of this.#requests.values()) {
       if (flight.brokerId === brokerId && flight.breaksMs === null && flight.arrivesMs > nowMs) flight.breaksMs = nowMs;
     }
-    this.tell({ type: 'broker-died', brokerId });
+    this.record({ type: 'broker-died', brokerId });
   }
 
   /** Leaves out what was over before a time: for systems that run on and on. */

@@ -1,7 +1,7 @@
 import { createProducer, type Producer, type TransactionalProducer } from '@sendonce/producer-core';
 import type { ProtocolTransport } from '@sendonce/producer-core/transport';
 import type { MemoryCluster } from '@sendonce/transport-memory';
-import { topic } from './cluster-eye.ts';
+import { topic } from './cluster-observer.ts';
 import type { Recorder } from './recorder.ts';
 import { real, requestTimeoutMs } from './slow-motion.ts';
 import type { Story } from './story.ts';
@@ -12,7 +12,7 @@ const waitMaxMs = 60_000;
 
 type Runtime = NonNullable<Parameters<typeof createProducer>[0]['runtime']>;
 
-interface Life {
+interface Instance {
   readonly transport: ProtocolTransport;
   readonly producer: Producer | TransactionalProducer;
   /** Ends when the last payment that waits for its turn has its response. */
@@ -30,7 +30,7 @@ export class Service {
   readonly #recorder: Recorder;
   readonly #nowMs: () => number;
   readonly #open = new Set<number>();
-  #life: Life | null = null;
+  #instance: Instance | null = null;
 
   constructor(story: Story, runtime: Runtime, cluster: MemoryCluster, recorder: Recorder, nowMs: () => number) {
     this.#story = story;
@@ -61,16 +61,16 @@ export class Service {
       transactionalId === undefined
         ? await createProducer({ ...options, idempotence: numbers })
         : await createProducer({ ...options, transactionalId });
-    this.#life = { transport, producer, turns: Promise.resolve() };
+    this.#instance = { transport, producer, turns: Promise.resolve() };
     const producerId = numbers ? Number(producer.stats().producerId) : null;
     this.views.push({ atMs: this.#nowMs(), now: { isUp: true, producerId } });
   }
 
   /** Dies without a word, and starts again. */
   async restart(): Promise<void> {
-    const old = this.#life;
+    const old = this.#instance;
     if (old === null) return;
-    this.#life = null;
+    this.#instance = null;
     this.views.push({ atMs: this.#nowMs(), now: { isUp: false, producerId: null } });
     this.#recorder.tell({ type: 'service-died' });
     // First its connections: a dead process says no goodbye.
@@ -88,11 +88,11 @@ export class Service {
   }
 
   #send(payments: readonly number[]): void {
-    const life = this.#life;
-    if (life === null) return;
-    const { producer } = life;
+    const instance = this.#instance;
+    if (instance === null) return;
+    const { producer } = instance;
     // A dead service hears nothing.
-    const answered = (payment: number): void => void (life === this.#life && this.#open.delete(payment));
+    const acknowledge = (payment: number): void => void (instance === this.#instance && this.#open.delete(payment));
     const recordOf = (payment: number) => ({ topic, partition: 0, key: String(payment), value: '20.00 EUR' });
     if ('transaction' in producer) {
       const work = producer.transaction(async (tx) => {
@@ -100,17 +100,17 @@ export class Service {
         for (const payment of payments) await tx.send(recordOf(payment));
       });
       work.then(
-        () => payments.forEach(answered),
+        () => payments.forEach(acknowledge),
         () => {},
       );
       return;
     }
     if (this.#story.oneAtATime) {
       for (const payment of payments) {
-        life.turns = life.turns.then(async () => {
-          if (life !== this.#life) return;
+        instance.turns = instance.turns.then(async () => {
+          if (instance !== this.#instance) return;
           await producer.send(recordOf(payment)).then(
-            () => answered(payment),
+            () => acknowledge(payment),
             () => {},
           );
         });
@@ -119,7 +119,7 @@ export class Service {
     }
     for (const payment of payments) {
       producer.enqueue(recordOf(payment), (error) => {
-        if (error === null) answered(payment);
+        if (error === null) acknowledge(payment);
       });
     }
   }

@@ -2,7 +2,7 @@
 export const price = 20;
 
 /** What goes wrong in a story, and when. All times are milliseconds from the story's beginning. */
-export type Accident =
+export type Fault =
   /** The nth produce request of the story is lost on its way, or its reply on the way back. It breaks at `atMs`. */
   | { readonly what: 'lose-request' | 'lose-reply'; readonly nth: number; readonly atMs: number }
   /** The nth produce request takes so much longer. */
@@ -10,7 +10,7 @@ export type Accident =
   /** The broker dies, and comes back some seconds later. */
   | { readonly what: 'kill-broker'; readonly brokerId: number; readonly atMs: number; readonly backAfterMs?: number }
   /** No copy is left that has everything, and somebody says: then take one that has not. */
-  | { readonly what: 'elect-anyone'; readonly atMs: number }
+  | { readonly what: 'unclean-election'; readonly atMs: number }
   /** The service dies and starts again. It sends again whatever it has no response for. */
   | { readonly what: 'restart-service'; readonly atMs: number };
 
@@ -30,7 +30,7 @@ export interface Story {
   /** Payments that are stored before the story begins. */
   readonly before: readonly Order['payments'][];
   readonly orders: readonly Order[];
-  readonly accidents: readonly Accident[];
+  readonly faults: readonly Fault[];
   readonly lengthMs: number;
   readonly firstOffset?: number;
   readonly firstProducerId?: number;

@@ -27,11 +27,11 @@ export interface Flight {
   /** When it breaks on its way; null when it arrives. */
   breaksMs: number | null;
   /** What a reply says. */
-  readonly says?: Verdict;
+  readonly says?: AppendResult;
 }
 
 /** What the broker makes of a batch. */
-export type Verdict =
+export type AppendResult =
   | {
       readonly kind: 'stored';
       readonly offset: number;
@@ -102,13 +102,13 @@ export interface ServiceView {
 }
 
 /** What a narrator can speak of. */
-export type News = { readonly atMs: number } & (
+export type TraceEvent = { readonly atMs: number } & (
   | { readonly type: 'sent'; readonly batch: BatchLabel; readonly attempt: number; readonly nth: number }
   | { readonly type: 'lost'; readonly kind: 'request' | 'reply'; readonly batch: BatchLabel; readonly nth: number }
   | {
       readonly type: 'judged';
       readonly batch: BatchLabel;
-      readonly verdict: Verdict;
+      readonly verdict: AppendResult;
       readonly brokerId: number;
       readonly nth: number;
     }
@@ -125,7 +125,7 @@ export type News = { readonly atMs: number } & (
   | { readonly type: 'service-started'; readonly producerId: number | null }
   | { readonly type: 'epoch-bumped'; readonly epoch: number }
   /** The ledger read a payment for the second time, and took it again, or knew its key. */
-  | { readonly type: 'taken-twice' | 'passed-over'; readonly payment: number }
+  | { readonly type: 'taken-twice' | 'skipped'; readonly payment: number }
   /** What a running system has to say itself: the stage does not show it. */
   | { readonly type: 'told'; readonly say: string }
 );
@@ -142,5 +142,5 @@ export interface Trace {
   /** Payments in the order in which customers made them. */
   readonly ordered: readonly Since<number>[];
   readonly ledger: readonly Since<Ledger>[];
-  readonly news: readonly News[];
+  readonly news: readonly TraceEvent[];
 }

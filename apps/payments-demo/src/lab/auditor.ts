@@ -2,7 +2,7 @@ import type { Reconciliation } from '../system/reconcile/reconciliation.ts';
 import type { AuditView } from './snapshot.ts';
 import { count } from './words.ts';
 
-export type Verdict = Pick<AuditView, 'verdict' | 'verdictText'>;
+export type AuditResult = Pick<AuditView, 'status' | 'summary'>;
 
 export interface AuditorOptions {
   readonly reconcile: () => Promise<Reconciliation>;
@@ -30,23 +30,21 @@ export class Auditor {
     this.#options = options;
   }
 
-  get verdict(): Verdict {
-    if (this.#failure !== null)
-      return { verdict: 'settling', verdictText: `The books can’t be read now: ${this.#failure}` };
+  get result(): AuditResult {
+    if (this.#failure !== null) return { status: 'settling', summary: `The books can’t be read now: ${this.#failure}` };
     const last = this.#last;
-    if (last === null) return { verdict: 'waiting', verdictText: 'Nothing was sent so far.' };
-    if (last.differences.length > 0 || !last.isBalanced)
-      return { verdict: 'differs', verdictText: differenceText(last) };
+    if (last === null) return { status: 'waiting', summary: 'Nothing was sent so far.' };
+    if (last.differences.length > 0 || !last.isBalanced) return { status: 'differs', summary: differenceText(last) };
     if (this.#options.isBusy() || last.waitingForLedger > 0)
       return {
-        verdict: 'settling',
-        verdictText: 'In motion. At the last look nothing was lost, and nothing applied twice.',
+        status: 'settling',
+        summary: 'In motion. At the last look nothing was lost, and nothing applied twice.',
       };
     if (this.#isStale || this.#isRunning)
-      return { verdict: 'settling', verdictText: 'Everything has arrived. Comparing the books.' };
+      return { status: 'settling', summary: 'Everything has arrived. Comparing the books.' };
     if (last.recordsInLog === 0 && last.accepted === 0)
-      return { verdict: 'waiting', verdictText: 'Nothing was sent so far.' };
-    return { verdict: 'balanced', verdictText: balanceText(last) };
+      return { status: 'waiting', summary: 'Nothing was sent so far.' };
+    return { status: 'balanced', summary: balanceText(last) };
   }
 
   /** Something happened: what was found is out of date. */
@@ -63,10 +61,10 @@ export class Auditor {
   #schedule(): void {
     if (this.#isClosed || this.#timer !== null || this.#isRunning) return;
     const waitMs = Math.max(quietMs, this.#notBeforeMs - performance.now());
-    this.#timer = setTimeout(() => void this.#look(), waitMs);
+    this.#timer = setTimeout(() => void this.#audit(), waitMs);
   }
 
-  async #look(): Promise<void> {
+  async #audit(): Promise<void> {
     this.#timer = null;
     this.#isRunning = true;
     this.#isStale = false;

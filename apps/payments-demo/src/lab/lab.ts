@@ -4,16 +4,16 @@ import type { SystemEvents } from '../system/events.ts';
 import { paymentsTopic } from '../system/payment.ts';
 import type { PaymentSystem } from '../system/payment-system.ts';
 import { Auditor } from './auditor.ts';
-import type { ClusterEye } from './cluster-eye.ts';
 import { type ClusterFaults, memoryFaults, noFaults } from './cluster-faults.ts';
+import type { ClusterObserver } from './cluster-observer.ts';
 import { type ControlAction, controls, lateMs, type Need, withoutNeed } from './controls.ts';
-import { KafkaEye } from './kafka-eye.ts';
-import { LabBooks } from './lab-books.ts';
+import { KafkaObserver } from './kafka-observer.ts';
 import { type LabTimes, labBrokers, labFirstOffset, labPartitions, watchableTimes } from './lab-cluster.ts';
-import { MemoryEye } from './memory-eye.ts';
+import { LabRecorder } from './lab-recorder.ts';
+import { MemoryObserver } from './memory-observer.ts';
 import { Outages } from './outages.ts';
 import { OutboxGauge } from './outbox-gauge.ts';
-import { PaymentsAtHand } from './payments-at-hand.ts';
+import { PaymentSender } from './payment-sender.ts';
 import type { Snapshot } from './snapshot.ts';
 
 export interface LabOptions {
@@ -56,22 +56,22 @@ const delayedPayments = 6;
 /** The one that gets lost, and some that would overtake it. */
 const overtakenPayments = 3;
 /** Some things change without an event, such as a follower that catches up: a last look after the last event shows them. */
-const lastLookMs = 400;
+const trailingUpdateMs = 400;
 
 /** A running payment system, to look into and to break. */
 export class Lab {
   readonly #system: PaymentSystem;
   readonly #times: LabTimes;
-  readonly #books: LabBooks;
-  readonly #eye: ClusterEye;
+  readonly #recorder: LabRecorder;
+  readonly #observer: ClusterObserver;
   readonly #faults: ClusterFaults;
-  readonly #payments: PaymentsAtHand;
+  readonly #payments: PaymentSender;
   readonly #outages: Outages;
   readonly #auditor: Auditor;
   readonly #outbox: OutboxGauge;
   readonly #listeners = new Set<() => void>();
   readonly #stops: (() => void)[] = [];
-  #lastLook: NodeJS.Timeout | null = null;
+  #trailingUpdate: NodeJS.Timeout | null = null;
   #isClosed = false;
 
   constructor({ system, cluster, faults = noFaults, times = watchableTimes }: LabOptions) {
@@ -79,46 +79,46 @@ export class Lab {
     const changed = (): void => this.#changed();
     this.#system = system;
     this.#times = times;
-    this.#books = new LabBooks(events, cluster);
+    this.#recorder = new LabRecorder(events, cluster);
     const of = { topic: paymentsTopic, partitions: labPartitions };
     this.#faults = cluster === null ? faults : memoryFaults(cluster, paymentsTopic, labBrokers);
-    this.#eye =
+    this.#observer =
       cluster === null
-        ? new KafkaEye({ events, ownBrokers: this.#faults.brokers, ...of })
-        : new MemoryEye({ cluster, brokers: labBrokers, firstOffset: labFirstOffset, ...of });
-    this.#payments = new PaymentsAtHand(system, changed);
+        ? new KafkaObserver({ events, ownBrokers: this.#faults.brokers, ...of })
+        : new MemoryObserver({ cluster, brokers: labBrokers, firstOffset: labFirstOffset, ...of });
+    this.#payments = new PaymentSender(system, changed);
     this.#outages = new Outages({
       system,
       faults: this.#faults.brokers,
       times,
-      timeline: this.#books.timeline,
+      timeline: this.#recorder.timeline,
       onChange: changed,
     });
     this.#auditor = new Auditor({
       reconcile: () => system.reconcile(),
       isBusy: () => this.#isBusy,
-      onChange: () => this.#tell(),
+      onChange: () => this.#notify(),
     });
-    this.#outbox = new OutboxGauge(system.outboxBacklog, () => this.#tell());
+    this.#outbox = new OutboxGauge(system.outboxBacklog, () => this.#notify());
     for (const name of eventNames) {
       events.on(name, changed);
       this.#stops.push(() => events.off(name, changed));
     }
     // Consumers ask all the time, also when nothing happens.
-    const heard = ({ type }: ClusterEvent): void => (type === 'request-sent' ? undefined : changed());
-    if (cluster !== null) this.#stops.push(cluster.onEvent(heard));
+    const onClusterEvent = ({ type }: ClusterEvent): void => (type === 'request-sent' ? undefined : changed());
+    if (cluster !== null) this.#stops.push(cluster.onEvent(onClusterEvent));
     // The system was running before anybody listened.
     const producerId = system.producer.stats().producerId;
-    this.#books.begin(producerId ? BigInt(producerId) : null, system.consumerStates());
+    this.#recorder.begin(producerId ? BigInt(producerId) : null, system.consumerStates());
     this.#changed();
   }
 
   snapshot(): Snapshot {
-    const partitions = this.#eye.partitions();
-    const { audit, consumers, timeline } = this.#books;
+    const partitions = this.#observer.partitions();
+    const { audit, consumers, timeline } = this.#recorder;
     const { sentAgain, readAgain } = consumers.of('ledger');
     return {
-      brokers: this.#eye.brokers(),
+      brokers: this.#observer.brokers(),
       partitions,
       consumers: consumers.views((partition) => partitions[partition]?.nextOffset ?? null),
       audit: {
@@ -129,9 +129,9 @@ export class Lab {
         caughtByKey: sentAgain,
         readAgain,
         applied: audit.applied,
-        ...this.#auditor.verdict,
+        ...this.#auditor.result,
       },
-      stories: timeline.stories,
+      entries: timeline.entries,
       controls: this.#controlViews(),
     };
   }
@@ -162,8 +162,8 @@ export class Lab {
     this.#auditor.close();
     this.#outbox.close();
     for (const stop of this.#stops) stop();
-    this.#books.close();
-    if (this.#lastLook !== null) clearTimeout(this.#lastLook);
+    this.#recorder.close();
+    if (this.#trailingUpdate !== null) clearTimeout(this.#trailingUpdate);
   }
 
   async #do(action: ControlAction): Promise<void> {
@@ -245,27 +245,27 @@ export class Lab {
   get #isBusy(): boolean {
     const { isStreaming, waiting } = this.#payments;
     const isElsewhere = this.#system.consumerStates().ledger === 'stopped';
-    const isBehind = !isElsewhere && this.#books.consumers.of('ledger').done < this.#records;
+    const isBehind = !isElsewhere && this.#recorder.consumers.of('ledger').done < this.#records;
     return isStreaming || waiting > 0 || isBehind;
   }
 
   /** From outside, records that were stored without a response are known only when they are read. */
   get #records(): number {
-    return Math.max(this.#eye.records, this.#books.consumers.of('ledger').done);
+    return Math.max(this.#observer.records, this.#recorder.consumers.of('ledger').done);
   }
 
   #changed(): void {
     this.#auditor.changed();
     this.#outbox.changed();
-    this.#tell();
+    this.#notify();
   }
 
-  #tell(): void {
+  #notify(): void {
     if (this.#isClosed) return;
     for (const listener of this.#listeners) listener();
-    this.#lastLook ??= setTimeout(() => {
-      this.#lastLook = null;
+    this.#trailingUpdate ??= setTimeout(() => {
+      this.#trailingUpdate = null;
       for (const listener of this.#listeners) listener();
-    }, lastLookMs);
+    }, trailingUpdateMs);
   }
 }

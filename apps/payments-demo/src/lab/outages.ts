@@ -103,7 +103,7 @@ export class Outages {
     try {
       await outage();
     } catch (error) {
-      if (!this.#closing.signal.aborted) timeline.tell(`that did not work: ${(error as Error).message}`);
+      if (!this.#closing.signal.aborted) timeline.record(`that did not work: ${(error as Error).message}`);
     } finally {
       if (what === 'brokers') this.#brokers = null;
       else if (what === 'consumer') this.#consumer = null;

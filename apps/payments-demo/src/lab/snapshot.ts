@@ -8,7 +8,7 @@ export interface Snapshot {
   readonly consumers: readonly ConsumerView[];
   readonly audit: AuditView;
   /** What happened, newest last: each story step after step. */
-  readonly stories: readonly (readonly string[])[];
+  readonly entries: readonly (readonly string[])[];
   readonly controls: readonly LiveControl[];
 }
 
@@ -32,21 +32,21 @@ export interface PartitionView {
   /** The newest batches, newest last. */
   readonly batches: readonly LogBatchView[];
   /** What the leader remembers of its producers; `null` where nobody outside the broker can see it. */
-  readonly notebook: readonly NotebookView[] | null;
+  readonly producerState: readonly ProducerStateView[] | null;
 }
 
 export interface LogBatchView {
   readonly offsets: Range;
   /** `null`: the batch has no numbers, or nobody outside the broker knows them. */
-  readonly numbers: (ProducerLife & { readonly sequence: Range }) | null;
+  readonly numbers: (ProducerIdentity & { readonly sequence: Range }) | null;
 }
 
-interface ProducerLife {
+interface ProducerIdentity {
   readonly producerId: bigint;
   readonly epoch: number;
 }
 
-export interface NotebookView extends ProducerLife {
+export interface ProducerStateView extends ProducerIdentity {
   /** Five at most, oldest first. */
   readonly sequences: readonly Range[];
 }
@@ -72,6 +72,6 @@ export interface AuditView {
   /** Records that were only read once more, after a consumer crashed. */
   readonly readAgain: number;
   readonly applied: number;
-  readonly verdict: 'waiting' | 'settling' | 'balanced' | 'differs';
-  readonly verdictText: string;
+  readonly status: 'waiting' | 'settling' | 'balanced' | 'differs';
+  readonly summary: string;
 }

@@ -1,29 +1,29 @@
-const storiesKept = 40;
+const entriesKept = 40;
 const partsKept = 9;
 
 /** What happened, in words; the newest stories only. */
 export class Timeline {
-  #stories: Story[] = [];
+  #entries: TimelineEntry[] = [];
 
   /** Newest last, each step after step. */
-  get stories(): readonly (readonly string[])[] {
-    return this.#stories.map(({ parts }) => parts);
+  get entries(): readonly (readonly string[])[] {
+    return this.#entries.map(({ parts }) => parts);
   }
 
   /** Whether it is the newest story, or the one before: what follows is shown there, and not in a new one. */
-  isRecent(story: Story): boolean {
-    return this.#stories.slice(-2).includes(story);
+  isRecent(entry: TimelineEntry): boolean {
+    return this.#entries.slice(-2).includes(entry);
   }
 
-  tell(part: string): Story {
-    const story = new Story(part);
-    this.#stories = [...this.#stories, story].slice(-storiesKept);
-    return story;
+  record(part: string): TimelineEntry {
+    const entry = new TimelineEntry(part);
+    this.#entries = [...this.#entries, entry].slice(-entriesKept);
+    return entry;
   }
 }
 
 /** A story that is being told: it stays where it began, and grows. */
-export class Story {
+export class TimelineEntry {
   #parts: readonly string[];
   /** The last two parts as they were told. */
   #lastReported: readonly [string, string];

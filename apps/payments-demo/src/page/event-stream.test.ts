@@ -19,7 +19,7 @@ async function startStream(options: Partial<EventStreamOptions> = {}) {
   let changed = (): void => {};
   stream = new EventStream({
     whole: () => `all ${state}`,
-    news: () => state,
+    updates: () => state,
     onChange: (listener) => {
       changed = listener;
       return () => {};

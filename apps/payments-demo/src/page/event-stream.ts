@@ -4,7 +4,7 @@ export interface EventStreamOptions {
   /** Everything, as one line of JSON: for a client that has just come, or missed something. */
   readonly whole: () => string;
   /** What is new since it was asked last, as one line of JSON. */
-  readonly news: () => string;
+  readonly updates: () => string;
   /** Calls back whenever there may be news. Returns how to stop. */
   readonly onChange: (listener: () => void) => () => void;
   /** News are sent at most this often. */
@@ -76,7 +76,7 @@ export class EventStream {
     this.#timer = null;
     if (this.#clients.size === 0) return;
     this.#sentAtMs = performance.now();
-    const message = messageOf(this.#options.news());
+    const message = messageOf(this.#options.updates());
     for (const client of this.#clients) client.offer(message);
   }
 
@@ -98,7 +98,7 @@ class Client {
   readonly #whole: () => string;
   #isFull = false;
   #hasMissed = false;
-  #impatience: NodeJS.Timeout | null = null;
+  #stallTimer: NodeJS.Timeout | null = null;
 
   constructor(response: ServerResponse, waitMaxMs: number, whole: () => string, onGone: () => void) {
     this.#response = response;
@@ -106,7 +106,7 @@ class Client {
     this.#whole = whole;
     response.on('drain', () => this.#drained());
     response.on('close', () => {
-      this.#calm();
+      this.#clearStallTimer();
       onGone();
     });
     response.on('error', () => response.destroy());
@@ -134,17 +134,17 @@ class Client {
   #write(message: string): void {
     if (this.#response.write(message)) return;
     this.#isFull = true;
-    this.#impatience = setTimeout(() => this.#response.destroy(), this.#waitMaxMs);
+    this.#stallTimer = setTimeout(() => this.#response.destroy(), this.#waitMaxMs);
   }
 
   #drained(): void {
-    this.#calm();
+    this.#clearStallTimer();
     this.#isFull = false;
     if (this.#hasMissed) this.catchUp();
   }
 
-  #calm(): void {
-    if (this.#impatience !== null) clearTimeout(this.#impatience);
-    this.#impatience = null;
+  #clearStallTimer(): void {
+    if (this.#stallTimer !== null) clearTimeout(this.#stallTimer);
+    this.#stallTimer = null;
   }
 }

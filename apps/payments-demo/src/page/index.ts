@@ -1,5 +1,5 @@
 import { buildParts } from '@sendonce/explainer/build';
-import { LiveNews, type LiveSource, wholeOf } from '@sendonce/explainer/live';
+import { type LiveSource, LiveUpdates, wholeOf } from '@sendonce/explainer/live';
 import type { FastifyPluginAsync } from 'fastify';
 import { ControlError, type Lab } from '../lab/lab.ts';
 import { EventStream } from './event-stream.ts';
@@ -14,10 +14,10 @@ const bodyBytesMax = 1_024;
 export function pagePlugin(lab: Lab, live: LiveSource): FastifyPluginAsync {
   return async (app) => {
     const state = () => liveState(lab.snapshot(), live.trace());
-    const news = new LiveNews();
+    const updates = new LiveUpdates();
     const stream = new EventStream({
       whole: () => JSON.stringify(wholeOf(state())),
-      news: () => JSON.stringify(news.next(state())),
+      updates: () => JSON.stringify(updates.next(state())),
       onChange: (listener) => {
         live.onChange = listener;
         return lab.onChange(listener);

@@ -17,15 +17,16 @@ export function livePage(
 
 /** The stage shows what the ledger took, and not how it comes that this is right. */
 function reportLedger(events: SystemEventEmitter, live: LiveSource): void {
-  events.on('payment-applied', ({ amountMinor }) => live.took(amountMinor / 100));
-  events.on('consumer-crashed', () => live.tell('The ledger dies, just after it took the money.'));
+  events.on('payment-applied', ({ amountMinor }) => live.paymentApplied(amountMinor / 100));
+  events.on('consumer-crashed', () => live.announce('The ledger dies, just after it took the money.'));
   events.on('message-outcome', ({ consumer, status, offset, firstOffset }) => {
     if (consumer !== 'ledger' || status !== 'duplicate') return;
-    if (offset === firstOffset) live.tell('It is back, and reads the payment again. It knows it, and takes nothing.');
-    else live.tell('Stored twice. But the ledger knows this payment by its name, and takes it once.');
+    if (offset === firstOffset)
+      live.announce('It is back, and reads the payment again. It knows it, and takes nothing.');
+    else live.announce('Stored twice. But the ledger knows this payment by its name, and takes it once.');
   });
   events.on('payment-failed', ({ deliveryStatus }) => {
     if (deliveryStatus === 'unknown')
-      live.tell('Its time is up, and nobody knows whether it is stored: the outbox sends it again.');
+      live.announce('Its time is up, and nobody knows whether it is stored: the outbox sends it again.');
   });
 }

@@ -1,12 +1,12 @@
 import { OutsideTrace } from '@sendonce/explainer/live';
 import { expect, it } from 'vitest';
-import { KafkaEye } from '../lab/kafka-eye.ts';
+import { KafkaObserver } from '../lab/kafka-observer.ts';
 import { createSystemEvents } from '../system/events.ts';
 import { liveState } from './live-state.ts';
 
 it('a Kafka that somebody else runs is one thing on the stage, and has something to show before the first payment', () => {
   const events = createSystemEvents();
-  const eye = new KafkaEye({ events, partitions: 1, ownBrokers: null });
+  const observer = new KafkaObserver({ events, partitions: 1, ownBrokers: null });
   const live = new OutsideTrace();
   const opened = () => {
     const audit = {
@@ -19,11 +19,11 @@ it('a Kafka that somebody else runs is one thing on the stage, and has something
       applied: 0,
     } as const;
     const snapshot = {
-      brokers: eye.brokers(),
-      partitions: eye.partitions(),
+      brokers: observer.brokers(),
+      partitions: observer.partitions(),
       consumers: [],
-      audit: { ...audit, verdict: 'balanced', verdictText: '' } as const,
-      stories: [],
+      audit: { ...audit, status: 'balanced', summary: '' } as const,
+      entries: [],
       controls: [],
     };
     const { trace, details } = liveState(snapshot, live.trace());

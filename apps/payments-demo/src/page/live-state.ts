@@ -4,11 +4,11 @@ import { rangeText } from '../lab/words.ts';
 
 type Trace = LiveState['trace'];
 
-const storiesShown = 12;
+const entriesShown = 12;
 
 /** The history opens from the service, the audit from the ledger, and a log from its broker. */
 export function liveState(snapshot: Snapshot, trace: Trace): LiveState {
-  const { audit, brokers, consumers, controls, partitions, stories } = snapshot;
+  const { audit, brokers, consumers, controls, partitions, entries } = snapshot;
   const details: Record<string, LiveDetails> = {
     path: {
       title: 'The path of a payment',
@@ -24,14 +24,14 @@ export function liveState(snapshot: Snapshot, trace: Trace): LiveState {
     service: {
       title: 'What happened',
       text: 'Newest first.',
-      rows: stories
-        .slice(-storiesShown)
+      rows: entries
+        .slice(-entriesShown)
         .reverse()
         .map((parts) => [parts.join(' → ')]),
     },
     ledger: {
       title: 'The books',
-      text: audit.verdictText,
+      text: audit.summary,
       rows: [
         ['payments accepted', String(audit.accepted)],
         ['records in the log', String(audit.stored)],
@@ -60,12 +60,12 @@ function detailsOfBroker({ broker, state }: BrokerView, log: PartitionView | und
   const isLeader = log?.leader === broker;
   const role = isLeader ? 'It leads' : log?.behind.includes(broker) ? 'It follows, and is behind' : 'It follows';
   const text = log?.leader == null ? `It is ${state}. Nobody is known to lead.` : `${role}, and is ${state}.`;
-  const notebook = (isLeader ? (log.notebook ?? []) : []).map(({ producerId, epoch, sequences }) => [
+  const producerState = (isLeader ? (log.producerState ?? []) : []).map(({ producerId, epoch, sequences }) => [
     'last sequences',
     sequences.map(rangeText).join(', '),
     `of producer ${producerId}, epoch ${epoch}`,
   ]);
-  return { title: `Broker ${broker}`, text, rows: [...notebook, ...rowsOf(log)] };
+  return { title: `Broker ${broker}`, text, rows: [...producerState, ...rowsOf(log)] };
 }
 
 function detailsOfCluster(log: PartitionView | undefined): LiveDetails {

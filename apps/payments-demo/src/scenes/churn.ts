@@ -32,8 +32,8 @@ export const churn: Scene = {
     await Promise.all(Array.from({ length: requests }, (_, number) => pool.send(payment(number, number % partitions))));
     await pool.close();
 
-    const entriesApart = notebookEntries(apart);
-    const entriesTogether = notebookEntries(together);
+    const entriesApart = producerStateEntries(apart);
+    const entriesTogether = producerStateEntries(together);
     stage.table({
       title: 'What the brokers hold in memory, for a day',
       columns: ['way', 'payments', 'producers', 'notebook entries, all replicas'],
@@ -58,7 +58,7 @@ function startCluster(stage: Stage): MemoryCluster {
   });
 }
 
-function notebookEntries(cluster: MemoryCluster): number {
+function producerStateEntries(cluster: MemoryCluster): number {
   let entries = 0;
   for (let partition = 0; partition < partitions; partition += 1) {
     for (const broker of [1, 2, 3]) entries += cluster.partition(topic, partition).producerState(broker).length;

@@ -26,7 +26,7 @@ export function logTable(cluster: MemoryCluster, partition: number): Table {
 }
 
 /** What the partition's leader remembers of its producers. */
-export function notebookTable(cluster: MemoryCluster, partition: number): Table {
+export function producerStateTable(cluster: MemoryCluster, partition: number): Table {
   const handle = cluster.partition(topic, partition);
   return {
     title: `Notebook of broker ${brokerName(handle.leader)}, leader of partition ${partition}`,
@@ -50,8 +50,8 @@ export function notebookTable(cluster: MemoryCluster, partition: number): Table 
 export function narrate(narration: Narration, cluster: MemoryCluster, partitions = 1): void {
   cluster.onEvent((event) => {
     const sentence = sentenceFor(event);
-    const place = partitions > 1 && 'partition' in event ? `partition ${event.partition}: ` : '';
-    if (sentence !== null) narration.event(place + sentence);
+    const prefix = partitions > 1 && 'partition' in event ? `partition ${event.partition}: ` : '';
+    if (sentence !== null) narration.event(prefix + sentence);
   });
 }
 

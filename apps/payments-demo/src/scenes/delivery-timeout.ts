@@ -1,6 +1,6 @@
 import { createProducer, DeliveryTimeoutError } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { logTable, narrate, notebookTable } from './cluster-views.ts';
+import { logTable, narrate, producerStateTable } from './cluster-views.ts';
 import { payment, payments, topic } from './payments.ts';
 import { retire } from './retire.ts';
 import type { Scene } from './stage.ts';
@@ -56,8 +56,8 @@ export const deliveryTimeout: Scene = {
     const [next, other] = await Promise.all([producer.send(payment(5)), producer.send(payment(6, 1))]);
     await retire(stage, producer);
     stage.table(logTable(cluster, 0));
-    stage.table(notebookTable(cluster, 0));
-    stage.table(notebookTable(cluster, 1));
+    stage.table(producerStateTable(cluster, 0));
+    stage.table(producerStateTable(cluster, 1));
     stage.checkEqual('only partition 0 took a new epoch', bumps, ['partition 0']);
     stage.checkEqual('the failed payment is stored at most once; the next one after it', next?.offset, 3n);
     stage.checkEqual(

@@ -26,7 +26,7 @@ const wayMsMax = 2_000;
  * story's beginning that is everything, unless the page has no words for it either.
  */
 export function drawMoment(trace: Trace, view: View, fromMs: number, toMs: number): PictureRow[] {
-  const marks = [...trace.flights.flatMap((flight) => marksOf(flight, trace, view)), ...answersOf(trace)]
+  const marks = [...trace.flights.flatMap((flight) => marksOf(flight, trace, view)), ...notStoredMarksOf(trace)]
     .filter(({ atMs }) => fromMs <= atMs && atMs < toMs)
     .sort((one, other) => one.atMs - other.atMs)
     .map(({ tone, text }) => ({ tone, text }));
@@ -63,20 +63,21 @@ function marksOf(flight: Flight, trace: Trace, view: View): Mark[] {
     };
     return breaksMs === null ? [leaves] : [leaves, { atMs: breaksMs, tone: 'trouble', text: `${way}╳` }];
   }
-  const answer = says === undefined || says.kind === 'refused' ? 'no' : view.places ? `yes, at ${says.offset}` : 'yes';
+  const replyText =
+    says === undefined || says.kind === 'refused' ? 'no' : view.offsets ? `yes, at ${says.offset}` : 'yes';
   return breaksMs === null
-    ? [{ atMs: arrivesMs, tone: 'way', text: `service ◀── ${answer} ── ${broker}` }]
-    : [{ atMs: breaksMs, tone: 'trouble', text: `         ╳── ${answer} ── ${broker}` }];
+    ? [{ atMs: arrivesMs, tone: 'way', text: `service ◀── ${replyText} ── ${broker}` }]
+    : [{ atMs: breaksMs, tone: 'trouble', text: `         ╳── ${replyText} ── ${broker}` }];
 }
 
 /** What a broker says of a batch that it does not store. */
-function answersOf(trace: Trace): Mark[] {
-  return trace.news.flatMap((news): Mark[] => {
-    if (news.type !== 'judged' || news.verdict.kind === 'stored') return [];
-    const { verdict, atMs, brokerId } = news;
+function notStoredMarksOf(trace: Trace): Mark[] {
+  return trace.news.flatMap((event): Mark[] => {
+    if (event.type !== 'judged' || event.verdict.kind === 'stored') return [];
+    const { verdict: result, atMs, brokerId } = event;
     const name = nameOf(trace, brokerId);
-    if (verdict.kind === 'recognised') return [{ atMs, tone: 'notebook', text: `${name}: known already` }];
-    const why = verdict.expects === null ? 'too old' : `expects ${verdict.expects}`;
+    if (result.kind === 'recognised') return [{ atMs, tone: 'notebook', text: `${name}: known already` }];
+    const why = result.expects === null ? 'too old' : `expects ${result.expects}`;
     return [{ atMs, tone: 'trouble', text: `${name}: ${why}` }];
   });
 }
@@ -107,7 +108,7 @@ function drawBroker({ isUp, log, notebook }: BrokerView, view: View, name: strin
   const notes = notebook?.at(-1)?.batches.map(({ first, last }) => (first === last ? `${first}` : `${first}–${last}`));
   const table = [notes ?? [], stored.map(textOf), stored.map(({ offset }) => `${offset}`)];
   const width = 2 + Math.max(...table.flat().map(({ length }) => length));
-  const [notesRow, logRow, placesRow] = table.map((cells) =>
+  const [notesRow, logRow, offsetsRow] = table.map((cells) =>
     cells
       .map((cell) => cell.padEnd(width))
       .join('')
@@ -117,6 +118,6 @@ function drawBroker({ isUp, log, notebook }: BrokerView, view: View, name: strin
   const notebookRow: PictureRow = { tone: 'notebook', text: `${name}notebook  ${notesRow}` };
   if (!isLeader) return [notebookRow];
   const rows: PictureRow[] = [notebookRow, { tone: 'plain', text: `${below}log       ${logRow}` }];
-  if (view.places) rows.push({ tone: 'plain', text: `${below}offset    ${placesRow}` });
+  if (view.offsets) rows.push({ tone: 'plain', text: `${below}offset    ${offsetsRow}` });
   return rows;
 }

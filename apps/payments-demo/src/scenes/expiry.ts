@@ -1,6 +1,6 @@
 import { createProducer } from '@sendonce/producer-core';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { logTable, narrate, notebookTable } from './cluster-views.ts';
+import { logTable, narrate, producerStateTable } from './cluster-views.ts';
 import { payment, topic } from './payments.ts';
 import { retire } from './retire.ts';
 import type { Scene, Stage } from './stage.ts';
@@ -71,7 +71,7 @@ async function oldTimestamps(stage: Stage): Promise<void> {
   await producer.send({ ...payment(1), timestamp: lastYear });
   await retire(stage, producer);
   stage.table(logTable(cluster, 0));
-  stage.table(notebookTable(cluster, 0));
+  stage.table(producerStateTable(cluster, 0));
   stage.checkEqual('the producer warned, once for the topic', warned, [topic]);
   stage.checkEqual(
     'the payment is stored twice: the consumer’s deduplication has to catch it',

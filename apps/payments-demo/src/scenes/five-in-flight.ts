@@ -1,7 +1,7 @@
 import { ConfigError, createProducer } from '@sendonce/producer-core';
 import { protocolErrorName } from '@sendonce/producer-core/transport';
 import { createMemoryCluster } from '@sendonce/transport-memory';
-import { notebookTable } from './cluster-views.ts';
+import { producerStateTable } from './cluster-views.ts';
 import { payment, topic } from './payments.ts';
 import { produceRaw } from './raw-produce.ts';
 import { retire } from './retire.ts';
@@ -21,7 +21,7 @@ export const fiveInFlight: Scene = {
     for (let sequence = 0; sequence < 6; sequence += 1) {
       await produceRaw(transport, { ...identity, baseSequence: sequence }, payment(sequence));
     }
-    stage.table(notebookTable(cluster, 0));
+    stage.table(producerStateTable(cluster, 0));
     const oldest = await produceRaw(transport, { ...identity, baseSequence: 0 }, payment(0));
     const second = await produceRaw(transport, { ...identity, baseSequence: 1 }, payment(1));
     stage.checkEqual(
@@ -84,7 +84,7 @@ async function keepFiveInFlight(stage: Stage): Promise<void> {
     sending.push(producer.send(payment(number)));
     await stage.wait(8);
   }
-  const places = await Promise.all(sending);
+  const results = await Promise.all(sending);
   stage.event(
     `40 records in ${Math.round(stage.runtime.monotonicMs() - startedAtMs)} ms; one at a time would take ${40 * 40} ms`,
   );
@@ -92,7 +92,7 @@ async function keepFiveInFlight(stage: Stage): Promise<void> {
   stage.checkEqual('at most five were in flight, and five were', most, 5);
   stage.checkEqual(
     'all are stored in send order',
-    places.map(({ offset }) => Number(offset)),
+    results.map(({ offset }) => Number(offset)),
     Array.from({ length: 40 }, (_, index) => index + 1),
   );
 }

@@ -1,3 +1,4 @@
+import { chaos } from './chaos.ts';
 import { churn } from './churn.ts';
 import { deliveryTimeout } from './delivery-timeout.ts';
 import { expiry } from './expiry.ts';
@@ -5,7 +6,6 @@ import { fiveInFlight } from './five-in-flight.ts';
 import { noSilentFallback } from './no-silent-fallback.ts';
 import { fromPage } from './page-scenes.ts';
 import type { Scene } from './stage.ts';
-import { storm } from './storm.ts';
 import { transactions } from './transactions.ts';
 import { wholePath } from './whole-path.ts';
 
@@ -25,7 +25,7 @@ const more: readonly Scene[] = [
   transactions,
   expiry,
   churn,
-  storm,
+  chaos,
   wholePath,
 ];
 

@@ -1,4 +1,4 @@
-import { chapters, FindNews, type PageScene, play, price, type Trace } from '@sendonce/explainer/script';
+import { chapters, EventFinder, type PageScene, play, price, type Trace } from '@sendonce/explainer/script';
 import { drawMoment } from './draw-moment.ts';
 import type { Scene, Stage } from './stage.ts';
 
@@ -16,27 +16,27 @@ export function fromPage(title: string, parts: Readonly<Record<string, Paid>>): 
       for (const [id, paid] of Object.entries(parts)) {
         const scene = chapters.flatMap(({ scenes }) => scenes).find((each) => each.id === id);
         if (scene === undefined) throw new RangeError(`The page has no scene ${id}.`);
-        await tell(stage, scene, paid);
+        await playPageScene(stage, scene, paid);
       }
     },
   };
 }
 
-async function tell(stage: Stage, { story, view, lines, isTwin }: PageScene, paid: Paid): Promise<void> {
+async function playPageScene(stage: Stage, { story, view, lines, isTwin }: PageScene, paid: Paid): Promise<void> {
   const trace = await play(story);
-  const told = isTwin
+  const variants = isTwin
     ? [
         { title: 'without a number', trace: await play({ ...story, numbers: false }), paid: 'twice' as const },
         { title: 'with a number   ', trace, paid },
       ]
     : [{ title: '', trace, paid }];
-  const script = lines(new FindNews(trace));
+  const script = lines(new EventFinder(trace));
   for (const [index, { atMs, say }] of script.entries()) {
     stage.say(say);
     const untilMs = script[index + 1]?.atMs ?? trace.lengthMs;
-    for (const each of told) stage.picture(each.title, drawMoment(each.trace, view, atMs, untilMs));
+    for (const each of variants) stage.picture(each.title, drawMoment(each.trace, view, atMs, untilMs));
   }
-  for (const each of told) checkPaid(stage, each.title.trim(), each.trace, each.paid);
+  for (const each of variants) checkPaid(stage, each.title.trim(), each.trace, each.paid);
 }
 
 function checkPaid(stage: Stage, how: string, { ledger, ordered }: Trace, paid: Paid): void {

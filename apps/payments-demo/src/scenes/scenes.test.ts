@@ -1,9 +1,9 @@
 import type { Producer, ProducerOptions } from '@sendonce/producer-core';
 import { afterEach, describe, expect, it, vi } from 'vitest';
 import { readingTimeMs } from '../narration/reader.ts';
+import { chaos } from './chaos.ts';
 import { scenes, storyLength } from './index.ts';
 import { playScene, type Scene } from './stage.ts';
-import { storm } from './storm.ts';
 import { transactions } from './transactions.ts';
 import { wholePath } from './whole-path.ts';
 
@@ -118,23 +118,23 @@ it('the default walkthrough introduces producer id, sequence number and offset o
 });
 
 it('the same seed shows the same, to the last offset', async () => {
-  expect(await playScene(storm, 1)).toEqual(await asWritten(storm, 1));
-  expect(await asWritten(storm, 1)).not.toEqual(await asWritten(storm, 2026));
+  expect(await playScene(chaos, 1)).toEqual(await asWritten(chaos, 1));
+  expect(await asWritten(chaos, 1)).not.toEqual(await asWritten(chaos, 2026));
 });
 
 it('the last scene gives somebody something to read for as long as its database needs to start', async () => {
   const script = await asWritten(wholePath, 2026);
-  const told = script.slice(
+  const items = script.slice(
     0,
     script.findIndex(({ type }) => type === 'check'),
   );
-  expect(told.reduce((sumMs, item) => sumMs + readingTimeMs(item), 0)).toBeGreaterThan(8_000);
+  expect(items.reduce((sumMs, item) => sumMs + readingTimeMs(item), 0)).toBeGreaterThan(8_000);
 });
 
 it('a service that freezes between two transactions is followed by epoch 4, and inside one by epoch 5', async () => {
   const script = await asWritten(transactions, 2026);
-  const told = script.flatMap((item) => (item.type === 'event' ? [item.text] : []));
-  expect(told).toEqual([
+  const items = script.flatMap((item) => (item.type === 'event' ? [item.text] : []));
+  expect(items).toEqual([
     'the service is started for the fourth time: number 88, epoch 3. It bills order 1',
     'the new one has epoch 4, and bills order 2',
     'the old one wakes up, and wants to bill order 2 as well',

@@ -61,7 +61,7 @@ export async function playScene(
 }
 
 /** Plays a scene, and hands out what it tells while it runs: so a reader has something to read meanwhile. */
-export function tellScene(scene: Scene, seed: number): ReadableStream<ScriptItem> {
+export function streamScene(scene: Scene, seed: number): ReadableStream<ScriptItem> {
   return new ReadableStream({
     start: (reader) => {
       const stage = new Stage(seed, undefined, (item) => reader.enqueue(item));

@@ -4,7 +4,7 @@ import { openPostgres } from '../system/database/postgres.ts';
 import { readBooks } from '../system/reconcile/read-books.ts';
 import { type Reconciliation, reconcileBooks } from '../system/reconcile/reconciliation.ts';
 import type { ClientPayment } from './clients.ts';
-import type { Scene } from './scene.ts';
+import type { Deployment } from './deployment.ts';
 
 export interface ComparedBooks {
   readonly books: Reconciliation;
@@ -17,7 +17,7 @@ const pollMs = 500;
 
 /** Reconciles when everything in the log was read, and compares with what clients were told. */
 export async function compareBooks(
-  { kafka, postgres }: Scene,
+  { kafka, postgres }: Deployment,
   accepted: readonly ClientPayment[],
 ): Promise<ComparedBooks> {
   const database = openPostgres(postgres.url, () => {});

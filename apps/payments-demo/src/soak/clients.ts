@@ -6,7 +6,7 @@ export interface ClientPayment {
   readonly key: string;
   requests: number;
   /** Answers 503, and requests that broke. */
-  setbacks: number;
+  retries: number;
   /** The id it was told; null while it is not accepted. */
   paymentId: string | null;
 }
@@ -18,13 +18,13 @@ const accountsCount = 100;
 /** Every so many, an application sends an accepted payment to Kafka once more, as one does that was restarted and does not know. */
 const resendEvery = 25;
 /** Every so many, a client asks again after it was told, as one does that lost the response. */
-const askAgainEvery = 10;
+const repeatRequestEvery = 10;
 
 /** Clients that pay at a steady rate, and that send the same again, with the same key, until they are told that it is accepted. */
 export class Clients {
   readonly payments: ClientPayment[] = [];
   /** What should never happen: another answer to the same request, a refusal. */
-  readonly complaints: string[] = [];
+  readonly violations: string[] = [];
   /** Records that were sent once more, and acknowledged. */
   resent = 0;
   readonly #url: string;
@@ -53,13 +53,13 @@ export class Clients {
   }
 
   /** Begins payments until it is stopped. A client waits its turn when too many are open. */
-  async begin(perSecond: number): Promise<void> {
+  async start(perSecond: number): Promise<void> {
     const startMs = performance.now();
-    for (let begun = 0; !this.#isStopped; begun++) {
-      const dueMs = startMs + (begun * 1_000) / perSecond;
+    for (let started = 0; !this.#isStopped; started++) {
+      const dueMs = startMs + (started * 1_000) / perSecond;
       await sleep(Math.max(0, dueMs - performance.now()));
       while (this.#open.size >= openMax) await Promise.race(this.#open);
-      const open: Promise<void> = this.#pay(begun).finally(() => this.#open.delete(open));
+      const open: Promise<void> = this.#pay(started).finally(() => this.#open.delete(open));
       this.#open.add(open);
     }
   }
@@ -71,7 +71,7 @@ export class Clients {
   }
 
   async #pay(number: number): Promise<void> {
-    const payment: ClientPayment = { key: `${this.#run}-${number}`, requests: 0, setbacks: 0, paymentId: null };
+    const payment: ClientPayment = { key: `${this.#run}-${number}`, requests: 0, retries: 0, paymentId: null };
     this.payments.push(payment);
     const order: PaymentOrder = {
       from: `account-${number % accountsCount}`,
@@ -89,25 +89,25 @@ export class Clients {
       const stored = await this.#resend({ ...order, paymentId }, payment.key).catch(() => null);
       if (stored !== null) this.resent++;
     }
-    if (number % askAgainEvery !== 0) return;
+    if (number % repeatRequestEvery !== 0) return;
     const again = await this.#retryUntilResponse(payment, body);
     if (again !== paymentId) {
-      this.complaints.push(`${payment.key} was ${paymentId} first, and ${again} when asked again`);
+      this.violations.push(`${payment.key} was ${paymentId} first, and ${again} when asked again`);
     }
   }
 
   async #retryUntilResponse(payment: ClientPayment, body: string): Promise<string> {
     for (;;) {
       payment.requests++;
-      const paymentId = await this.#ask(payment.key, body);
+      const paymentId = await this.#post(payment.key, body);
       if (paymentId !== null) return paymentId;
-      payment.setbacks++;
+      payment.retries++;
       await sleep(retryPauseMs);
     }
   }
 
   /** Null when it may be asked again. */
-  async #ask(key: string, body: string): Promise<string | null> {
+  async #post(key: string, body: string): Promise<string | null> {
     try {
       const response = await fetch(`${this.#url}/payments`, {
         method: 'POST',
@@ -115,9 +115,9 @@ export class Clients {
         body,
         signal: AbortSignal.timeout(requestTimeoutMs),
       });
-      const answer = (await response.json()) as { paymentId?: string };
-      if (response.status === 201 && answer.paymentId !== undefined) return answer.paymentId;
-      if (response.status !== 503) this.complaints.push(`${key}: ${response.status} ${JSON.stringify(answer)}`);
+      const result = (await response.json()) as { paymentId?: string };
+      if (response.status === 201 && result.paymentId !== undefined) return result.paymentId;
+      if (response.status !== 503) this.violations.push(`${key}: ${response.status} ${JSON.stringify(result)}`);
     } catch {
       // The connection broke, or no response came: nobody knows whether it is accepted.
     }

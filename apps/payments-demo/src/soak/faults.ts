@@ -1,6 +1,6 @@
-import type { Scene } from './scene.ts';
+import type { Deployment } from './deployment.ts';
 
-export interface Trouble {
+export interface Fault {
   readonly name: string;
   /** Resolves when everything is up again. */
   readonly cause: () => Promise<void>;
@@ -14,10 +14,10 @@ const databaseAwayMs = 3_000;
  * In the order in which they come, again and again. Each is over before the next begins.
  * @param pause How it waits while something is away.
  */
-export function troublesOf(
-  { kafka, postgres, redis, api, consumers }: Scene,
+export function faultsOf(
+  { kafka, postgres, redis, api, consumers }: Deployment,
   pause: (durationMs: number) => Promise<void>,
-): Trouble[] {
+): Fault[] {
   let rounds = 0;
   return [
     {

@@ -1,6 +1,6 @@
 import { parseArgs } from 'node:util';
+import { checksOf } from './checks.ts';
 import { type SoakReport, SoakStoppedError, soak } from './soak.ts';
-import { verdictOf } from './verdict.ts';
 
 /** What a shell calls a command that Ctrl-C ended. */
 const stoppedStatus = 130;
@@ -13,13 +13,13 @@ const stop = stopOnSignal();
 const report = await soakUntilStopped();
 const { books } = report;
 say('');
-say(`${report.payments} payments in ${report.requests} requests, of which ${report.setbacks} had to be repeated`);
+say(`${report.payments} payments in ${report.requests} requests, of which ${report.retries} had to be repeated`);
 say(
   `${books.recordsInLog} records in the log, of ${books.paymentsInLog} payments; ${books.duplicatesCaughtByKey} repeats caught by their key`,
 );
 say(`${books.applied} applied, ${books.notified} notified, ledger sum ${books.ledgerSumMinor}`);
 say('');
-const checks = verdictOf(report);
+const checks = checksOf(report);
 for (const { claim, held, found } of checks) say(`${held ? 'ok    ' : 'FAILED'} ${claim}: ${found}`);
 if (stop.aborted) say('\nStopped early: what was accepted by then is compared.');
 process.exitCode = checks.every(({ held }) => held) ? (stop.aborted ? stoppedStatus : 0) : 1;

@@ -1,6 +1,6 @@
 /** The demo's real system in a process of its own, which answers its parent's question of how much it holds. Started with --expose-gc. */
-process.on('message', (question) => {
-  if (question !== 'measure') return;
+process.on('message', (command) => {
+  if (command !== 'measure') return;
   globalThis.gc?.();
   const { heapUsed, external } = process.memoryUsage();
   process.send?.({ heapBytes: heapUsed + external, handles: process.getActiveResourcesInfo().length });

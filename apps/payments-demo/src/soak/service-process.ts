@@ -61,9 +61,9 @@ export class ServiceProcess {
   async measure(): Promise<Measure> {
     const child = this.#child;
     if (child === null) throw new Error(`${this.name} is not running.`);
-    const answer = once(child, 'message');
+    const response = once(child, 'message');
     child.send('measure');
-    return (await answer)[0] as Measure;
+    return (await response)[0] as Measure;
   }
 
   /** The end of what it wrote. */

@@ -6,8 +6,8 @@ import { clientOf } from '../system/client-key.ts';
 import { paymentRecord } from '../system/payment.ts';
 import { type ComparedBooks, compareBooks } from './books.ts';
 import { Clients } from './clients.ts';
-import { troublesOf } from './faults.ts';
-import { openScene, type Scene } from './scene.ts';
+import { type Deployment, startDeployment } from './deployment.ts';
+import { faultsOf } from './faults.ts';
 import type { Measure, ServiceProcess } from './service-process.ts';
 
 /** Idle again: connections to three brokers, a full pool to Postgres, Redis, what clients keep alive. */
@@ -45,15 +45,15 @@ export interface ProcessMeasures {
 export interface SoakReport extends ComparedBooks {
   readonly payments: number;
   readonly requests: number;
-  readonly setbacks: number;
+  readonly retries: number;
   /** Accepted payments that another application stored a second time. */
   readonly resent: number;
-  readonly complaints: readonly string[];
-  readonly troubles: readonly FaultReport[];
+  readonly violations: readonly string[];
+  readonly faults: readonly FaultReport[];
   readonly measures: readonly ProcessMeasures[];
 }
 
-const calmMs = 2_000;
+const quietMs = 2_000;
 /** No trouble is begun that would not be over in time. */
 const longestFaultMs = 15_000;
 const restMaxMs = 20_000;
@@ -65,21 +65,21 @@ const measuredAfterTurn = 1;
 export async function soak(options: SoakOptions): Promise<SoakReport> {
   const { paymentsPerSecond, say } = options;
   say('starting three brokers, Postgres and Redis');
-  await using scene = await openedUnlessStopped(options.signal);
+  await using deployment = await openedUnlessStopped(options.signal);
   await using other = await createProducer({
-    transport: createKafkaTransport({ brokers: scene.kafka.bootstrap, clientId: 'soak' }),
+    transport: createKafkaTransport({ brokers: deployment.kafka.bootstrap, clientId: 'soak' }),
     clientId: 'soak',
   });
   const run = `soak-${randomBytes(3).toString('hex')}`;
-  const clients = new Clients(scene.api.url, run, (payment, key) =>
+  const clients = new Clients(deployment.api.url, run, (payment, key) =>
     other.send(paymentRecord(payment, { client: clientOf(payment), key })),
   );
-  const paying = clients.begin(paymentsPerSecond);
-  const { troubles, before } = await injectFaults(scene, clients, options);
+  const paying = clients.start(paymentsPerSecond);
+  const { faults, before } = await injectFaults(deployment, clients, options);
   say('calm: waiting for the last answers');
   await Promise.all([clients.finish(), paying]);
   say('everybody was told: comparing the books');
-  const compared = await compareBooks(scene, clients.accepted);
+  const compared = await compareBooks(deployment, clients.accepted);
   const measures = await Promise.all(
     [...before].map(async ([process, measure]) => ({
       name: process.name,
@@ -87,26 +87,26 @@ export async function soak(options: SoakOptions): Promise<SoakReport> {
       after: await measureAtRest(process),
     })),
   );
-  const { payments, resent, complaints } = clients;
+  const { payments, resent, violations } = clients;
   return {
     ...compared,
     payments: payments.length,
     requests: payments.reduce((sum, { requests }) => sum + requests, 0),
-    setbacks: payments.reduce((sum, { setbacks }) => sum + setbacks, 0),
+    retries: payments.reduce((sum, { retries }) => sum + retries, 0),
     resent,
-    complaints,
-    troubles,
+    violations,
+    faults,
     measures,
   };
 }
 
-async function openedUnlessStopped(signal: AbortSignal | undefined): Promise<Scene> {
+async function openedUnlessStopped(signal: AbortSignal | undefined): Promise<Deployment> {
   const stopped = new Promise<never>((_, reject) => {
     const stop = (): void => reject(new SoakStoppedError('Stopped before the first payment.'));
     if (signal?.aborted) stop();
     else signal?.addEventListener('abort', stop, { once: true });
   });
-  return Promise.race([openScene(), stopped]);
+  return Promise.race([startDeployment(), stopped]);
 }
 
 /** Connections that clients keep alive end some seconds after their last request; what has leaked stays. */
@@ -120,20 +120,20 @@ async function measureAtRest(process: ServiceProcess): Promise<Measure> {
 }
 
 async function injectFaults(
-  scene: Scene,
+  deployment: Deployment,
   clients: Clients,
   { durationMs, say, signal }: SoakOptions,
-): Promise<{ troubles: FaultReport[]; before: Map<ServiceProcess, Measure> }> {
-  const processes = [scene.api, scene.consumers];
+): Promise<{ faults: FaultReport[]; before: Map<ServiceProcess, Measure> }> {
+  const processes = [deployment.api, deployment.consumers];
   const pause = pauseUnlessStopped(signal);
-  const inTurn = troublesOf(scene, pause);
-  const troubles: FaultReport[] = [];
+  const inTurn = faultsOf(deployment, pause);
+  const faults: FaultReport[] = [];
   const before = new Map<ServiceProcess, Measure>();
   const endMs = performance.now() + durationMs;
   const isTimeFor = (turn: number): boolean =>
-    turn < inTurn.length || endMs - performance.now() > calmMs + longestFaultMs;
+    turn < inTurn.length || endMs - performance.now() > quietMs + longestFaultMs;
   for (let turn = 0; isTimeFor(turn); turn++) {
-    await pause(calmMs);
+    await pause(quietMs);
     if (signal?.aborted) break;
     clients.takeLongestGapMs();
     const { name, cause } = inTurn[turn % inTurn.length]!;
@@ -141,14 +141,14 @@ async function injectFaults(
     await cause();
     for (const each of processes) await each.start();
     const report = { name, tookMs: performance.now() - startMs, longestGapMs: clients.takeLongestGapMs() };
-    troubles.push(report);
+    faults.push(report);
     say(
       `${name}: over after ${seconds(report.tookMs)}, nothing accepted for ${seconds(report.longestGapMs)} at most; ${clients.accepted.length} payments accepted so far`,
     );
     if (turn === measuredAfterTurn) for (const each of processes) before.set(each, await each.measure());
   }
   await pause(Math.max(0, endMs - performance.now()));
-  return { troubles, before };
+  return { faults, before };
 }
 
 /** Waits; not when it was stopped, and no longer than until then. */

@@ -5,14 +5,14 @@ import type { AttemptOutcome, DeliveryStatus, ProducerEvent } from '@sendonce/pr
 export type ConsumerName = 'ledger' | 'notifications';
 
 /** Where a record lies. */
-export interface Place {
+export interface RecordPosition {
   readonly topic: string;
   readonly partition: number;
   /** -1n: stored, but no response said where. */
   readonly offset: bigint;
 }
 
-export function placeOf({ topic, partition, offset }: MessageSource | Place): Place {
+export function positionOf({ topic, partition, offset }: MessageSource | RecordPosition): RecordPosition {
   return { topic: topic!, partition: partition!, offset: offset! };
 }
 
@@ -42,7 +42,7 @@ export interface SystemEvents {
   /** The client was told that its payment is accepted. `replayed`: it had been told before, and got the same response. */
   'payment-accepted': [OfPayment & { readonly replayed: boolean }];
   /** The broker acknowledged a record of the payment; again for each time it is sent. */
-  'payment-stored': [OfPayment & Place];
+  'payment-stored': [OfPayment & RecordPosition];
   /** The broker did not acknowledge it in time. `unknown`: it may be stored all the same. The relay sends it again. */
   'payment-failed': [
     OfPayment & { readonly deliveryStatus: Exclude<DeliveryStatus, 'stored'>; readonly reason: string },
@@ -59,24 +59,28 @@ export interface SystemEvents {
 
   /** What the de-duplication made of one record. `firstOffset`: where the record lies that was processed before. */
   'message-outcome': [
-    Place & {
+    RecordPosition & {
       readonly consumer: ConsumerName;
       readonly key: string | null;
       readonly status: 'processed' | 'duplicate' | 'conflict' | 'in-progress' | 'failed';
       readonly firstOffset: bigint | null;
     },
   ];
-  'payment-applied': [OfPayment & Place & { readonly from: string; readonly to: string; readonly amountMinor: number }];
+  'payment-applied': [
+    OfPayment & RecordPosition & { readonly from: string; readonly to: string; readonly amountMinor: number },
+  ];
   /** The ledger can't apply it, and says so in its table of refusals. */
-  'payment-refused': [Place & { readonly paymentId: string | null; readonly reason: string }];
-  'notification-sent': [OfPayment & Place];
+  'payment-refused': [RecordPosition & { readonly paymentId: string | null; readonly reason: string }];
+  'notification-sent': [OfPayment & RecordPosition];
 
   'consumer-started': [{ readonly consumer: ConsumerName }];
   /** It died after the effect of this record and before it committed the offset. */
-  'consumer-crashed': [Place & { readonly consumer: ConsumerName }];
+  'consumer-crashed': [RecordPosition & { readonly consumer: ConsumerName }];
   /** A record can't be processed now; it is tried again until it can. */
-  'consumer-paused': [Place & { readonly consumer: ConsumerName; readonly reason: string; readonly retryInMs: number }];
-  'consumer-resumed': [Place & { readonly consumer: ConsumerName }];
+  'consumer-paused': [
+    RecordPosition & { readonly consumer: ConsumerName; readonly reason: string; readonly retryInMs: number },
+  ];
+  'consumer-resumed': [RecordPosition & { readonly consumer: ConsumerName }];
 }
 
 export type SystemEventEmitter = EventEmitter<SystemEvents>;

@@ -59,7 +59,7 @@ export function recognised({ events }: PaymentSystem, key: string | null = null)
   });
 }
 
-export interface Answer {
+export interface ApiResponse {
   readonly status: number;
   readonly headers: Headers;
   readonly body: { readonly [field: string]: unknown };
@@ -71,7 +71,7 @@ export async function post(
   { url }: { readonly url: string },
   body: unknown,
   headers: Readonly<Record<string, string>> = {},
-): Promise<Answer> {
+): Promise<ApiResponse> {
   const response = await fetch(`${url}/payments`, {
     method: 'POST',
     headers: { 'content-type': 'application/json', ...headers },

@@ -15,7 +15,7 @@ import { Format1Payments } from './format-1-payments.ts';
 import { type NotificationsOption, openNotificationKeys } from './notification-keys.ts';
 import { using } from './part-error.ts';
 import { paymentsPartitions, paymentsTopic } from './payment.ts';
-import { PaymentDesk } from './produce/payment-desk.ts';
+import { PaymentService } from './produce/payment-service.ts';
 import { producerEvents } from './produce/producer-events.ts';
 import { type SystemTelemetry, startTelemetry } from './telemetry.ts';
 
@@ -41,7 +41,7 @@ export interface Parts {
   readonly telemetry: SystemTelemetry;
   readonly database: Database;
   readonly sendonce: RestartableClient;
-  readonly desk: PaymentDesk;
+  readonly payments: PaymentService;
   readonly ledger: WatchedConsumer<'postgres'>;
   readonly notifications: WatchedConsumer<'redis'>;
 }
@@ -104,7 +104,7 @@ export async function startParts(
   );
   if (consumers) await Promise.all([ledger.start(), notifications.start()]);
 
-  const desk = new PaymentDesk(sendonce.transaction, events);
-  await using('Postgres', () => Promise.all([desk.acceptPending(), format1.resendRefused(sendonce.transaction)]));
-  return { events, telemetry, database, sendonce, desk, ledger, notifications };
+  const payments = new PaymentService(sendonce.transaction, events);
+  await using('Postgres', () => Promise.all([payments.acceptPending(), format1.resendRefused(sendonce.transaction)]));
+  return { events, telemetry, database, sendonce, payments, ledger, notifications };
 }

@@ -53,12 +53,12 @@ it('a repeat gets the same response and sends nothing', async () => {
 
 it('repeats that come at the same time are sent once and get the same response', async () => {
   const { recordsInLog } = await system.reconcile();
-  const answers = await Promise.all(
+  const responses = await Promise.all(
     Array.from({ length: 10 }, () => post(system, order, { 'idempotency-key': 'ten' })),
   );
-  expect(answers.map(({ status }) => status)).toEqual(Array(10).fill(201));
-  expect(new Set(answers.map(({ text }) => text)).size).toBe(1);
-  expect(answers.filter(({ headers }) => headers.get('idempotency-replayed') === null)).toHaveLength(1);
+  expect(responses.map(({ status }) => status)).toEqual(Array(10).fill(201));
+  expect(new Set(responses.map(({ text }) => text)).size).toBe(1);
+  expect(responses.filter(({ headers }) => headers.get('idempotency-replayed') === null)).toHaveLength(1);
   expect((await settledBooks(system)).recordsInLog).toBe(recordsInLog + 1);
 });
 

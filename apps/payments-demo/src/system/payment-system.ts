@@ -6,11 +6,11 @@ import { paymentRoutes } from './api/payment-routes.ts';
 import { type ApiServerOptions, createApiServer } from './api/server.ts';
 import { type ClientKey, clientOf } from './client-key.ts';
 import type { ConsumerState } from './consume/watched-consumer.ts';
-import { type Place, placeOf, type SystemEventEmitter } from './events.ts';
+import { positionOf, type RecordPosition, type SystemEventEmitter } from './events.ts';
 import { type Parts, type PartsOptions, startParts } from './parts.ts';
 import { type PaymentOrder, paymentRecord } from './payment.ts';
-import type { Acceptance } from './produce/payment-desk.ts';
 import { PaymentRequests } from './produce/payment-requests.ts';
+import type { Acceptance } from './produce/payment-service.ts';
 import { readBooks } from './reconcile/read-books.ts';
 import { type Reconciliation, reconcileBooks } from './reconcile/reconciliation.ts';
 
@@ -37,7 +37,7 @@ export interface PaymentSystem {
   /** What POST /payments does. @throws {PaymentError} */
   pay(order: PaymentOrder, key: string): Promise<Acceptance>;
   /** Sends a payment again that was requested before. Resolves with where it is stored this time. */
-  resend(clientKey: ClientKey): Promise<Place>;
+  resend(clientKey: ClientKey): Promise<RecordPosition>;
   /** The ledger's consumer dies at the next record, between its effect and the commit of its offset. Resolves when it is dead. */
   crashConsumer(): Promise<void>;
   restartConsumer(): Promise<void>;
@@ -75,7 +75,7 @@ export async function startPaymentSystem(options: PaymentSystemOptions): Promise
 function systemOf(
   { cluster }: PaymentSystemOptions,
   app: FastifyInstance,
-  { events, sendonce, desk, database, ledger, notifications }: Parts,
+  { events, sendonce, payments, database, ledger, notifications }: Parts,
   opened: AsyncDisposableStack,
 ): PaymentSystem {
   let closing: Promise<void> | null = null;
@@ -92,11 +92,11 @@ function systemOf(
         await Promise.all([ledger, notifications].map((each) => each.isRunning && each.start()));
       },
     },
-    pay: (order, key) => desk.pay(order, { client: clientOf(order), key }),
+    pay: (order, key) => payments.pay(order, { client: clientOf(order), key }),
     async resend(clientKey) {
       const request = await new PaymentRequests(database).find(clientKey);
       if (request === null) throw new Error(`${clientKey.client} requested no payment with the key ${clientKey.key}.`);
-      return placeOf(await (await sendonce.running()).producer.send(paymentRecord(request.payment, clientKey)));
+      return positionOf(await (await sendonce.running()).producer.send(paymentRecord(request.payment, clientKey)));
     },
     crashConsumer: () => ledger.crash(),
     restartConsumer: () => ledger.start(),

@@ -2,7 +2,7 @@ import type { Attributes } from '@opentelemetry/api';
 import type { ReadableSpan, SpanProcessor } from '@opentelemetry/sdk-trace';
 
 /** Traces that are worth a look, by their ids. */
-export interface StormTraces {
+export interface ChaosTraces {
   /** One whose repeat the broker recognised, if there is one; of these the one that failed in the most ways, then the most often. */
   readonly retried: { readonly traceId: string; readonly attempts: number } | null;
   /** A payment that the ledger had applied before; `null` when there was none. */
@@ -11,11 +11,11 @@ export interface StormTraces {
 
 /** Watches spans end, and remembers the traces to show. */
 export class TraceFinder implements SpanProcessor {
-  #retried: StormTraces['retried'] = null;
+  #retried: ChaosTraces['retried'] = null;
   #best = 0;
-  #recognised: StormTraces['recognised'] = null;
+  #recognised: ChaosTraces['recognised'] = null;
 
-  get found(): StormTraces {
+  get found(): ChaosTraces {
     return { retried: this.#retried, recognised: this.#recognised };
   }
 

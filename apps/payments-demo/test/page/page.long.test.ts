@@ -6,7 +6,7 @@ import { afterAll, afterEach, beforeAll, describe, expect, it } from 'vitest';
 import { Lab } from '../../src/lab/lab.ts';
 import type { AuditView } from '../../src/lab/snapshot.ts';
 import { settledBooks } from '../../src/system/memory-system.testkit.ts';
-import { LabAtHand, type ShownSystem, showSystem } from './page.testkit.ts';
+import { LabDriver, type ShownSystem, showSystem } from './page.testkit.ts';
 
 let shown: ShownSystem;
 let browser: Browser;
@@ -28,19 +28,19 @@ afterEach(async () => {
 });
 
 describe('the buttons', () => {
-  let hand: LabAtHand;
+  let driver: LabDriver;
 
   beforeAll(async () => {
-    hand = new LabAtHand(new Lab({ system: shown.system, cluster: shown.cluster, times: shown.times }));
-    await hand.lab.press('pay-one');
-    await hand.settledAt(1);
+    driver = new LabDriver(new Lab({ system: shown.system, cluster: shown.cluster, times: shown.times }));
+    await driver.lab.press('pay-one');
+    await driver.settledAt(1);
   });
 
-  afterAll(() => hand?.lab.close());
+  afterAll(() => driver?.lab.close());
 
   /** Whatever was pressed: no payment is lost, none is applied twice, and what is shown is what the books say. */
   afterEach(async () => {
-    const { audit } = await hand.settled();
+    const { audit } = await driver.settled();
     expect(audit.stored).toBe(audit.applied + audit.caughtByKey);
     const books = await shown.system.reconcile();
     expect(books).toMatchObject({ isBalanced: true, differences: [], ledgerSumMinor: 0, pending: 0 });
@@ -49,9 +49,9 @@ describe('the buttons', () => {
 
   /** Presses a button, and gives the books before and after. */
   async function pressed(action: string, payments: number): Promise<[before: AuditView, after: AuditView]> {
-    const before = await hand.settled();
-    await hand.lab.press(action);
-    const after = await hand.settledAt(before.audit.accepted + payments);
+    const before = await driver.settled();
+    await driver.lab.press(action);
+    const after = await driver.settledAt(before.audit.accepted + payments);
     return [before.audit, after.audit];
   }
 
@@ -64,16 +64,16 @@ describe('the buttons', () => {
   });
 
   it('“stream”: continues until it is pressed again', async () => {
-    const { audit } = await hand.settled();
-    await hand.lab.press('stream');
-    await hand.until((snapshot) => snapshot.audit.accepted > audit.accepted + 2);
-    await hand.lab.press('stream');
-    await hand.settled();
+    const { audit } = await driver.settled();
+    await driver.lab.press('stream');
+    await driver.until((snapshot) => snapshot.audit.accepted > audit.accepted + 2);
+    await driver.lab.press('stream');
+    await driver.settled();
   });
 
   it('“lose-reply”: the same numbers are sent again, and the broker recognises them', async () => {
     const [before, after] = await pressed('lose-reply', 1);
-    await hand.story(
+    await driver.entry(
       /broker [ABC] stores it/,
       /the reply is lost/,
       /no answer in time/,
@@ -87,7 +87,7 @@ describe('the buttons', () => {
 
   it('“lose-request”: what comes behind it is refused, and all are stored in their order', async () => {
     const [before, after] = await pressed('lose-request', 4);
-    await hand.story(/lost on the way/, /no answer in time/, /same numbers sent again/, /acknowledged: stored once/);
+    await driver.entry(/lost on the way/, /no answer in time/, /same numbers sent again/, /acknowledged: stored once/);
     expect(after).toMatchObject({ stored: before.stored + 4, applied: before.applied + 4 });
   });
 
@@ -97,55 +97,55 @@ describe('the buttons', () => {
   });
 
   it('“kill-leader”: another takes over and recognises the repeat; meanwhile no other broker may be taken down', async () => {
-    const { audit } = await hand.settled();
-    await hand.lab.press('kill-leader');
-    await hand.until(({ brokers }) => brokers.some(({ state }) => state === 'dead'));
-    await expect(hand.lab.press('freeze-leader')).rejects.toThrow('Wait until it is back');
-    const after = await hand.settledAt(audit.accepted + 1);
-    await hand.story(/broker [ABC] dies/, /broker [ABC] leads partition/, /starts again/);
-    await hand.story(/same numbers sent again/, /recognises/);
+    const { audit } = await driver.settled();
+    await driver.lab.press('kill-leader');
+    await driver.until(({ brokers }) => brokers.some(({ state }) => state === 'dead'));
+    await expect(driver.lab.press('freeze-leader')).rejects.toThrow('Wait until it is back');
+    const after = await driver.settledAt(audit.accepted + 1);
+    await driver.entry(/broker [ABC] dies/, /broker [ABC] leads partition/, /starts again/);
+    await driver.entry(/same numbers sent again/, /recognises/);
     expect(after.audit.stored).toBe(audit.stored + 1);
-    await hand.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
+    await driver.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
   });
 
   it('“freeze-leader”: it wakes up and stores nothing a second time', async () => {
     const [before, after] = await pressed('freeze-leader', 2);
-    await hand.story(/broker [ABC] freezes/, /wakes up/);
+    await driver.entry(/broker [ABC] freezes/, /wakes up/);
     expect(after).toMatchObject({ stored: before.stored + 2, applied: before.applied + 2 });
-    await hand.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
+    await driver.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
   });
 
   it('“outlast-timeout”: the outcome of a send is unknown, and the outbox sends it again', async () => {
-    const { audit } = await hand.settled();
-    await hand.lab.press('outlast-timeout');
-    await hand.story(/nobody knows whether it is stored/);
-    await hand.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
-    const after = await hand.settledAt(audit.accepted + 2);
+    const { audit } = await driver.settled();
+    await driver.lab.press('outlast-timeout');
+    await driver.entry(/nobody knows whether it is stored/);
+    await driver.until(({ controls }) => controls.every(({ blocked }) => blocked === null));
+    const after = await driver.settledAt(audit.accepted + 2);
     expect(after.audit).toMatchObject({ applied: audit.applied + 2 });
   });
 
   it('“restart-producer”: it has another id, and counts from 0', async () => {
     await pressed('pay-one', 1);
-    await hand.lab.press('restart-producer');
-    await hand.story(/a producer starts: id 5002/);
+    await driver.lab.press('restart-producer');
+    await driver.entry(/a producer starts: id 5002/);
     await pressed('pay-one', 1);
-    const { partitions } = await hand.settled();
+    const { partitions } = await driver.settled();
     expect(partitions[0]?.batches.at(-1)?.numbers).toMatchObject({ producerId: 5002n, sequence: { first: 0 } });
   });
 
   it('“resend”: stored twice, applied once, since the key is known', async () => {
     await pressed('pay-one', 1);
-    const { audit } = await hand.settled();
-    await hand.lab.press('resend');
-    const after = await hand.until(
-      (s) => s.audit.caughtByKey === audit.caughtByKey + 1 && s.audit.verdict === 'balanced',
+    const { audit } = await driver.settled();
+    await driver.lab.press('resend');
+    const after = await driver.until(
+      (s) => s.audit.caughtByKey === audit.caughtByKey + 1 && s.audit.status === 'balanced',
     );
     expect(after.audit).toMatchObject({ accepted: audit.accepted, stored: audit.stored + 1, applied: audit.applied });
   });
 
   it('“crash-consumer”: the record is read again, and not applied again', async () => {
     const [before, after] = await pressed('crash-consumer', 1);
-    await hand.story(/the ledger consumer dies/, /it starts again/, /read again: its key is known/);
+    await driver.entry(/the ledger consumer dies/, /it starts again/, /read again: its key is known/);
     expect(after).toMatchObject({ applied: before.applied + 1, caughtByKey: before.caughtByKey });
   });
 });

@@ -37,7 +37,7 @@ export async function showSystem(times: LabTimes = testTimes): Promise<ShownSyst
 }
 
 /** A lab that is pressed without a page. */
-export class LabAtHand {
+export class LabDriver {
   readonly lab: Lab;
 
   constructor(lab: Lab) {
@@ -59,17 +59,17 @@ export class LabAtHand {
   }
 
   settled(): Promise<Snapshot> {
-    return this.until(({ audit }) => audit.verdict === 'balanced');
+    return this.until(({ audit }) => audit.status === 'balanced');
   }
 
   /** When so many payments are accepted, and everything has come to rest. */
   settledAt(accepted: number): Promise<Snapshot> {
-    return this.until(({ audit }) => audit.accepted === accepted && audit.verdict === 'balanced');
+    return this.until(({ audit }) => audit.accepted === accepted && audit.status === 'balanced');
   }
 
   /** A story that has all of these parts, in this order. */
-  async story(...parts: readonly RegExp[]): Promise<void> {
+  async entry(...parts: readonly RegExp[]): Promise<void> {
     const pattern = new RegExp(parts.map(({ source }) => source).join('[^]*'));
-    await this.until(({ stories }) => stories.some((parts) => pattern.test(parts.join(' → '))));
+    await this.until(({ entries }) => entries.some((parts) => pattern.test(parts.join(' → '))));
   }
 }

@@ -49,9 +49,9 @@ function until(isWanted: (snapshot: Snapshot) => boolean): Promise<Snapshot> {
 }
 
 const settledAt = (accepted: number) =>
-  until(({ audit }) => audit.accepted === accepted && audit.verdict === 'balanced');
+  until(({ audit }) => audit.accepted === accepted && audit.status === 'balanced');
 
-const storyLines = ({ stories }: Snapshot) => stories.map((parts) => parts.join(' → '));
+const timelineLines = ({ entries }: Snapshot) => entries.map((parts) => parts.join(' → '));
 
 it('a lost reply, a killed and a frozen broker on a real Kafka: each payment is stored and applied once', async () => {
   await lab.press('pay-one');
@@ -61,7 +61,7 @@ it('a lost reply, a killed and a frozen broker on a real Kafka: each payment is 
 
   await lab.press('lose-reply');
   const afterLoss = await settledAt(2);
-  expect(storyLines(afterLoss)).toContainEqual(
+  expect(timelineLines(afterLoss)).toContainEqual(
     expect.stringMatching(/no answer in time → same numbers sent again, to broker A → acknowledged: stored once/),
   );
 
@@ -75,5 +75,5 @@ it('a lost reply, a killed and a frozen broker on a real Kafka: each payment is 
   await until(({ brokers }) => brokers[0]!.state === 'frozen');
   const last = await settledAt(5);
   expect(last.audit).toMatchObject({ stored: 5, applied: 5, caughtByBroker: null, caughtByKey: 0 });
-  expect(last.partitions.every(({ notebook }) => notebook === null)).toBe(true);
+  expect(last.partitions.every(({ producerState }) => producerState === null)).toBe(true);
 }, 120_000);

@@ -124,7 +124,7 @@ it('a client that sends its request too slowly is cut off', async () => {
 const bodyOf = (reply: string): unknown => JSON.parse(reply.slice(reply.indexOf('\r\n\r\n') + 4));
 
 /** What the server answers to these bytes, until it closes. */
-async function answerTo(bytes: string): Promise<string> {
+async function responseTo(bytes: string): Promise<string> {
   const socket = connect(Number(new URL(system.url).port), '127.0.0.1');
   socket.setEncoding('utf8');
   let reply = '';
@@ -151,7 +151,7 @@ it.each([
     'FORBIDDEN_HOST',
   ],
 ])('%s gets a response like every other error', async (_what, bytes, status, code) => {
-  const reply = await answerTo(bytes);
+  const reply = await responseTo(bytes);
   expect(reply).toMatch(new RegExp(`^HTTP/1\\.1 ${status} `));
   expect(bodyOf(reply)).toEqual({ error: { code, message: expect.any(String) } });
 });

@@ -3,8 +3,8 @@ import { clientOf } from '../client-key.ts';
 import type { Database } from '../database/database.ts';
 import { listAccounts } from '../ledger/ledger.ts';
 import { amountMinorMax, type PaymentOrder } from '../payment.ts';
-import type { PaymentDesk } from '../produce/payment-desk.ts';
 import { PaymentRequests } from '../produce/payment-requests.ts';
+import type { PaymentService } from '../produce/payment-service.ts';
 import { errorBody } from './error-responses.ts';
 
 const account = { type: 'string', pattern: '^[a-z0-9-]{1,40}$' };
@@ -35,18 +35,18 @@ const idSchema = {
 };
 
 export interface PaymentRoutes {
-  readonly desk: PaymentDesk;
+  readonly payments: PaymentService;
   readonly database: Database;
 }
 
-export function paymentRoutes(app: FastifyInstance, { desk, database }: PaymentRoutes): void {
+export function paymentRoutes(app: FastifyInstance, { payments, database }: PaymentRoutes): void {
   app.post<{ Body: PaymentOrder; Headers: { 'idempotency-key': string } }>(
     '/payments',
     { schema: { body: orderSchema, headers: keySchema } },
     async (request, reply) => {
       const order = request.body;
       const clientKey = { client: clientOf(order), key: request.headers['idempotency-key'] };
-      const { payment, replayed } = await desk.pay(order, clientKey);
+      const { payment, replayed } = await payments.pay(order, clientKey);
       reply.code(201).header('location', `/payments/${payment.paymentId}`);
       if (replayed) reply.header('idempotency-replayed', 'true');
       return { ...payment, status: 'accepted' };

@@ -1,5 +1,5 @@
 import type { Database } from '../database/database.ts';
-import { placeOf, type SystemEventEmitter } from '../events.ts';
+import { positionOf, type SystemEventEmitter } from '../events.ts';
 import type { Format1Payments } from '../format-1-payments.ts';
 import { applyPayment, refuse } from '../ledger/ledger.ts';
 import { readPayment, tryPaymentId } from '../payment.ts';
@@ -15,23 +15,23 @@ export function ledgerConsumer(
     ...consuming,
     groupId: 'ledger',
     async handle(message, { client }) {
-      const place = placeOf(message);
+      const position = positionOf(message);
       const payment = readPayment(message.value);
       const { paymentId, from, to, amountMinor } = payment;
       if (await format1.hasEffect('entries', paymentId, client)) return null;
       const refusal = await applyPayment(client, payment);
       if (refusal === null) {
         const key = keyOf(message);
-        return () => void events.emit('payment-applied', { paymentId, key, ...place, from, to, amountMinor });
+        return () => void events.emit('payment-applied', { paymentId, key, ...position, from, to, amountMinor });
       }
-      await refuse(client, place, paymentId, refusal);
-      return () => void events.emit('payment-refused', { paymentId, ...place, reason: refusal });
+      await refuse(client, position, paymentId, refusal);
+      return () => void events.emit('payment-refused', { paymentId, ...position, reason: refusal });
     },
     onFailure: retryOrRefuse(async (message, reason) => {
-      const place = placeOf(message);
+      const position = positionOf(message);
       const paymentId = tryPaymentId(message.value);
-      await refuse(database, place, paymentId, reason);
-      events.emit('payment-refused', { paymentId, ...place, reason });
+      await refuse(database, position, paymentId, reason);
+      events.emit('payment-refused', { paymentId, ...position, reason });
     }),
   };
 }

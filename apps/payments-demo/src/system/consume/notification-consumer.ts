@@ -1,6 +1,6 @@
 import type { LeaseStore } from '@sendonce/consumer-dedup';
 import type { Database } from '../database/database.ts';
-import { placeOf, type SystemEventEmitter } from '../events.ts';
+import { positionOf, type SystemEventEmitter } from '../events.ts';
 import type { Format1Payments } from '../format-1-payments.ts';
 import { readPayment } from '../payment.ts';
 import { consuming, keyOf, type PaymentConsumer, retryOrRefuse } from './payment-consumer.ts';
@@ -25,7 +25,7 @@ export function notificationConsumer(
       const { paymentId } = readPayment(message.value);
       if (await format1.hasEffect('notifications', paymentId)) return null;
       await send(paymentId);
-      return () => void events.emit('notification-sent', { paymentId, key: keyOf(message), ...placeOf(message) });
+      return () => void events.emit('notification-sent', { paymentId, key: keyOf(message), ...positionOf(message) });
     },
     // The ledger records the refusal of the same message.
     onFailure: retryOrRefuse(async () => {}),

@@ -2,11 +2,11 @@ import type { Client, ConsumeOptions, Consumer } from '@sendonce/client';
 import type { ConsumerEvent } from '@sendonce/consumer';
 import type { OutcomeEvent } from '@sendonce/consumer-dedup';
 import type { CommitGate, RestartableClient } from '../crashes.ts';
-import { type Place, placeOf, type SystemEventEmitter } from '../events.ts';
+import { positionOf, type RecordPosition, type SystemEventEmitter } from '../events.ts';
 import type { Announce, PaymentConsumer } from './payment-consumer.ts';
 
-/** A `doomed` consumer crashes at the next record, between its effect and the commit of its offset. */
-export type ConsumerState = 'stopped' | 'running' | 'doomed' | 'crashed';
+/** A `crash-pending` consumer crashes at the next record, between its effect and the commit of its offset. */
+export type ConsumerState = 'stopped' | 'running' | 'crash-pending' | 'crashed';
 
 interface Watch {
   readonly sendonce: RestartableClient;
@@ -14,7 +14,7 @@ interface Watch {
   readonly events: SystemEventEmitter;
 }
 
-const nameOf = ({ partition, offset }: Place): string => `${partition}:${offset}`;
+const nameOf = ({ partition, offset }: RecordPosition): string => `${partition}:${offset}`;
 
 /** Runs a consumer for the page, which shows its events and can crash it. A real service just calls `consume`. */
 export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
@@ -34,7 +34,7 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
   }
 
   get isRunning(): boolean {
-    return this.state === 'running' || this.state === 'doomed';
+    return this.state === 'running' || this.state === 'crash-pending';
   }
 
   /** Joins the group, unless it is a member on the current client. */
@@ -64,47 +64,47 @@ export class WatchedConsumer<Store extends 'postgres' | 'redis'> {
 
   /** Resolves when it has crashed, at the next record. */
   async crash(): Promise<void> {
-    if (this.state === 'running') [this.state, this.#crash] = ['doomed', Promise.withResolvers()];
-    if (this.state === 'doomed') await this.#crash.promise;
+    if (this.state === 'running') [this.state, this.#crash] = ['crash-pending', Promise.withResolvers()];
+    if (this.state === 'crash-pending') await this.#crash.promise;
   }
 
   /** The message's effect, if any, is committed, and its offset not yet. */
   #onOutcome({ source, status, key, first }: OutcomeEvent): void {
-    const place = placeOf(source);
+    const position = positionOf(source);
     this.#watch.events.emit('message-outcome', {
       consumer: this.#options.groupId,
-      ...place,
+      ...position,
       key: key === null ? null : key.toString('utf8'),
       status,
       firstOffset: first?.source.offset ?? null,
     });
-    if (status === 'processed') this.#announcements.get(nameOf(place))?.();
-    this.#announcements.delete(nameOf(place));
-    if (status === 'processed' || status === 'duplicate') this.#passed(place);
+    if (status === 'processed') this.#announcements.get(nameOf(position))?.();
+    this.#announcements.delete(nameOf(position));
+    if (status === 'processed' || status === 'duplicate') this.#passed(position);
   }
 
   #onEvent(event: ConsumerEvent): void {
-    if (event.type === 'message-parked') this.#passed(placeOf(event));
+    if (event.type === 'message-parked') this.#passed(positionOf(event));
     if (event.type !== 'message-failed') return;
     const { partition, error, retryInMs } = event;
     const reason = error instanceof Error ? error.message : String(error);
     this.#blocked.add(partition);
     this.#watch.events.emit('consumer-paused', {
       consumer: this.#options.groupId,
-      ...placeOf(event),
+      ...positionOf(event),
       reason,
       retryInMs,
     });
   }
 
-  #passed(place: Place): void {
+  #passed(position: RecordPosition): void {
     const { commits, events } = this.#watch;
     const { groupId } = this.#options;
-    if (this.#blocked.delete(place.partition)) events.emit('consumer-resumed', { consumer: groupId, ...place });
-    if (this.state !== 'doomed') return;
+    if (this.#blocked.delete(position.partition)) events.emit('consumer-resumed', { consumer: groupId, ...position });
+    if (this.state !== 'crash-pending') return;
     this.state = 'crashed';
     commits.blockedGroups.add(groupId);
-    events.emit('consumer-crashed', { consumer: groupId, ...place });
+    events.emit('consumer-crashed', { consumer: groupId, ...position });
     const { resolve, reject } = this.#crash;
     this.#member!.consumer.then((consumer) => consumer.close({ timeoutMs: 0 })).then(resolve, reject);
   }

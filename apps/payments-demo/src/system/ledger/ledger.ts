@@ -36,13 +36,13 @@ export async function applyPayment(sql: Sql, payment: Payment): Promise<Refusal 
 /** Puts a record that can't be applied where a person finds it. Once, however often it is read. */
 export async function refuse(
   sql: Sql,
-  place: { readonly topic: string; readonly partition: number; readonly offset: bigint },
+  position: { readonly topic: string; readonly partition: number; readonly offset: bigint },
   paymentId: string | null,
   reason: string,
 ): Promise<void> {
   await sql.query(
     `INSERT INTO refusals (topic, partition, "offset", payment_id, reason) VALUES ($1, $2, $3, $4, $5) ON CONFLICT DO NOTHING`,
-    [place.topic, place.partition, String(place.offset), paymentId, reason],
+    [position.topic, position.partition, String(position.offset), paymentId, reason],
   );
 }
 

@@ -1,11 +1,11 @@
-import type { Accident } from '../story/story.ts';
+import type { Fault } from '../story/story.ts';
 import type { Trace } from '../story/trace.ts';
 import type { Line } from './film.ts';
 import { narrate } from './narrate.ts';
 
 /** What a visitor has made of a story. */
 export interface Changes {
-  readonly accidents: readonly Accident[];
+  readonly faults: readonly Fault[];
   readonly numbers: boolean;
   /** Whether there is a switch for the numbers. */
   readonly hasSwitch: boolean;
@@ -19,8 +19,8 @@ const howToLose = 'a reply: tap a green tick while it flies.';
 type Task = Pick<Line, 'say' | 'aim'>;
 
 /** What they have not seen yet. */
-function nextToTry({ accidents, numbers, hasSwitch }: Changes): Task {
-  const has = (what: Accident['what']): boolean => accidents.some((accident) => accident.what === what);
+function nextToTry({ faults, numbers, hasSwitch }: Changes): Task {
+  const has = (what: Fault['what']): boolean => faults.some((fault) => fault.what === what);
   if (!numbers) return { say: 'Now switch the numbers on, below, and see the same accident again.', aim: 'numbers' };
   if (!has('lose-reply')) return { say: `Now lose ${howToLose}`, aim: 'reply' };
   if (!has('kill-broker')) return { say: 'Now kill the broker with the crown: tap it.', aim: 'leader' };
@@ -29,18 +29,18 @@ function nextToTry({ accidents, numbers, hasSwitch }: Changes): Task {
 }
 
 /** A story that the visitor has changed, in sentences from its beginning to its end: there is always one that says what to do. */
-export function retell(trace: Trace, changes: Changes): Line[] {
-  const { accidents, numbers, hasSwitch } = changes;
+export function narrateChanges(trace: Trace, changes: Changes): Line[] {
+  const { faults, numbers, hasSwitch } = changes;
   const how = numbers ? 'with numbers' : 'without numbers';
-  if (accidents.length === 0) {
+  if (faults.length === 0) {
     return [{ atMs: 0, say: `${hasSwitch ? `Now ${how}. ` : ''}Lose ${howToLose}`, aim: 'reply' }];
   }
-  const told = narrate(trace, Math.min(...accidents.map(({ atMs }) => atMs)));
+  const captions = narrate(trace, Math.min(...faults.map(({ atMs }) => atMs)));
   const lines: Line[] = [
     { atMs: 0, say: hasSwitch ? `From the start, ${how}.` : 'Something is about to break.' },
-    ...told,
+    ...captions,
   ];
   const nextMs = lines.at(-1)!.atMs + pauseMs;
-  if (told.length > 0 && nextMs < trace.lengthMs) lines.push({ atMs: nextMs, ...nextToTry(changes) });
+  if (captions.length > 0 && nextMs < trace.lengthMs) lines.push({ atMs: nextMs, ...nextToTry(changes) });
   return lines;
 }

@@ -1,7 +1,7 @@
 import type { BrokerView, PartitionView } from './snapshot.ts';
 
 /** Sees what can be seen of a cluster. */
-export interface ClusterEye {
+export interface ClusterObserver {
   brokers(): BrokerView[];
   partitions(): PartitionView[];
   /** Records that are in the log, of all partitions. */
@@ -11,7 +11,7 @@ export interface ClusterEye {
 /** Batches of each log that are shown. */
 export const batchesShown = 6;
 /** Producers of each notebook that are shown. */
-export const notebookPagesShown = 2;
+export const producersShown = 2;
 
 /** The tutorial's brokers have letters. Those of other people may have any number. */
 export function brokerLetter(brokerId: number): string {

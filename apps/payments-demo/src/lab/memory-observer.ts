@@ -1,10 +1,10 @@
 import type { DumpRow, MemoryCluster } from '@sendonce/transport-memory';
-import { batchesShown, brokerLetter, type ClusterEye, notebookPagesShown } from './cluster-eye.ts';
+import { batchesShown, brokerLetter, type ClusterObserver, producersShown } from './cluster-observer.ts';
 import type { BrokerView, LogBatchView, PartitionView } from './snapshot.ts';
 
 const stateNames = { running: 'running', paused: 'frozen', killed: 'dead' } as const;
 
-export interface MemoryEyeOptions {
+export interface MemoryObserverOptions {
   readonly cluster: MemoryCluster;
   readonly topic: string;
   readonly brokers: number;
@@ -14,10 +14,10 @@ export interface MemoryEyeOptions {
 }
 
 /** Looks into the memory broker: logs, notebooks, replicas. */
-export class MemoryEye implements ClusterEye {
-  readonly #options: MemoryEyeOptions;
+export class MemoryObserver implements ClusterObserver {
+  readonly #options: MemoryObserverOptions;
 
-  constructor(options: MemoryEyeOptions) {
+  constructor(options: MemoryObserverOptions) {
     this.#options = options;
   }
 
@@ -49,9 +49,9 @@ export class MemoryEye implements ClusterEye {
       behind: handle.replicas.filter((brokerId) => !handle.isr.includes(brokerId)).map(brokerLetter),
       nextOffset: handle.logEndOffset,
       batches: handle.log(undefined, { newest: batchesShown }).map(batchView),
-      notebook: handle
+      producerState: handle
         .producerState()
-        .slice(-notebookPagesShown)
+        .slice(-producersShown)
         .map(({ producerId, epoch, batches }) => ({
           producerId,
           epoch,

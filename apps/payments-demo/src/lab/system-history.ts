@@ -1,78 +1,78 @@
 import type { ProducerEvent } from '@sendonce/producer-core';
 import type { Attempt, SystemEventEmitter, SystemEvents } from '../system/events.ts';
-import type { BatchStories } from './batch-stories.ts';
-import { brokerLetter } from './cluster-eye.ts';
-import type { ConsumerBook } from './consumer-book.ts';
-import type { Story, Timeline } from './timeline.ts';
+import type { BatchHistory } from './batch-history.ts';
+import { brokerLetter } from './cluster-observer.ts';
+import type { ConsumerTracker } from './consumer-tracker.ts';
+import type { Timeline, TimelineEntry } from './timeline.ts';
 import { count, offsetsText } from './words.ts';
 
-interface Told {
+interface History {
   readonly timeline: Timeline;
-  readonly batches: BatchStories;
-  readonly consumers: ConsumerBook;
+  readonly batches: BatchHistory;
+  readonly consumers: ConsumerTracker;
 }
 
 type Outcome = SystemEvents['message-outcome'][0];
 
 /** Tells what producers, consumers and callers see. */
-export class SystemStories {
+export class SystemHistory {
   readonly #timeline: Timeline;
-  readonly #batches: BatchStories;
-  #calm: { story: Story; stored: number; applied: number } | null = null;
-  #repeats: { story: Story; records: number } | null = null;
-  #failures: { story: Story; payments: number } | null = null;
+  readonly #batches: BatchHistory;
+  #progress: { entry: TimelineEntry; stored: number; applied: number } | null = null;
+  #repeats: { entry: TimelineEntry; records: number } | null = null;
+  #failures: { entry: TimelineEntry; payments: number } | null = null;
   /** Consumers that are down, or came back and read again what they had. Two at most. */
-  readonly #crashes = new Map<string, Story>();
+  readonly #crashes = new Map<string, TimelineEntry>();
 
-  constructor(events: SystemEventEmitter, { timeline, batches, consumers }: Told) {
+  constructor(events: SystemEventEmitter, { timeline, batches, consumers }: History) {
     this.#timeline = timeline;
     this.#batches = batches;
-    events.on('payment-stored', () => this.#calmly('stored'));
-    events.on('payment-applied', () => this.#calmly('applied'));
+    events.on('payment-stored', () => this.#countProgress('stored'));
+    events.on('payment-applied', () => this.#countProgress('applied'));
     events.on('payment-accepted', ({ replayed }) => {
-      if (replayed) timeline.tell('asked again with the same key: the same answer, and nothing is sent');
+      if (replayed) timeline.record('asked again with the same key: the same answer, and nothing is sent');
     });
     events.on('payment-failed', (failed) => this.#failed(failed));
     events.on('producer-started', ({ producerId }) => {
-      timeline.tell(`a producer starts: id ${producerId}, epoch 0`);
+      timeline.record(`a producer starts: id ${producerId}, epoch 0`);
     });
     events.on('producer-closed', ({ producerId }) => {
-      timeline.tell(`producer ${producerId} stops`);
+      timeline.record(`producer ${producerId} stops`);
     });
     events.on('attempt-started', (attempt) => this.#sentAgain(attempt));
-    events.on('attempt-ended', (attempt) => this.#unanswered(attempt));
+    events.on('attempt-ended', (attempt) => this.#attemptEnded(attempt));
     events.on('batch-settled', (batch) => this.#settled(batch));
     events.on('producer-event', (event) => this.#producerEvent(event));
     consumers.onOutcome((outcome, isReadAgain) => this.#outcome(outcome, isReadAgain));
-    events.on('consumer-crashed', (place) => this.#crashed(place));
+    events.on('consumer-crashed', (position) => this.#crashed(position));
     events.on('consumer-started', ({ consumer }) => {
       this.#crashes.get(consumer)?.add('it starts again where it had last committed');
     });
     events.on('consumer-paused', ({ consumer, reason }) => {
-      timeline.tell(`the ${consumer} consumer waits: ${reason}`);
+      timeline.record(`the ${consumer} consumer waits: ${reason}`);
     });
     events.on('payment-refused', ({ reason }) => {
-      timeline.tell(`the ledger puts a payment aside: ${reason}`);
+      timeline.record(`the ledger puts a payment aside: ${reason}`);
     });
   }
 
-  #calmly(what: 'stored' | 'applied'): void {
-    if (this.#calm === null || !this.#timeline.isRecent(this.#calm.story))
-      this.#calm = { story: this.#timeline.tell(''), stored: 0, applied: 0 };
-    const calm = this.#calm;
-    calm[what] += 1;
+  #countProgress(what: 'stored' | 'applied'): void {
+    if (this.#progress === null || !this.#timeline.isRecent(this.#progress.entry))
+      this.#progress = { entry: this.#timeline.record(''), stored: 0, applied: 0 };
+    const progress = this.#progress;
+    progress[what] += 1;
     const parts = [];
-    if (calm.stored > 0) parts.push(`${count(calm.stored, 'payment')} stored and acknowledged`);
-    if (calm.applied > 0) parts.push(`${count(calm.applied, 'payment')} applied in the ledger`);
-    calm.story.replaceLast(parts.join(', '));
+    if (progress.stored > 0) parts.push(`${count(progress.stored, 'payment')} stored and acknowledged`);
+    if (progress.applied > 0) parts.push(`${count(progress.applied, 'payment')} applied in the ledger`);
+    progress.entry.replaceLast(parts.join(', '));
   }
 
   #failed({ deliveryStatus }: SystemEvents['payment-failed'][0]): void {
-    if (this.#failures === null || !this.#timeline.isRecent(this.#failures.story))
-      this.#failures = { story: this.#timeline.tell(''), payments: 0 };
+    if (this.#failures === null || !this.#timeline.isRecent(this.#failures.entry))
+      this.#failures = { entry: this.#timeline.record(''), payments: 0 };
     this.#failures.payments += 1;
     const known = deliveryStatus === 'unknown' ? 'perhaps stored' : 'not stored';
-    this.#failures.story.replaceLast(
+    this.#failures.entry.replaceLast(
       `${count(this.#failures.payments, 'send')} failed, ${known}: the outbox sends again`,
     );
   }
@@ -86,13 +86,13 @@ export class SystemStories {
     this.#batches.extend(attempt, `same numbers sent again, to broker ${brokerLetter(attempt.brokerId)}`);
   }
 
-  #unanswered(attempt: SystemEvents['attempt-ended'][0]): void {
+  #attemptEnded(attempt: SystemEvents['attempt-ended'][0]): void {
     const { action, errorName } = attempt;
     if (action === 'lost') {
       const why = errorName === 'REQUEST_TIMEOUT' ? 'no answer in time' : 'the connection broke before an answer';
-      this.#batches.tell(attempt, why);
+      this.#batches.record(attempt, why);
     } else if (action === 'retry' || action === 'refresh-and-retry') {
-      this.#batches.tell(attempt, `answered ${errorName ?? action}`);
+      this.#batches.record(attempt, `answered ${errorName ?? action}`);
     }
   }
 
@@ -101,31 +101,31 @@ export class SystemStories {
       const where = batch.baseOffset < 0n ? '' : ` at ${offsetsText(batch.baseOffset, batch.recordCount)}`;
       this.#batches.end(batch, `acknowledged: stored once${where}`);
     } else if (batch.deliveryStatus === 'unknown') {
-      this.#batches.tell(batch, 'its time is up: nobody knows whether it is stored');
+      this.#batches.record(batch, 'its time is up: nobody knows whether it is stored');
       this.#batches.end(batch, 'its number is used up');
     } else this.#batches.end(batch, 'its time is up: certainly not stored');
   }
 
   #producerEvent(event: ProducerEvent): void {
     if (event.type === 'epoch-bumped')
-      this.#timeline.tell(`partition ${event.partition} takes epoch ${event.epoch}, and counts from 0 again`);
+      this.#timeline.record(`partition ${event.partition} takes epoch ${event.epoch}, and counts from 0 again`);
     else if (event.type === 'resolving')
-      this.#timeline.tell(`before it goes on, the producer finds out what partition ${event.partition} holds`);
+      this.#timeline.record(`before it goes on, the producer finds out what partition ${event.partition} holds`);
     else if (event.type === 'data-loss-suspected')
-      this.#timeline.tell(`partition ${event.partition}: the broker lacks what it had acknowledged`);
-    else if (event.type === 'fatal') this.#timeline.tell(`the producer stops: ${event.error.message}`);
+      this.#timeline.record(`partition ${event.partition}: the broker lacks what it had acknowledged`);
+    else if (event.type === 'fatal') this.#timeline.record(`the producer stops: ${event.error.message}`);
   }
 
   #crashed({ consumer, partition, offset }: SystemEvents['consumer-crashed'][0]): void {
-    const story = this.#timeline.tell(`the ${consumer} consumer dies`);
-    story.add(`record ${offset} of partition ${partition} is applied, and not noted as read`);
-    this.#crashes.set(consumer, story);
+    const entry = this.#timeline.record(`the ${consumer} consumer dies`);
+    entry.add(`record ${offset} of partition ${partition} is applied, and not noted as read`);
+    this.#crashes.set(consumer, entry);
   }
 
   #outcome(outcome: Outcome, isReadAgain: boolean): void {
     const { consumer, partition, offset, status, firstOffset } = outcome;
     if (status === 'conflict')
-      this.#timeline.tell(`record ${offset} of partition ${partition} has a key of another payment: refused`);
+      this.#timeline.record(`record ${offset} of partition ${partition} has a key of another payment: refused`);
     if (status !== 'duplicate') return;
     if (isReadAgain) {
       const part = `record ${offset} of partition ${partition} read again: its key is known, nothing is done`;
@@ -135,12 +135,12 @@ export class SystemStories {
   }
 
   #repeat(partition: number, offset: bigint, firstOffset: bigint | null): void {
-    if (this.#repeats === null || !this.#timeline.isRecent(this.#repeats.story))
-      this.#repeats = { story: this.#timeline.tell(''), records: 0 };
+    if (this.#repeats === null || !this.#timeline.isRecent(this.#repeats.entry))
+      this.#repeats = { entry: this.#timeline.record(''), records: 0 };
     const repeats = this.#repeats;
     repeats.records += 1;
     const first = firstOffset === null ? '' : `, applied already at ${firstOffset}`;
-    repeats.story.replaceLast(
+    repeats.entry.replaceLast(
       repeats.records === 1
         ? `record ${offset} of partition ${partition} holds a known payment${first}: the ledger passes over it`
         : `${repeats.records} records hold known payments: the ledger passes over them`,

@@ -3,12 +3,12 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { createProducer } from '@sendonce/producer-core';
 import { createTopics, type FaultRates, readAllRecords, startKafka, withAdmin } from '@sendonce/test-services';
 import { createKafkaTransport } from '@sendonce/transport-kafka';
+import { auditTable, chaosReport, violations } from '../chaos/chaos-report.ts';
+import { sendPayments } from '../chaos/send-payments.ts';
 import type { Narration } from '../narration/narration.ts';
-import { sendPayments } from '../storm/send-payments.ts';
-import { auditTable, brokenPromises, stormReport } from '../storm/storm-report.ts';
 import { openLossyPath } from './lossy-path.ts';
 
-export interface KafkaStormOptions {
+export interface KafkaChaosOptions {
   /** `HOST:PORT`, or `start` to have a broker started. */
   readonly kafka: string;
   /** What the faults are drawn from. */
@@ -34,7 +34,7 @@ const paymentsPerPause = 5;
 const pauseMs = 5;
 
 /** The storm on a real broker: the same application code, another transport. */
-export async function playKafkaStorm(narration: Narration, options: KafkaStormOptions): Promise<void> {
+export async function playKafkaChaos(narration: Narration, options: KafkaChaosOptions): Promise<void> {
   const { kafka, seed, payments, signal } = options;
   await using own = kafka === 'start' ? await startBroker(narration) : null;
   const bootstrap = own?.bootstrap[0] ?? kafka;
@@ -69,7 +69,7 @@ export async function playKafkaStorm(narration: Narration, options: KafkaStormOp
     const counts = [...path.faults.counts].map(([kind, count]) => [kind, count] as const);
     narration.table({ title: 'What went wrong on the way', columns: ['fault', 'times'], rows: counts });
     narration.event('reading everything back with kafkajs’s consumer');
-    const report = stormReport(
+    const report = chaosReport(
       new Map([[session, sent]]),
       (await readAllRecords([bootstrap], topic)).map(storedPayment),
     );
@@ -82,7 +82,7 @@ export async function playKafkaStorm(narration: Narration, options: KafkaStormOp
     );
     const audit = report.sessions.get(session)!;
     narration.checkEqual('every payment was acknowledged', audit.acknowledged, payments);
-    narration.checkEqual('every acknowledged payment is stored exactly once, in order', brokenPromises(report), []);
+    narration.checkEqual('every acknowledged payment is stored exactly once, in order', violations(report), []);
   } finally {
     await withAdmin([bootstrap], (admin) => admin.deleteTopics({ topics: [topic] }));
   }

@@ -1,6 +1,6 @@
 import type { ReportedRecord } from '@sendonce/simulation/audit';
 import { describe, expect, it } from 'vitest';
-import { auditTable, brokenPromises, type StoredInSession, stormReport } from './storm-report.ts';
+import { auditTable, chaosReport, type StoredInSession, violations } from './chaos-report.ts';
 
 const sent = (id: string, offset: number): ReportedRecord => ({
   id,
@@ -17,33 +17,33 @@ const stored = (session: string, id: string, offset: number): StoredInSession =>
 
 describe('the report of a storm', () => {
   it('a payment that two sessions sent is no broken promise of either, but is counted for the consumer', () => {
-    const report = stormReport(
+    const report = chaosReport(
       new Map([
         ['first', [sent('a', 0), sent('b', 1)]],
         ['second', [sent('b', 2)]],
       ]),
       [stored('first', 'a', 0), stored('first', 'b', 1), stored('second', 'b', 2)],
     );
-    expect(brokenPromises(report)).toEqual([]);
+    expect(violations(report)).toEqual([]);
     expect(report.repeatedAcrossSessions).toBe(1);
     expect(auditTable(report).rows[3]).toEqual(['stored', 2, 1]);
   });
 
   it('a payment that one session stored twice is a broken promise', () => {
-    const report = stormReport(new Map([['first', [sent('a', 0)]]]), [
+    const report = chaosReport(new Map([['first', [sent('a', 0)]]]), [
       stored('first', 'a', 0),
       stored('first', 'a', 1),
     ]);
-    expect(brokenPromises(report)).toEqual(['first: duplicates a']);
+    expect(violations(report)).toEqual(['first: duplicates a']);
     expect(report.repeatedAcrossSessions).toBe(0);
   });
 
   it('each kind of broken promise is named', () => {
-    const report = stormReport(
+    const report = chaosReport(
       new Map([['first', [sent('a', 0), sent('b', 2), sent('c', 1), { id: 'd', outcome: 'not-stored' as const }]]]),
       [stored('first', 'b', 2), stored('first', 'c', 1), stored('first', 'd', 3), stored('first', 'x', 4)],
     );
-    expect(brokenPromises(report)).toEqual([
+    expect(violations(report)).toEqual([
       'first: lost a',
       'first: misplaced a',
       'first: outOfOrder b',

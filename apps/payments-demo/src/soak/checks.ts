@@ -12,18 +12,18 @@ const heapGrowthMaxBytes = 32 * 1024 * 1024;
 const windowPerFault = 3;
 
 /** What a soak must show. */
-export function verdictOf({
+export function checksOf({
   payments,
   resent,
-  troubles,
+  faults,
   books,
   acceptedNotApplied,
-  complaints,
+  violations,
   measures,
 }: SoakReport): Check[] {
   const twice = books.differences.filter(({ kind }) => kind === 'notified-twice');
   const others = books.differences.filter(({ kind }) => kind !== 'notified-twice');
-  const windows = troubles.filter(({ name }) => /consumers|Redis|Postgres/.test(name)).length * windowPerFault;
+  const windows = faults.filter(({ name }) => /consumers|Redis|Postgres/.test(name)).length * windowPerFault;
   const names = (list: readonly string[]): string => (list.length === 0 ? 'none' : list.slice(0, 10).join(', '));
   const check = (claim: string, held: boolean, found: string): Check => ({ claim, held, found });
   return [
@@ -63,7 +63,7 @@ export function verdictOf({
       twice.length <= windows,
       `${twice.length}, at most ${windows}`,
     ),
-    check('no client got a wrong answer', complaints.length === 0, names(complaints)),
+    check('no client got a wrong answer', violations.length === 0, names(violations)),
     ...measures.flatMap(({ name, before, after }) => [
       check(
         `${name}: memory did not grow`,

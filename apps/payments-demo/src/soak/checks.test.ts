@@ -1,7 +1,7 @@
 import { describe, expect, it } from 'vitest';
 import { reconcileBooks } from '../system/reconcile/reconciliation.ts';
+import { checksOf } from './checks.ts';
 import type { SoakReport } from './soak.ts';
-import { verdictOf } from './verdict.ts';
 
 const stored = (paymentId: string) => ({ paymentId, isPastLedger: true, isPastNotifications: true });
 const books = {
@@ -18,19 +18,19 @@ const books = {
 const right: SoakReport = {
   payments: 1,
   requests: 2,
-  setbacks: 1,
+  retries: 1,
   resent: 1,
-  troubles: [{ name: 'Redis stopped', tookMs: 1, longestGapMs: 1 }],
+  faults: [{ name: 'Redis stopped', tookMs: 1, longestGapMs: 1 }],
   books: reconcileBooks(books),
   acceptedNotApplied: [],
-  complaints: [],
+  violations: [],
   measures: [
     { name: 'API', before: { heapBytes: 40_000_000, handles: 30 }, after: { heapBytes: 41_000_000, handles: 12 } },
   ],
 };
 
 const failures = (change: Partial<SoakReport>): string[] =>
-  verdictOf({ ...right, ...change })
+  checksOf({ ...right, ...change })
     .filter(({ held }) => !held)
     .map(({ claim }) => claim);
 
@@ -75,10 +75,10 @@ describe('a soak passes only when everything held', () => {
     ],
     [
       'told twice without a reason',
-      { troubles: [], books: reconcileBooks({ ...books, notifications: new Map([['1', 2]]) }) },
+      { faults: [], books: reconcileBooks({ ...books, notifications: new Map([['1', 2]]) }) },
       /notified twice/,
     ],
-    ['a wrong answer', { complaints: ['a: 500'] }, /wrong answer/],
+    ['a wrong answer', { violations: ['a: 500'] }, /wrong answer/],
     [
       'memory that grows',
       {

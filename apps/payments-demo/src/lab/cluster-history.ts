@@ -1,30 +1,30 @@
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
 import type { Attempt, SystemEventEmitter } from '../system/events.ts';
-import type { BatchStories, NamedBatch } from './batch-stories.ts';
-import { brokerLetter } from './cluster-eye.ts';
-import type { Story, Timeline } from './timeline.ts';
+import type { BatchHistory, NamedBatch } from './batch-history.ts';
+import { brokerLetter } from './cluster-observer.ts';
+import type { Timeline, TimelineEntry } from './timeline.ts';
 import { count, offsetsText } from './words.ts';
 
 type EventOf<T extends ClusterEvent['type']> = Extract<ClusterEvent, { type: T }>;
 type BatchEvent = EventOf<'batch-stored' | 'batch-recognised' | 'batch-refused'>;
 
-interface DealtWith {
+interface HandledBatch {
   readonly batch: NamedBatch;
   /** What the broker did with it. */
   readonly part: string;
 }
 
-interface Told {
+interface History {
   readonly timeline: Timeline;
-  readonly batches: BatchStories;
+  readonly batches: BatchHistory;
 }
 
 /** Tells what happens on the way to the brokers, and inside them. Returns how to stop. */
-export function reportClusterStories(cluster: MemoryCluster, events: SystemEventEmitter, told: Told): () => void {
-  const stories = new ClusterStories(told);
-  const note = (attempt: Attempt): void => stories.attemptStarted(attempt);
+export function recordClusterHistory(cluster: MemoryCluster, events: SystemEventEmitter, history: History): () => void {
+  const recorder = new ClusterHistory(history);
+  const note = (attempt: Attempt): void => recorder.attemptStarted(attempt);
   events.on('attempt-started', note);
-  const stop = cluster.onEvent((event) => stories.tell(event));
+  const stop = cluster.onEvent((event) => recorder.record(event));
   return () => {
     events.off('attempt-started', note);
     stop();
@@ -33,27 +33,27 @@ export function reportClusterStories(cluster: MemoryCluster, events: SystemEvent
 
 const letter = brokerLetter;
 
-class ClusterStories {
+class ClusterHistory {
   readonly #timeline: Timeline;
-  readonly #batches: BatchStories;
+  readonly #batches: BatchHistory;
   /** The batch that left last for a partition, and the one that a broker dealt with last. Bounded by the partitions. */
   readonly #sent = new Map<string, NamedBatch>();
-  readonly #doneWith = new Map<string, DealtWith>();
+  readonly #lastHandled = new Map<string, HandledBatch>();
   /** Outages that are not over. Bounded by the brokers. */
-  readonly #outages = new Map<number, Story>();
+  readonly #outages = new Map<number, TimelineEntry>();
   /** Late replies, and when the last of them was held up: those that follow closely are one story. */
-  #late: { readonly story: Story; replies: number; atMs: number } | null = null;
+  #late: { readonly entry: TimelineEntry; replies: number; atMs: number } | null = null;
 
-  constructor({ timeline, batches }: Told) {
+  constructor({ timeline, batches }: History) {
     this.#timeline = timeline;
     this.#batches = batches;
   }
 
   attemptStarted(attempt: Attempt): void {
-    this.#sent.set(placeOf(attempt.brokerId, attempt.partition), attempt);
+    this.#sent.set(keyOf(attempt.brokerId, attempt.partition), attempt);
   }
 
-  tell(event: ClusterEvent): void {
+  record(event: ClusterEvent): void {
     switch (event.type) {
       case 'batch-stored':
       case 'batch-recognised':
@@ -83,44 +83,44 @@ class ClusterStories {
   #batch(event: BatchEvent): void {
     const batch = namedBatch(event);
     const part = partOf(event);
-    this.#doneWith.set(placeOf(event.brokerId, event.partition), { batch, part });
+    this.#lastHandled.set(keyOf(event.brokerId, event.partition), { batch, part });
     if (event.type === 'batch-stored') this.#batches.extend(batch, part);
-    else this.#batches.tell(batch, part);
+    else this.#batches.record(batch, part);
   }
 
   #replyLost({ api, brokerId, partitions }: EventOf<'reply-lost'>): void {
     if (api !== 'produce') return;
     for (const { partition } of partitions) {
-      const done = this.#doneWith.get(placeOf(brokerId, partition));
+      const done = this.#lastHandled.get(keyOf(brokerId, partition));
       if (done === undefined) continue;
-      this.#batches.tell(done.batch, done.part);
-      this.#batches.tell(done.batch, 'the reply is lost');
+      this.#batches.record(done.batch, done.part);
+      this.#batches.record(done.batch, 'the reply is lost');
     }
   }
 
   #replyDelayed({ api, brokerId, delayMs, atMs }: EventOf<'reply-delayed'>): void {
     if (api !== 'produce') return;
     if (this.#late === null || atMs - this.#late.atMs > delayMs)
-      this.#late = { story: this.#timeline.tell(''), replies: 0, atMs };
+      this.#late = { entry: this.#timeline.record(''), replies: 0, atMs };
     const late = this.#late;
     late.replies += 1;
     late.atMs = atMs;
     const replies = count(late.replies, 'reply', 'replies');
-    late.story.replaceLast(`broker ${letter(brokerId)}: ${replies} on the way, ${delayMs} ms late`);
+    late.entry.replaceLast(`broker ${letter(brokerId)}: ${replies} on the way, ${delayMs} ms late`);
   }
 
   #requestLost({ api, brokerId, partitions }: EventOf<'request-lost'>): void {
     if (api !== 'produce') return;
     for (const { partition } of partitions) {
-      const batch = this.#sent.get(placeOf(brokerId, partition));
-      if (batch !== undefined) this.#batches.tell(batch, `lost on the way to broker ${letter(brokerId)}`);
+      const batch = this.#sent.get(keyOf(brokerId, partition));
+      if (batch !== undefined) this.#batches.record(batch, `lost on the way to broker ${letter(brokerId)}`);
     }
   }
 
   #leaderElected({ leader, partition }: EventOf<'leader-elected'>): void {
     const part = `broker ${letter(leader)} leads partition ${partition}`;
     const [outage] = [...this.#outages.values()].slice(-1);
-    if (outage === undefined) this.#timeline.tell(part);
+    if (outage === undefined) this.#timeline.record(part);
     else outage.add(part);
   }
 
@@ -134,17 +134,17 @@ class ClusterStories {
     else if (event.type === 'broker-resumed')
       this.#backAgain(event.brokerId, 'wakes up, and works through what waited');
     else if (event.type === 'producer-forgotten')
-      this.#timeline.tell(`broker ${letter(event.brokerId)} forgets producer ${event.producerId}`);
+      this.#timeline.record(`broker ${letter(event.brokerId)} forgets producer ${event.producerId}`);
     else if (event.type === 'log-truncated')
-      this.#timeline.tell(
+      this.#timeline.record(
         `broker ${letter(event.brokerId)} drops ${count(event.recordsRemoved, 'record')} that it stored when it no longer led`,
       );
     else if (event.type === 'unclean-election')
-      this.#timeline.tell(`unclean election: ${event.recordsLost} acknowledged records are lost`);
+      this.#timeline.record(`unclean election: ${event.recordsLost} acknowledged records are lost`);
   }
 
   #outage(brokerId: number, part: string): void {
-    this.#outages.set(brokerId, this.#timeline.tell(`broker ${letter(brokerId)} ${part}`));
+    this.#outages.set(brokerId, this.#timeline.record(`broker ${letter(brokerId)} ${part}`));
   }
 
   #backAgain(brokerId: number, part: string): void {
@@ -153,7 +153,7 @@ class ClusterStories {
   }
 }
 
-function placeOf(brokerId: number, partition: number): string {
+function keyOf(brokerId: number, partition: number): string {
   return `${brokerId}/${partition}`;
 }
 

@@ -13,9 +13,9 @@ describe.each(scenes)('“$title”, whichever payment loses its reply', ({ stor
   const all = story.orders.flatMap(({ payments }) => payments).map((payment, index) => ({ payment, nth: index + 1 }));
 
   it.each(all)('$payment: with numbers that one comes again, and is named, and lights up', async ({ payment, nth }) => {
-    const accidents = [{ what: 'lose-reply', nth, atMs: 0 } as const];
-    const trace = await play({ ...story, accidents });
-    const again = trace.news.filter((news) => news.type === 'sent' && news.attempt > 1);
+    const faults = [{ what: 'lose-reply', nth, atMs: 0 } as const];
+    const trace = await play({ ...story, faults });
+    const again = trace.news.filter((event) => event.type === 'sent' && event.attempt > 1);
     expect(again).toMatchObject([{ batch: { payments: [payment] } }]);
     const known = narrate(trace, 0).filter(({ say }) => say.includes('knows number'));
     expect(known.map(({ say }) => say)).toEqual([
@@ -32,9 +32,9 @@ describe.each(scenes)('“$title”, whichever payment loses its reply', ({ stor
   });
 
   it.each(all)('$payment: without numbers that one is taken twice, and no other', async ({ payment, nth }) => {
-    const accidents = [{ what: 'lose-reply', nth, atMs: 0 } as const];
-    const { news, ledger } = await play({ ...story, numbers: false, accidents });
-    expect(news.filter(({ type }) => type === 'taken-twice')).toMatchObject([{ payment }]);
+    const faults = [{ what: 'lose-reply', nth, atMs: 0 } as const];
+    const { news: events, ledger } = await play({ ...story, numbers: false, faults });
+    expect(events.filter(({ type }) => type === 'taken-twice')).toMatchObject([{ payment }]);
     expect(ledger.at(-1)?.now.tooMuch).toBe(price);
   });
 });

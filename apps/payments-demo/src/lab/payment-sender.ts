@@ -9,7 +9,7 @@ const streamEveryMs = 100;
 /** Longer than the relay's poll interval. */
 const apartMs = 60;
 /** Five minutes: a stream that somebody forgot ends by itself. */
-const beatsMax = 3_000;
+const ticksMax = 3_000;
 /** The stream leaves out a beat while more than this are waiting for their response. */
 const waitingMax = 300;
 /** Payments whose sender got “unknown” and that can be asked for again. */
@@ -21,16 +21,16 @@ interface Sent {
 }
 
 /** The client of the payment system whose buttons are on the page: it sends, notes what it was told, and sends again. */
-export class PaymentsAtHand {
+export class PaymentSender {
   readonly #system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>;
   readonly #onChange: () => void;
   readonly #run = randomUUID().slice(0, 8);
   #sent = 0;
   #waiting = 0;
   #last: Sent | null = null;
-  #unanswered: Sent[] = [];
+  #failed: Sent[] = [];
   #stream: NodeJS.Timeout | null = null;
-  #beats = 0;
+  #ticks = 0;
 
   constructor(system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>, onChange: () => void) {
     this.#system = system;
@@ -74,8 +74,8 @@ export class PaymentsAtHand {
       this.stopStream();
       return;
     }
-    this.#beats = 0;
-    this.#stream = setInterval(() => this.#beat(), streamEveryMs);
+    this.#ticks = 0;
+    this.#stream = setInterval(() => this.#tick(), streamEveryMs);
   }
 
   stopStream(): void {
@@ -85,16 +85,16 @@ export class PaymentsAtHand {
 
   /** Payments without a response are asked for again, with their keys. When there are none, the last one is stored again. */
   sendAgain(): void {
-    const unanswered = this.#unanswered.splice(0);
-    for (const sent of unanswered) void this.#pay(sent);
-    if (unanswered.length > 0 || this.#last === null) return;
+    const failed = this.#failed.splice(0);
+    for (const sent of failed) void this.#pay(sent);
+    if (failed.length > 0 || this.#last === null) return;
     const { order, key } = this.#last;
-    void this.#answered(this.#system.resend({ client: clientOf(order), key }));
+    void this.#succeeds(this.#system.resend({ client: clientOf(order), key }));
   }
 
-  #beat(): void {
-    this.#beats += 1;
-    if (this.#beats >= beatsMax) this.stopStream();
+  #tick(): void {
+    this.#ticks += 1;
+    if (this.#ticks >= ticksMax) this.stopStream();
     if (this.#waiting < waitingMax) this.send(1);
   }
 
@@ -122,16 +122,16 @@ export class PaymentsAtHand {
 
   async #pay(sent: Sent): Promise<boolean> {
     this.#last = sent;
-    const isAnswered = await this.#answered(this.#system.pay(sent.order, sent.key));
-    if (!isAnswered && this.#unanswered.length < pendingMax) this.#unanswered.push(sent);
-    return isAnswered;
+    const isAccepted = await this.#succeeds(this.#system.pay(sent.order, sent.key));
+    if (!isAccepted && this.#failed.length < pendingMax) this.#failed.push(sent);
+    return isAccepted;
   }
 
   /** Whether there was one. Why there was none is an event of the system, and in the timeline. */
-  async #answered(answer: Promise<unknown>): Promise<boolean> {
+  async #succeeds(response: Promise<unknown>): Promise<boolean> {
     this.#waiting += 1;
     try {
-      await answer;
+      await response;
       return true;
     } catch {
       return false;

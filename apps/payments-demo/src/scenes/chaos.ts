@@ -2,8 +2,8 @@ import { createDeduplicator, memoryStore } from '@sendonce/consumer-dedup';
 import { createProducer, type Producer } from '@sendonce/producer-core';
 import type { ReportedRecord } from '@sendonce/simulation/audit';
 import { type ConsumedRecord, createMemoryCluster, type MemoryCluster } from '@sendonce/transport-memory';
-import { sendPayments } from '../storm/send-payments.ts';
-import { auditTable, brokenPromises, type StoredInSession, stormReport } from '../storm/storm-report.ts';
+import { auditTable, chaosReport, type StoredInSession, violations } from '../chaos/chaos-report.ts';
+import { sendPayments } from '../chaos/send-payments.ts';
 import { paymentIdOf, topic } from './payments.ts';
 import { readBack } from './read-back.ts';
 import type { Scene, Stage } from './stage.ts';
@@ -17,7 +17,7 @@ const outageMs = 1_500;
 /** Payments that the service had not noted as done when it went down, and so sends again. */
 const resent = 25;
 
-export const storm: Scene = {
+export const chaos: Scene = {
   title: 'The storm, and the audit',
   async play(stage) {
     stage.say(
@@ -32,26 +32,26 @@ export const storm: Scene = {
       latencyMs: { minMs: 1, maxMs: 4 },
     });
     cluster.faults.rates({ loseRequest: 0.01, loseReply: 0.02, delayReply: 0.02, duplicate: 0.01, resetAfter: 0.01 });
-    const weather = startOutages(stage, cluster);
+    const outages = startOutages(stage, cluster);
 
     const half = paymentCount / 2;
     const sent = new Map<string, ReportedRecord[]>();
     sent.set('first run', await runService(stage, cluster, 'first run', 0, half));
     sent.set('after restart', await runService(stage, cluster, 'after restart', half - resent, paymentCount));
-    weather.stop();
+    outages.stop();
     cluster.faults.clear();
 
-    stage.table({ title: 'What went wrong on the way', columns: ['what', 'times'], rows: troubles(cluster) });
+    stage.table({ title: 'What went wrong on the way', columns: ['what', 'times'], rows: faultCounts(cluster) });
     stage.event('reading everything back with a consumer');
     const records = await readBack(cluster, partitions);
-    const report = stormReport(sent, records.map(storedInSession));
+    const report = chaosReport(sent, records.map(storedInSession));
     stage.table(auditTable(report));
 
     const recognised = cluster.eventCounts['batch-recognised'] ?? 0;
     stage.check('brokers recognised repeats', recognised > 0, 'there was no repeat, so nothing was tried');
     const acknowledged = [...report.sessions.values()].reduce((sum, audit) => sum + audit.acknowledged, 0);
     stage.checkEqual('every payment was acknowledged', acknowledged, paymentCount + resent);
-    stage.checkEqual('every acknowledged payment is stored exactly once, in order', brokenPromises(report), []);
+    stage.checkEqual('every acknowledged payment is stored exactly once, in order', violations(report), []);
 
     stage.checkEqual(
       `what is left: ${resent} payments are in the log twice, since the service sent them in two runs`,
@@ -117,7 +117,7 @@ function startOutages(stage: Stage, cluster: MemoryCluster): { stop: () => void 
   };
 }
 
-function troubles(cluster: MemoryCluster): [string, number][] {
+function faultCounts(cluster: MemoryCluster): [string, number][] {
   const { eventCounts } = cluster;
   const count = (type: keyof typeof eventCounts) => eventCounts[type] ?? 0;
   return [

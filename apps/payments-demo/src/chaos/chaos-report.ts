@@ -6,17 +6,17 @@ export interface StoredInSession extends FoundRecord {
   readonly session: string;
 }
 
-export interface StormReport {
+export interface ChaosReport {
   /** One for each session of the service: what the producer and the broker guard. */
   readonly sessions: ReadonlyMap<string, Audit>;
   /** Payments that are in the log more than once, because different sessions sent them: what the consumer has to guard. */
   readonly repeatedAcrossSessions: number;
 }
 
-export function stormReport(
+export function chaosReport(
   sent: ReadonlyMap<string, readonly ReportedRecord[]>,
   stored: readonly StoredInSession[],
-): StormReport {
+): ChaosReport {
   const sessions = new Map(
     [...sent].map(([session, payments]) => [
       session,
@@ -34,7 +34,7 @@ export function stormReport(
   return { sessions, repeatedAcrossSessions };
 }
 
-export function auditTable({ sessions }: StormReport): Table {
+export function auditTable({ sessions }: ChaosReport): Table {
   return {
     title: 'Audit: what the producer said, against what the log holds',
     columns: ['', ...sessions.keys()],
@@ -56,7 +56,7 @@ const auditRows: readonly [name: string, read: (audit: Audit) => number][] = [
 ];
 
 /** Every way in which an audit can show a broken promise, summed over the sessions. Empty: it was kept. */
-export function brokenPromises({ sessions }: StormReport): string[] {
+export function violations({ sessions }: ChaosReport): string[] {
   const kinds = ['duplicates', 'lost', 'misplaced', 'outOfOrder', 'falselyFailed', 'strangers'] as const;
   return [...sessions].flatMap(([session, result]) =>
     kinds.flatMap((kind) => result[kind].map((id) => `${session}: ${kind} ${id}`)),

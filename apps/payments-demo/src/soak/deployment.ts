@@ -4,7 +4,7 @@ import { freePort } from './free-port.ts';
 import { ServiceProcess } from './service-process.ts';
 
 /** Real services, and the payment system on them in two processes. */
-export interface Scene extends AsyncDisposable {
+export interface Deployment extends AsyncDisposable {
   readonly kafka: KafkaCluster;
   readonly postgres: PostgresService;
   readonly redis: RedisService;
@@ -18,7 +18,7 @@ export interface Scene extends AsyncDisposable {
 const brokerSessionTimeoutMs = 4_000;
 
 /** Resolves when both processes are ready. Everything is the scene's own, since it is killed. */
-export async function openScene(): Promise<Scene> {
+export async function startDeployment(): Promise<Deployment> {
   await using opened = new AsyncDisposableStack();
   const [kafka, postgres, redis] = await Promise.all([
     startKafka({ brokers: 3, config: { 'broker.session.timeout.ms': brokerSessionTimeoutMs } }).then((service) =>

@@ -22,7 +22,7 @@ export interface Acceptance {
  * Takes payments in. The request and its record commit in one transaction, and the outbox's relay sends the record, so an accepted
  * payment reaches Kafka whatever fails afterwards. A client that got no response repeats the request with the same key.
  */
-export class PaymentDesk {
+export class PaymentService {
   readonly #transaction: Client['transaction'];
   readonly #events: SystemEventEmitter;
 

@@ -1,17 +1,17 @@
 import type { Attempt, BatchNumbers, SystemEventEmitter } from '../system/events.ts';
-import { batchesShown, brokerLetter, type ClusterEye } from './cluster-eye.ts';
 import type { BrokerFaults } from './cluster-faults.ts';
+import { batchesShown, brokerLetter, type ClusterObserver } from './cluster-observer.ts';
 import type { BrokerView, LogBatchView, PartitionView } from './snapshot.ts';
 import { sequenceOf } from './words.ts';
 
-interface Heard {
+interface ObservedPartition {
   leader: number | null;
   records: number;
   nextOffset: bigint;
   batches: LogBatchView[];
 }
 
-export interface KafkaEyeOptions {
+export interface KafkaObserverOptions {
   readonly events: SystemEventEmitter;
   readonly partitions: number;
   /** The brokers, where they are the demo's own. */
@@ -19,19 +19,19 @@ export interface KafkaEyeOptions {
 }
 
 /** What a client can know of a real Kafka: who was asked, and what was acknowledged. Nothing is asked of it for the page’s sake. */
-export class KafkaEye implements ClusterEye {
-  readonly #options: KafkaEyeOptions;
-  readonly #heard: readonly Heard[];
+export class KafkaObserver implements ClusterObserver {
+  readonly #options: KafkaObserverOptions;
+  readonly #observed: readonly ObservedPartition[];
 
-  constructor(options: KafkaEyeOptions) {
+  constructor(options: KafkaObserverOptions) {
     this.#options = options;
-    this.#heard = Array.from({ length: options.partitions }, () => ({
+    this.#observed = Array.from({ length: options.partitions }, () => ({
       leader: null,
       records: 0,
       nextOffset: -1n,
       batches: [],
     }));
-    options.events.on('attempt-started', (attempt) => this.#asked(attempt));
+    options.events.on('attempt-started', (attempt) => this.#attemptStarted(attempt));
     options.events.on('batch-settled', (batch) => {
       if (batch.deliveryStatus === 'stored') this.#stored(batch, batch.baseOffset);
     });
@@ -39,7 +39,7 @@ export class KafkaEye implements ClusterEye {
   }
 
   get records(): number {
-    return this.#heard.reduce((sum, { records }) => sum + records, 0);
+    return this.#observed.reduce((sum, { records }) => sum + records, 0);
   }
 
   /** None where they are somebody else's. */
@@ -53,36 +53,36 @@ export class KafkaEye implements ClusterEye {
   }
 
   partitions(): PartitionView[] {
-    return this.#heard.map(({ leader, nextOffset, batches }) => ({
+    return this.#observed.map(({ leader, nextOffset, batches }) => ({
       leader: leader === null ? null : brokerLetter(leader),
       behind: [],
       nextOffset: nextOffset < 0n ? null : Number(nextOffset),
       batches: [...batches],
-      notebook: null,
+      producerState: null,
     }));
   }
 
-  #asked({ partition, brokerId }: Attempt): void {
-    const heard = this.#heard[partition];
-    if (heard !== undefined) heard.leader = brokerId;
+  #attemptStarted({ partition, brokerId }: Attempt): void {
+    const observed = this.#observed[partition];
+    if (observed !== undefined) observed.leader = brokerId;
   }
 
   #stored(batch: BatchNumbers, baseOffset: bigint): void {
-    const heard = this.#heard[batch.partition];
-    if (heard === undefined) return;
-    heard.records += batch.recordCount;
+    const observed = this.#observed[batch.partition];
+    if (observed === undefined) return;
+    observed.records += batch.recordCount;
     // Stored, and no response said where.
     if (baseOffset < 0n) return;
     const nextOffset = baseOffset + BigInt(batch.recordCount);
     const { producerId, epoch } = batch;
     const numbers = { producerId, epoch, sequence: sequenceOf(batch) };
     const offsets = { first: Number(baseOffset), last: Number(nextOffset) - 1 };
-    heard.batches = [...heard.batches, { offsets, numbers }].slice(-batchesShown);
+    observed.batches = [...observed.batches, { offsets, numbers }].slice(-batchesShown);
     this.#reaches(batch.partition, nextOffset);
   }
 
   #reaches(partition: number, nextOffset: bigint): void {
-    const heard = this.#heard[partition];
-    if (heard !== undefined && nextOffset > heard.nextOffset) heard.nextOffset = nextOffset;
+    const observed = this.#observed[partition];
+    if (observed !== undefined && nextOffset > observed.nextOffset) observed.nextOffset = nextOffset;
   }
 }

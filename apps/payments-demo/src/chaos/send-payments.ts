@@ -33,7 +33,7 @@ export async function sendPayments(
     };
     sending.push(
       send(record).then(
-        (place) => acknowledged(paymentId, place),
+        (metadata) => acknowledged(paymentId, metadata),
         (error) => failed(paymentId, error),
       ),
     );

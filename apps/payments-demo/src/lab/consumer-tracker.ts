@@ -3,7 +3,7 @@ import type { ConsumerView } from './snapshot.ts';
 
 type MessageOutcome = SystemEvents['message-outcome'][0];
 
-interface ConsumerPage {
+interface ConsumerProgress {
   state: ConsumerView['state'];
   /** Records that it has dealt with, each counted once. */
   done: number;
@@ -17,13 +17,13 @@ interface ConsumerPage {
 export type OutcomeListener = (outcome: MessageOutcome, isReadAgain: boolean) => void;
 
 /** Keeps what became of the records, by consumer. */
-export class ConsumerBook {
-  readonly #pages = new Map<ConsumerName, ConsumerPage>();
+export class ConsumerTracker {
+  readonly #progress = new Map<ConsumerName, ConsumerProgress>();
   readonly #listeners: OutcomeListener[] = [];
 
   constructor(events: SystemEventEmitter) {
     const setState = (consumer: ConsumerName, state: ConsumerView['state']): void => {
-      this.#page(consumer).state = state;
+      this.#progressOf(consumer).state = state;
     };
     events.on('consumer-started', ({ consumer }) => setState(consumer, 'running'));
     events.on('consumer-crashed', ({ consumer }) => setState(consumer, 'crashed'));
@@ -33,20 +33,20 @@ export class ConsumerBook {
   }
 
   begin(name: ConsumerName): void {
-    this.#page(name);
+    this.#progressOf(name);
   }
 
   onOutcome(listener: OutcomeListener): void {
     this.#listeners.push(listener);
   }
 
-  of(consumer: ConsumerName): Readonly<Pick<ConsumerPage, 'done' | 'sentAgain' | 'readAgain'>> {
-    return this.#pages.get(consumer) ?? { done: 0, sentAgain: 0, readAgain: 0 };
+  of(consumer: ConsumerName): Readonly<Pick<ConsumerProgress, 'done' | 'sentAgain' | 'readAgain'>> {
+    return this.#progress.get(consumer) ?? { done: 0, sentAgain: 0, readAgain: 0 };
   }
 
   /** @param endOf The offset that a partition's next record gets; `null` where nobody knows. */
   views(endOf: (partition: number) => number | null): ConsumerView[] {
-    return Array.from(this.#pages, ([name, { state, nextOffsets }]) => {
+    return Array.from(this.#progress, ([name, { state, nextOffsets }]) => {
       const behind = Array.from(nextOffsets, ([partition, next]) =>
         Math.max(0, (endOf(partition) ?? Number(next)) - Number(next)),
       );
@@ -54,27 +54,27 @@ export class ConsumerBook {
     });
   }
 
-  #page(name: ConsumerName): ConsumerPage {
-    let page = this.#pages.get(name);
-    if (page === undefined) {
-      page = { state: 'running', done: 0, sentAgain: 0, readAgain: 0, nextOffsets: new Map() };
-      this.#pages.set(name, page);
+  #progressOf(name: ConsumerName): ConsumerProgress {
+    let progress = this.#progress.get(name);
+    if (progress === undefined) {
+      progress = { state: 'running', done: 0, sentAgain: 0, readAgain: 0, nextOffsets: new Map() };
+      this.#progress.set(name, progress);
     }
-    return page;
+    return progress;
   }
 
   #note(outcome: MessageOutcome): void {
     const { consumer, partition, offset, status } = outcome;
-    const page = this.#page(consumer);
-    const isReadAgain = offset < (page.nextOffsets.get(partition) ?? 0n);
+    const progress = this.#progressOf(consumer);
+    const isReadAgain = offset < (progress.nextOffsets.get(partition) ?? 0n);
     for (const listener of this.#listeners) listener(outcome, isReadAgain);
     if (status === 'in-progress' || status === 'failed') return;
     if (status === 'duplicate' && isReadAgain) {
-      page.readAgain += 1;
+      progress.readAgain += 1;
       return;
     }
-    page.done += 1;
-    if (status === 'duplicate') page.sentAgain += 1;
-    if (!isReadAgain) page.nextOffsets.set(partition, offset + 1n);
+    progress.done += 1;
+    if (status === 'duplicate') progress.sentAgain += 1;
+    if (!isReadAgain) progress.nextOffsets.set(partition, offset + 1n);
   }
 }

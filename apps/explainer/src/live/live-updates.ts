@@ -29,24 +29,24 @@ export function wholeOf({ trace, controls, details }: LiveState): LiveMessage {
 }
 
 /** Leaves out what was told before. What can still change, as a payment on its way, is told again when it did. */
-export class LiveNews {
+export class LiveUpdates {
   /** As it was told. */
-  readonly #told = new WeakMap<object, string>();
-  readonly #toldOf = new Map<string, string>();
+  readonly #sent = new WeakMap<object, string>();
+  readonly #sentByName = new Map<string, string>();
 
   next({ trace, controls, details }: LiveState): LiveMessage {
-    const news = <T extends object>(list: readonly T[]): readonly T[] => list.filter((item) => this.#isNews(item));
+    const unsent = <T extends object>(list: readonly T[]): readonly T[] => list.filter((item) => this.#isUnsent(item));
     return {
       isWhole: false,
       trace: {
         ...trace,
-        flights: news(trace.flights),
-        waiting: news(trace.waiting),
+        flights: unsent(trace.flights),
+        waiting: unsent(trace.waiting),
         cluster: this.#views(trace.cluster),
-        service: news(trace.service),
-        ordered: news(trace.ordered),
-        ledger: news(trace.ledger),
-        news: news(trace.news),
+        service: unsent(trace.service),
+        ordered: unsent(trace.ordered),
+        ledger: unsent(trace.ledger),
+        news: unsent(trace.news),
       },
       controls: this.#hasChanged('controls', controls) ? controls : null,
       details: Object.fromEntries(Object.entries(details).filter(([what, each]) => this.#hasChanged(what, each))),
@@ -55,26 +55,26 @@ export class LiveNews {
 
   #views(views: Trace['cluster']): TracePiece['cluster'] {
     // A view never changes, and is large.
-    const unreported = views.filter((view) => !this.#told.has(view));
-    return unreported.map((view) => {
-      this.#told.set(view, '');
+    const unsentViews = views.filter((view) => !this.#sent.has(view));
+    return unsentViews.map((view) => {
+      this.#sent.set(view, '');
       const { leader, brokers } = view.now;
       const changed = brokers.map((each) => (this.#hasChanged(`view ${each.brokerId}`, each) ? each : null));
       return { atMs: view.atMs, now: { leader, brokers: changed } };
     });
   }
 
-  #isNews(item: object): boolean {
+  #isUnsent(item: object): boolean {
     const now = JSON.stringify(item);
-    if (this.#told.get(item) === now) return false;
-    this.#told.set(item, now);
+    if (this.#sent.get(item) === now) return false;
+    this.#sent.set(item, now);
     return true;
   }
 
   #hasChanged(what: string, item: object): boolean {
     const now = JSON.stringify(item);
-    if (this.#toldOf.get(what) === now) return false;
-    this.#toldOf.set(what, now);
+    if (this.#sentByName.get(what) === now) return false;
+    this.#sentByName.set(what, now);
     return true;
   }
 }

@@ -8,7 +8,7 @@ export const topic = 'payments';
 export type PaymentOf = (record: { readonly key?: unknown; readonly value?: unknown }) => number;
 
 /** Looks at every broker after each step of the story, and keeps what has changed. */
-export class ClusterEye {
+export class ClusterObserver {
   readonly views: Since<ClusterView>[] = [];
   readonly #cluster: MemoryCluster;
   readonly #partition: PartitionHandle;
@@ -30,7 +30,7 @@ export class ClusterEye {
     this.#brokerIds = Array.from({ length: brokers }, (_, index) => index + 1);
   }
 
-  look(nowMs: number): void {
+  observe(nowMs: number): void {
     const { leader } = this.#partition;
     const states = this.#brokerIds.map((brokerId) => {
       const [newest] = this.#partition.log(brokerId, { newest: 1 });

@@ -2,7 +2,7 @@ import type { MemoryCluster } from '@sendonce/transport-memory';
 import type { SystemEventEmitter } from '../system/events.ts';
 
 /** Counts what senders received, what brokers recognised, and what the ledger applied. */
-export class AuditBook {
+export class AuditCounters {
   #accepted = 0;
   #applied = 0;
   /** `null` where nobody outside the broker can see it. */
