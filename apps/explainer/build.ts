@@ -32,7 +32,7 @@ export async function bundle(input: string): Promise<string> {
 }
 
 export interface PageParts {
-  /** With places for the other two: `<!-- style -->` and `<!-- script -->`. */
+  /** With placeholders for the other two: `<!-- style -->` and `<!-- script -->`. */
   readonly html: string;
   readonly style: string;
   readonly script: string;

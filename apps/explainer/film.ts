@@ -22,7 +22,7 @@ const everyMs = 50;
 /** The end stays for as long. */
 const endMs = 4_000;
 
-/** One look of one thing, for as long as it has that look. Only place, size and light change in it. */
+/** One look of one thing, for as long as it has that look. Only position, size and opacity change in it. */
 interface Take {
   readonly sprite: Sprite;
   readonly frames: { readonly at: number; readonly values: readonly number[] }[];
@@ -123,7 +123,7 @@ function shapeOf({ looks, w, h, text = '', fontPx = 0, badge }: Sprite): string 
     : '';
   const anchor = is('right') ? 'end' : is('title') || is('name') ? 'start' : 'middle';
   const textX = { start: 0, middle: w / 2, end: w }[anchor];
-  // It fits its place in any font.
+  // It fits its box in any font.
   const fit = is('tag') ? ` textLength="${(w - fontPx).toFixed(1)}" lengthAdjust="spacingAndGlyphs"` : '';
   const textY = is('service') ? 12 + fontPx * 0.85 : h / 2 + fontPx * 0.35;
   const words =
@@ -180,7 +180,7 @@ export async function lostReplyFilm(): Promise<string> {
     const end = kept.at(-1)!;
     const isStill = fromMs === 0 && isToTheEnd && kept.length <= 2 && css(kept[0]!.values) === css(end.values);
     const name = `s${index}`;
-    // Who prefers no motion sees the end.
+    // With reduced motion, the last frame is shown.
     rules.push(`.${name}{${css(end.values)}${isToTheEnd ? '' : ';visibility:hidden'}}`);
     if (!isStill) {
       const steps = kept.map(({ at, values }) => `${percent(at)}{${css(values)};visibility:visible}`);

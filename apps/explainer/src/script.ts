@@ -1,4 +1,4 @@
-/** The script: for who tells the same stories elsewhere. */
+/** What the terminal demo needs to play the same stories. */
 export { chapters } from './chapters/index.ts';
 export type { Scene as PageScene } from './chapters/scene.ts';
 export { EventFinder } from './film/event-finder.ts';

@@ -60,7 +60,7 @@ describe('a visitor', () => {
     await desk.hasBroken('restart-service=0');
   });
 
-  it('loses a reply at the broker’s door with a slow finger, and the broker lives', async () => {
+  it('loses a reply next to the broker with a slow finger, and the broker lives', async () => {
     await phone.goTo('#lab');
     await phone.stopWith('button.reply', 0);
     const { page } = phone;
@@ -86,7 +86,7 @@ describe('a visitor', () => {
     await page.locator('button.reply').click();
     await desk.says('The reply is lost');
     await desk.shows(page.locator('#once'));
-    // The question takes no button's place.
+    // The question replaces no button.
     const namesOf = (snapshot: string) =>
       snapshot.match(/(?:button|switch|link) "[^"]+"/g)?.filter((name) => !/Play|Pause/.test(name));
     expect(namesOf(await controls.ariaSnapshot())).toEqual(namesOf(before));
@@ -103,7 +103,7 @@ describe('a visitor', () => {
     await desk.says(/^The broker knows number\s3/);
   });
 
-  it('who misses every green tick is still asked to tap one, and nothing else is marked', async () => {
+  it('after missing every green tick is still asked to tap one, and nothing else is marked', async () => {
     await desk.goTo('#break-it');
     const { page } = desk;
     await desk.stopAt(1e9);
@@ -114,7 +114,7 @@ describe('a visitor', () => {
     expect(outline).toBe('none');
   });
 
-  it('turns the numbers off, and sees the same accidents end otherwise, from the first on', async () => {
+  it('turns the numbers off, and sees the same faults replayed from the first, with another outcome', async () => {
     await desk.goTo('#break-it/9?lose-reply=1@1800&kill-broker=1@9000');
     const { page } = desk;
     await page.locator('#numbers').click();
@@ -127,7 +127,7 @@ describe('a visitor', () => {
     expect(await desk.address()).toMatch(/#break-it\?numbers=off&lose-reply=1@1800&kill-broker=1@9000$/);
   });
 
-  it('continues to another chapter, and the browser’s way back leads into the own game, where it was', async () => {
+  it('continues to another chapter, and the browser’s back button restores their faults and moment', async () => {
     const own = '#break-it?lose-reply=1@1800';
     await desk.goTo(own);
     const { page } = desk;
@@ -139,7 +139,7 @@ describe('a visitor', () => {
     await desk.hasBroken('lose-reply=1');
   });
 
-  it('who pauses, goes back or seeks has the address of that moment, and no more history', async () => {
+  it('gets the address of the moment on pausing, stepping or seeking, without a new history entry', async () => {
     await desk.goTo('#lost-reply');
     const { page } = desk;
     const entries = await page.evaluate(() => history.length);
@@ -192,7 +192,7 @@ describe('a visitor', () => {
     expect(await desk.address()).toMatch(/#lost-reply\/2$/);
   });
 
-  it('reads what became of the own accident, and goes to a moment of that', async () => {
+  it('reads the captions of a fault they caused, and jumps to one', async () => {
     await phone.goTo('#break-it?numbers=off&lose-reply=1@1800');
     const { page } = phone;
     await page.locator('#menu').tap();
@@ -221,7 +221,7 @@ describe('a visitor', () => {
     expect(await said()).toBe(first);
   });
 
-  it('who presses pause when the film has just ended does not begin it again', async () => {
+  it('does not restart the film by pressing pause just after its end', async () => {
     await desk.goTo('#break-it');
     const { page } = desk;
     await desk.stopAt(1e9);
@@ -239,7 +239,7 @@ describe('a visitor', () => {
     expect(await page.locator('body').getAttribute('data-over')).toBe('true');
   });
 
-  it('who wants no motion goes from still to still, breaks what stands there, and is asked as well', async () => {
+  it('with reduced motion goes from still to still, breaks what stands there, and is asked as well', async () => {
     const { page } = desk;
     await page.emulateMedia({ reducedMotion: 'reduce' });
     await desk.goTo('');

@@ -43,7 +43,7 @@ export async function visibilityProblems(address: string): Promise<string[]> {
       if (Number.parseFloat(getComputedStyle(sprite).fontSize) < 14) found.add(`too small to read: ${what}`);
       const range = document.createRange();
       range.selectNodeContents(sprite);
-      if (range.getBoundingClientRect().width > box.width + 1) found.add(`wider than its place: ${what}`);
+      if (range.getBoundingClientRect().width > box.width + 1) found.add(`wider than its box: ${what}`);
     }
   }
 

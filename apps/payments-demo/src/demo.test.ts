@@ -26,12 +26,12 @@ describe('the demo', () => {
       setImmediate(() => stdin.write('\n'));
     });
     expect(await runDemo({ args: [], stdin, stdout, stderr: new PassThrough(), catchInterrupts })).toBe(0);
-    expect(text.match(/Press Enter to go on: .*\w/g)).toEqual([
-      'Press Enter to go on: The leader dies',
-      'Press Enter to go on: The service restarts',
-      'Press Enter to go on: The whole path, under crashes',
+    expect(text.match(/Press Enter to continue: .*\w/g)).toEqual([
+      'Press Enter to continue: The leader dies',
+      'Press Enter to continue: The service restarts',
+      'Press Enter to continue: The whole path, under crashes',
     ]);
-    expect(text.split(/\r|\n|Press Enter to go on: .*\w/).filter((line) => line.length > 45)).toEqual([]);
+    expect(text.split(/\r|\n|Press Enter to continue: .*\w/).filter((line) => line.length > 45)).toEqual([]);
   });
 
   it('shows three scenes and the whole path, plainly and without waiting when piped', async () => {
@@ -75,14 +75,14 @@ describe('the demo', () => {
 
   it('lists its scenes with --help', async () => {
     const { status, stdout } = await run('--help');
-    expect(stdout).toMatch(/11 {2}The storm/);
+    expect(stdout).toMatch(/11 {2}Chaos run/);
     expect(status).toBe(0);
   });
 
   it('says in a sentence that a broker does not respond, and ends with status 1', async () => {
     const unused = `127.0.0.1:${await pickPorts(1)}`;
     const { status, stderr } = await run('--kafka', unused);
-    expect(stderr).toMatch(new RegExp(`could not go on: .*${unused}.* --kafka start starts a broker\\.$`, 'ms'));
+    expect(stderr).toMatch(new RegExp(`could not continue: .*${unused}.* --kafka start starts a broker\\.$`, 'ms'));
     expect(stderr).not.toMatch(/\n\s+at /);
     expect(status).toBe(1);
   });

@@ -58,7 +58,7 @@ export async function runDemo(surroundings: DemoSurroundings): Promise<number> {
     }
     const advice =
       (error as { code?: unknown }).code === 'NO_BROKER_REACHABLE' ? ' --kafka start starts a broker.' : '';
-    stderr.write(`\nThe demo could not go on: ${(error as Error).message}${advice}\n`);
+    stderr.write(`\nThe demo could not continue: ${(error as Error).message}${advice}\n`);
     return status.failed;
   }
 }
@@ -105,7 +105,7 @@ async function playOnKafka(
   // Loaded only here: the walkthrough itself needs no Kafka client.
   const { playKafkaChaos } = await import('./kafka/kafka-chaos.ts');
   const tally = new CheckTally();
-  printer.sceneStarts(scenes.indexOf(chaos) + 1, 'The storm, on a real broker');
+  printer.sceneStarts(scenes.indexOf(chaos) + 1, 'Chaos run on a real broker');
   const narration = new Narration((item) => {
     printer.item(item);
     tally.note(item);

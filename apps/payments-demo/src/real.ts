@@ -30,7 +30,7 @@ await runUntilStopped(async () => {
       consumers: settings.consumers,
       partitions: labPartitions,
       hooks: live.hooks,
-      // Batches that wait for the broker's answer would hardly ever be several on their way; a visitor is to see them.
+      // Batches that wait for the broker's response would hardly ever be several on their way; a visitor is to see them.
       times: { requestTimeoutMs, deliveryTimeoutMs, lingerMs: 0 },
       instruments: [
         (running) => {

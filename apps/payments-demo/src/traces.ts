@@ -6,13 +6,13 @@ import { playTracedChaos, serviceName } from './traces/traced-chaos.ts';
 
 const seed = 2026;
 
-/** `npm run demo:traces`: Zipkin, the storm with telemetry on, and where to look. */
+/** `npm run demo:traces`: Zipkin, the chaos run with telemetry on, and where to look. */
 await runUntilStopped(async () => {
   const say = (line: string): void => void process.stdout.write(`${line}\n`);
   say('Starting Zipkin (the first time its jar, 130 MB, is fetched with Maven).');
   const zipkin = await startZipkin();
   try {
-    say('Playing the storm with telemetry on.');
+    say('Playing the chaos run with telemetry on.');
     const { script, traces } = await playTracedChaos(seed, new ZipkinExporter({ url: zipkin.spansUrl }));
     const printer = new TextPrinter(process.stdout);
     for (const item of script) if (item.type === 'table' || item.type === 'check') printer.item(item);

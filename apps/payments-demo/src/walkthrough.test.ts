@@ -88,7 +88,7 @@ describe('a walkthrough', () => {
   });
 
   it('a scene plays on virtual time: a day passes at once', async () => {
-    const waiting = scene('Patient', async (stage) => {
+    const waiting = scene('Waiting', async (stage) => {
       await stage.wait(86_400_000);
       stage.checkEqual('a day passed', stage.runtime.monotonicMs(), 86_400_000);
     });

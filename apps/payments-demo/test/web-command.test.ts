@@ -79,7 +79,7 @@ describe('the payment system as a command', () => {
     });
     const [stderr, stdout] = await Promise.all([text(child.stderr), text(child.stdout), once(child, 'close')]);
     expect(stderr).toMatch(
-      /^The demo could not go on: Postgres can’t be used: .*127\.0\.0\.1:\d+\. Does DATABASE_URL name /m,
+      /^The demo could not continue: Postgres can’t be used: .*127\.0\.0\.1:\d+\. Does DATABASE_URL name /m,
     );
     expect(stderr + stdout).not.toContain('secret');
     expect(child.exitCode).toBe(1);

@@ -30,10 +30,10 @@ export const running: Scene = {
       atMs: events.sent(1),
       say: 'Whoever may write to the broker could send payments, too. Let only your service write.',
     },
-    { atMs: events.sent(2), say: 'No answer? It asks again by itself. You have nothing to do.' },
+    { atMs: events.sent(2), say: 'No reply? It retries by itself. You have nothing to do.' },
     {
       atMs: events.handled(2, 'recognised'),
-      say: 'It tells you: stored, not stored, or unknown. If not stored, send it again. If unknown, look first.',
+      say: 'It reports: stored, not stored, or unknown. If not stored, send it again. If unknown, check first.',
     },
     { atMs: events.sent(3), say: 'The part that sends is called a producer. Keep one for the whole service.' },
     { atMs: events.first('service-started'), say: 'A new one has another name: 5002.' },

@@ -14,7 +14,7 @@ export interface Scene {
   readonly isTwin?: boolean;
   /** Whether it has a switch for the numbers. */
   readonly hasSwitch?: boolean;
-  /** How much slower than the story the film runs. Default 1; more where a hand has to catch what flies. */
+  /** How much slower than the story the film runs. Default 1; more where the visitor has to tap a message in flight. */
   readonly pace?: number;
   readonly lines: (events: EventFinder) => readonly Line[];
 }

@@ -11,7 +11,7 @@ for (const { story, lines } of chapters.flatMap(({ scenes }) => scenes)) {
 it.each([
   ['broker', 'stores the payment'],
   ['batch', 'leave together, as one'],
-  ['place', 'in the list'],
+  ['position', 'in the list'],
   ['notebook', 'The green row is its'],
   ['epoch', 'is called an'],
   ['fencing', 'shuts it out'],
@@ -26,7 +26,7 @@ it.each([
 it.each([
   ['producer id', 'gives each service a name'],
   ['sequence number', '0–3'],
-  ['offset', 'a place in the list'],
+  ['offset', 'a position in the list'],
 ])('introduces Kafka’s term “%s” once, with its meaning', (term, meaning) => {
   expect(sentences.filter((say) => say.includes(term))).toEqual([expect.stringContaining(meaning)]);
 });

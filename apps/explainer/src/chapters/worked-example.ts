@@ -45,11 +45,11 @@ export const notebook: Scene = {
     { atMs: events.sent(1), say: 'Four payments leave together, as one batch. It shows their sequence numbers: 0–3.' },
     {
       atMs: events.handled(1, 'stored'),
-      say: 'The broker stores them. Each gets a place in the list, called its offset.',
+      say: 'The broker stores them. Each gets a position in the list, called its offset.',
     },
     { atMs: events.handled(1, 'stored') + 600, say: 'The green row is its notebook. There it notes: 5001 sent 0–3.' },
     { atMs: events.sent(2), say: 'Two more leave: 4 and 5.' },
-    { atMs: events.lost(2), say: 'Their reply gets lost. The service can only ask again.' },
+    { atMs: events.lost(2), say: 'Their reply gets lost. The service can only retry.' },
     { atMs: events.sent(3), say: 'It sends them once more, with the same numbers.' },
     { atMs: events.handled(3, 'recognised'), say: 'The notebook has 4–5 already. So they are not stored again.' },
   ],
@@ -74,7 +74,7 @@ export const order: Scene = {
     lengthMs: 8_500,
   },
   lines: (events) => [
-    { atMs: 0, say: 'Below each batch is its place in the list. Four payments take four places: 900, then 904.' },
+    { atMs: 0, say: 'Below each batch is its position in the list. Four payments take four positions: 900, then 904.' },
     { atMs: events.sent(1), say: 'The next batch leaves: 6–8.' },
     { atMs: events.lost(1), say: 'It gets lost on its way.' },
     { atMs: events.handled(2, 'refused'), say: 'Now 9–11 come first. The broker expects 6, and refuses them.' },
@@ -154,8 +154,8 @@ export const leaderDies: Scene = {
   lines: (events) => [
     { atMs: 0, say: 'Three brokers. The one with the crown leads, the others copy.' },
     { atMs: events.sent(1), say: '12–13 are on their way to the leader.' },
-    { atMs: events.handled(1, 'stored'), say: 'It stores them. It answers only when both others have a copy.' },
-    { atMs: events.first('broker-died'), say: 'Then it dies, and its answer with it.' },
+    { atMs: events.handled(1, 'stored'), say: 'It stores them. It replies only when both others have a copy.' },
+    { atMs: events.first('broker-died'), say: 'Then it dies, and its reply with it.' },
     { atMs: events.first('leader-elected'), say: 'Broker B takes the crown. Its notebook is filled already.' },
     {
       atMs: events.sent(2),
@@ -180,7 +180,7 @@ const twelveBefore = [
 
 export const uncleanElection: Scene = {
   id: 'wrong-heir',
-  title: 'The wrong heir',
+  title: 'Unclean election',
   view,
   pace: 1.5,
   story: {
@@ -198,7 +198,7 @@ export const uncleanElection: Scene = {
   },
   lines: (events) => [
     { atMs: 0, say: 'A copy protects only if it is complete.' },
-    { atMs: events.first('broker-died'), say: 'B and C die. A goes on alone.' },
+    { atMs: events.first('broker-died'), say: 'B and C die. A continues alone.' },
     { atMs: events.sent(1), say: 'It takes payment 12, and there is nobody to copy it.' },
     { atMs: events.settled(1), say: 'The customer has paid. Then A dies, too.' },
     { atMs: events.first('broker-back'), say: 'B comes back. It never saw payment 12.' },
@@ -230,13 +230,13 @@ export const timeRunsOut: Scene = {
     lengthMs: 18_000,
   },
   lines: (events) => [
-    { atMs: 0, say: 'How long does a service go on asking?' },
+    { atMs: 0, say: 'How long does a service keep retrying?' },
     { atMs: events.sent(1), say: 'Payment 2 is stored, but no reply ever comes back.' },
-    { atMs: events.sent(2), say: 'It asks again, and again.' },
-    { atMs: events.settled(1), say: 'Its time is up. It says honestly: perhaps stored, perhaps not.' },
+    { atMs: events.sent(2), say: 'It retries, again and again.' },
+    { atMs: events.settled(1), say: 'Its time is up. It reports: perhaps stored, perhaps not.' },
     {
       atMs: events.first('epoch-bumped'),
-      say: 'It begins anew, and counts from 0. Each such beginning is called an epoch.',
+      say: 'It starts over, and counts from 0. Each such start is called an epoch.',
     },
     { atMs: events.handled(4, 'stored'), say: 'The next payment is number 0 of epoch 1.' },
     {
@@ -270,7 +270,7 @@ export const forgotten: Scene = {
     { atMs: events.handled(2, 'stored'), say: 'The broker’s notebook is empty. So it takes any number, and notes it.' },
     {
       atMs: events.handled(2, 'stored') + 900,
-      say: 'The broker would not know Friday’s payment again. But no service goes on asking for days.',
+      say: 'The broker would not know Friday’s payment again. But no service retries for days.',
     },
   ],
 };
@@ -290,7 +290,7 @@ export const restart: Scene = {
   lines: (events) => [
     { atMs: 0, say: 'And if the service itself dies?' },
     { atMs: events.sent(1), say: 'Payment 13 leaves, and is stored at 913.' },
-    { atMs: events.first('service-died'), say: 'The service dies before it hears of it.' },
+    { atMs: events.first('service-died'), say: 'The service dies before the reply arrives.' },
     { atMs: events.first('service-started'), say: 'It starts again. Now its name is 5002, and it counts from 0.' },
     {
       atMs: events.sent(2),
@@ -310,7 +310,7 @@ export const businessKey: Scene = {
   lines: (events) => [
     { atMs: 0, say: 'Numbers last for one life of the service. Beyond it, a payment needs a name: its key.' },
     { atMs: events.sent(1), say: 'Payment 13 carries its key. The ledger, which takes the money, notes it.' },
-    { atMs: events.first('service-died'), say: 'The same accident.' },
+    { atMs: events.first('service-died'), say: 'The same failure.' },
     {
       atMs: events.sent(2),
       say: 'Payment 13 comes again, from a service with a new name.',
@@ -343,7 +343,7 @@ export const transaction: Scene = {
     { atMs: events.first('service-died'), say: 'The service dies, with half of it done.' },
     {
       atMs: events.first('aborted'),
-      say: 'It comes back, and the broker strikes out what was half done.',
+      say: 'It comes back, and the broker cancels what was half done.',
     },
     { atMs: events.sent(2), say: 'Now both again, in a new transaction.' },
     { atMs: events.handled(3, 'stored'), say: 'Both are there, still in pencil.' },

@@ -43,7 +43,7 @@ describe('a film', () => {
     }
   });
 
-  it('is slow enough to catch a reply, where a hand may', async () => {
+  it('is slow enough to catch a reply, where the visitor may drop it', async () => {
     const { story, lines, pace } = scenes[1]!;
     const trace = await play(story);
     const film = filmOf(trace, lines(new EventFinder(trace)), pace, true);
@@ -70,12 +70,12 @@ describe('the narrator', () => {
     const [withNumbers, without] = [await captionsAfterLostReply(true), await captionsAfterLostReply(false)];
     expect(withNumbers.map(({ say }) => say)).toEqual([
       'The reply is lost. Was the payment stored? The service can’t know.',
-      'No answer. So the service sends the same payment again.',
+      'No reply. So the service sends the same payment again.',
       'The broker knows number 3. It does not store it a second time: paid once.',
     ]);
     expect(without.map(({ say }) => say).slice(0, 3)).toEqual([
       'The reply is lost. Was the payment stored? The service can’t know.',
-      'No answer. So the service sends the same payment again.',
+      'No reply. So the service sends the same payment again.',
       'Stored again: nobody can tell. The customer pays twice.',
     ]);
     expect([withNumbers, without].map((lines) => lines[1]?.guess?.times)).toEqual([1, 2]);
@@ -102,7 +102,7 @@ describe('the narrator', () => {
 });
 
 describe('what a visitor changed', () => {
-  it('leads from one accident to the next: a lost reply, a dead leader, and both without numbers', async () => {
+  it('leads from one fault to the next: a lost reply, a dead leader, and both without numbers', async () => {
     const { story } = scenes[1]!;
     const reply = { what: 'lose-reply', nth: 1, atMs: 1_800 } as const;
     const leader = { what: 'kill-broker', brokerId: 1, atMs: 9_000 } as const;

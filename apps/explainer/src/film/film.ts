@@ -33,7 +33,7 @@ const readMsPerWord = 250;
 const readMsAtLeast = 900;
 /** Where nothing flies, time runs faster. */
 const idleShare = 0.45;
-/** And slower where a hand may catch a reply: one has to see it first, and then to reach it. */
+/** And slower where the visitor may drop a reply, which takes time to see and to tap. */
 const catchingShare = 3.8;
 /** What flew is still looked at for as long. */
 const afterglowMs = 500;
@@ -72,7 +72,7 @@ const isIn = (spans: readonly Span[], ms: number): boolean =>
 
 /**
  * @param pace How much slower than the story the film runs where something flies.
- * @param isBreakable Whether a hand may lose what flies.
+ * @param isBreakable Whether the visitor may drop messages in flight.
  */
 export function filmOf(trace: Trace, lines: readonly Line[], pace = 1, isBreakable = false): Film {
   const busy = busyTimes(trace);
@@ -85,7 +85,7 @@ export function filmOf(trace: Trace, lines: readonly Line[], pace = 1, isBreakab
   const startsMs: number[] = [];
   let filmMs = 0;
 
-  /** Lets the story go on to a time; `lastsMs` says how long that takes, when it knows how long it would. */
+  /** Advances the story to a time; `lastsMs` says how long that takes, when it knows how long it would. */
   const advance = (toMs: number, lastsMs: (naturalMs: number) => number): void => {
     const fromMs = knots.at(-1)!.storyMs;
     const stops = [fromMs, ...borders.filter((ms) => ms > fromMs && ms < toMs), Math.max(fromMs, toMs)];

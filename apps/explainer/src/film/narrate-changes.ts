@@ -21,11 +21,11 @@ type Task = Pick<Line, 'say' | 'aim'>;
 /** What they have not seen yet. */
 function nextToTry({ faults, numbers, hasSwitch }: Changes): Task {
   const has = (what: Fault['what']): boolean => faults.some((fault) => fault.what === what);
-  if (!numbers) return { say: 'Now switch the numbers on, below, and see the same accident again.', aim: 'numbers' };
+  if (!numbers) return { say: 'Now switch the numbers on, below, and see the same failure again.', aim: 'numbers' };
   if (!has('lose-reply')) return { say: `Now lose ${howToLose}`, aim: 'reply' };
   if (!has('kill-broker')) return { say: 'Now kill the broker with the crown: tap it.', aim: 'leader' };
-  if (hasSwitch) return { say: 'Now switch the numbers off, below, and see the same accidents again.', aim: 'numbers' };
-  return { say: 'Go on: what else can you break?', aim: 'anything' };
+  if (hasSwitch) return { say: 'Now switch the numbers off, below, and see the same failures again.', aim: 'numbers' };
+  return { say: 'What else can you break?', aim: 'anything' };
 }
 
 /** A story that the visitor has changed, in sentences from its beginning to its end: there is always one that says what to do. */

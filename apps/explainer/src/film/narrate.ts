@@ -2,7 +2,7 @@ import type { StoredBatch, Trace, TraceEvent } from '../story/trace.ts';
 import { brokerName, numbersOf } from '../story/words.ts';
 import type { Line } from './film.ts';
 
-/** What a sentence is worth when another wants its place: the more surprising one stays. */
+/** Of two captions that come too close together, the one with more weight stays. */
 interface Caption {
   readonly say: string;
   readonly weight: number;
@@ -21,7 +21,7 @@ class Narrator {
     this.#trace = trace;
   }
 
-  /** What the broker has in its log when it has judged a batch. */
+  /** What the broker has in its log after it has handled a batch. */
   #logAfter({ atMs, brokerId }: HandledEvent): readonly StoredBatch[] {
     return this.#trace.cluster.findLast((each) => each.atMs <= atMs + 1)?.now.brokers[brokerId - 1]?.log ?? [];
   }
@@ -53,7 +53,7 @@ class Narrator {
     return this.#trace.news.some((event) => event.type === 'sent' && event.nth === nth && event.attempt > 1);
   }
 
-  /** Once or twice? Where the answer is another, nobody is asked. */
+  /** Once or twice? With any other count, the visitor is not asked. */
   #guess(nth: number): Pick<Caption, 'guess'> {
     const handled = this.#trace.news.find((each): each is HandledEvent => each.type === 'judged' && each.nth === nth);
     const times = handled === undefined ? 0 : this.#timesStored(handled);
@@ -65,11 +65,11 @@ class Narrator {
       case 'lost':
         return event.kind === 'reply'
           ? { say: 'The reply is lost. Was the payment stored? The service can’t know.', weight: 3 }
-          : { say: 'The payment is lost on its way. The service waits for an answer.', weight: 3 };
+          : { say: 'The payment is lost on its way. The service waits for a reply.', weight: 3 };
       case 'sent':
         if (event.attempt === 1) return null;
         return {
-          say: 'No answer. So the service sends the same payment again.',
+          say: 'No reply. So the service sends the same payment again.',
           weight: 3,
           ...this.#guess(event.nth),
         };
@@ -95,7 +95,7 @@ class Narrator {
           return { say: why, weight: 6 };
         }
         if (result.kind !== 'stored' || !this.#isRetry(event.nth)) return null;
-        if (result.mayBeRepeat) return { say: 'Now there is an answer: stored, and paid once.', weight: 4 };
+        if (result.mayBeRepeat) return { say: 'Now there is a reply: stored, and paid once.', weight: 4 };
         return { say: 'This time it arrived. It is stored, and paid once.', weight: 4 };
       }
       case 'settled':
@@ -109,9 +109,9 @@ class Narrator {
       case 'service-died':
         return { say: 'The service is gone, and with it all it knew.', weight: 4 };
       case 'service-started':
-        // The first time there is nothing to tell.
+        // The first start needs no caption.
         if (!this.#trace.news.some(({ type, atMs }) => type === 'service-died' && atMs <= event.atMs)) return null;
-        return { say: 'It starts again, and sends whatever it has no answer for.', weight: 4 };
+        return { say: 'It starts again, and sends whatever it has no reply for.', weight: 4 };
       case 'told':
         return { say: event.say, weight: 5 };
       default:
@@ -120,7 +120,7 @@ class Narrator {
   }
 }
 
-/** Tells what happens from `fromMs` on, as it happens. */
+/** Captions for the events from `fromMs` on. */
 export function narrate(trace: Trace, fromMs: number): Line[] {
   const narrator = new Narrator(trace);
   const lines: (Line & { readonly weight: number })[] = [];

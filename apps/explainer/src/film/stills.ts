@@ -5,9 +5,9 @@ const share = 0.45;
 const apartMsAtLeast = 350;
 
 /**
- * Moments at which the film can stand still and still tell everything: for who wants no motion. On the film's clock.
+ * Moments at which the film can stand still and still show everything, for reduced motion. On the film's clock.
  *
- * @param isBreakable Whether a hand may lose what flies: then there is a moment for each flight.
+ * @param isBreakable Whether the visitor may drop messages in flight: then there is a moment for each flight.
  */
 export function stillsOf(film: Film, isBreakable: boolean): number[] {
   const { startsMs, lengthMs, trace } = film;

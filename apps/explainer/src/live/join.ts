@@ -36,14 +36,14 @@ function joinedTrace(known: Trace, piece: TracePiece): Trace {
   };
 }
 
-/** What is told again has changed. */
+/** An item that is sent again replaces the known one. */
 function withNewer<T>(known: readonly T[], updates: readonly T[], nameOf: (item: T) => string): readonly T[] {
   const all = new Map(known.map((item) => [nameOf(item), item]));
   for (const item of updates) all.set(nameOf(item), item);
   return [...all.values()];
 }
 
-/** Who has just come is told some things once more. */
+/** A client that has just connected receives some items twice. */
 function followedBy<T>(known: readonly Since<T>[], updates: readonly Since<T>[]): readonly Since<T>[] {
   const lastMs = known.at(-1)?.atMs ?? Number.NEGATIVE_INFINITY;
   return [...known, ...updates.filter(({ atMs }) => atMs > lastMs)];

@@ -100,7 +100,7 @@ describe('a stream of ten payments a second', () => {
     expect(JSON.stringify(wholeOf(live.state())).length).toBeLessThan(12_000);
   });
 
-  it('is shown smoothly: what flies is never faster than an eye, and the money is never far behind', () => {
+  it('is shown smoothly: messages in flight are never sped up, and the money is never far behind', () => {
     for (const [index, { storyMs, flying, taken }] of frames.entries()) {
       const before = frames[index - 1];
       if (before === undefined) continue;
@@ -129,7 +129,7 @@ describe('a stream of ten payments a second', () => {
     expect(sentences(after)).toEqual([
       crowdedCaption,
       'The reply is lost. Was the payment stored? The service can’t know.',
-      'No answer. So the service sends the same payment again.',
+      'No reply. So the service sends the same payment again.',
       `The broker knows number ${again.batch.first}. It does not store it a second time: paid once.`,
     ]);
   });
@@ -160,7 +160,7 @@ describe('a few payments', () => {
   });
 });
 
-it('who wants no motion sees nothing fly, and can read what happens', async () => {
+it('with reduced motion nothing flies, and the captions say what happens', async () => {
   const live = await startLive(true);
   live.cluster.faults.loseReply({ topic: 'payments' });
   live.pay();
@@ -170,7 +170,7 @@ it('who wants no motion sees nothing fly, and can read what happens', async () =
   expect(frames.at(-1)!.taken).toBe(20);
 });
 
-it('who is sent the news one by one knows in the end what is known to the system', async () => {
+it('a page that applies every update ends with the state of the system', async () => {
   const live = await startLive();
   live.cluster.faults.loseReply({ topic: 'payments' });
   await live.watch(3_000, 5);

@@ -55,12 +55,12 @@ export class LiveFilm {
   /** How long the film has run. */
   #filmMs = 0;
   #lastLeftOutMs = Number.NEGATIVE_INFINITY;
-  /** Of accidents, in their order. */
+  /** Captions of faults, in order. */
   #lines: readonly Line[] = [];
-  /** The one that was told last, and when. */
+  /** The latest caption, and when it appeared. */
   #caption: { readonly line: Line; readonly sinceMs: number } | null = null;
 
-  /** For who wants no motion: nothing flies, and what is stored is there. */
+  /** For reduced motion: nothing flies, and what is stored is there. */
   readonly #isStill: boolean;
 
   /** @param message One that holds alone. */
@@ -149,7 +149,7 @@ export class LiveFilm {
     return Math.min(...times.filter((ms) => ms > this.#storyMs));
   }
 
-  /** Tells what happens now, and decides which of the payments that leave are to be seen. */
+  /** Shows the caption that is due, and decides which of the payments that leave are to be seen. */
   #arrive(): void {
     const line = this.#lines.findLast(({ atMs }) => atMs <= this.#storyMs);
     if (line !== undefined && line.atMs > (this.#caption?.line.atMs ?? Number.NEGATIVE_INFINITY))
@@ -183,7 +183,7 @@ export class LiveFilm {
     this.#shown = { ...trace, flights, waiting: trace.waiting.filter(isSeen) };
   }
 
-  /** While something is to be seen nothing may go: it would change its place. */
+  /** Keeps the past while a batch from it is on the stage, which would otherwise change its slot. */
   #forget(): void {
     const { trace } = this.#state;
     const fromMs = this.#storyMs - pastMs;

@@ -37,7 +37,7 @@ describe('a running system', () => {
     const trace = await loseReply(fromInside);
     expect(narrate(trace, 0).map(({ say }) => say)).toEqual([
       'The reply is lost. Was the payment stored? The service can’t know.',
-      'No answer. So the service sends the same payment again.',
+      'No reply. So the service sends the same payment again.',
       'The broker knows number 1. It does not store it a second time: paid once.',
     ]);
     expect(trace.cluster.at(-1)?.now.brokers.map(({ log }) => log.length)).toEqual([2, 2, 2]);
@@ -63,12 +63,12 @@ describe('a running system', () => {
     ]);
     expect(trace.cluster.at(-1)?.now.brokers.map(({ log }) => log.map(({ offset }) => offset))).toEqual([[0, 1]]);
     expect(narrate(trace, 0).map(({ say }) => say)).toEqual([
-      'No answer. So the service sends the same payment again.',
-      'Now there is an answer: stored, and paid once.',
+      'No reply. So the service sends the same payment again.',
+      'Now there is a reply: stored, and paid once.',
     ]);
   });
 
-  it('whose brokers somebody started shows the one that dies, and who takes the crown', async () => {
+  it('whose brokers somebody started shows the one that dies, and the new leader', async () => {
     const runtime = createSimulatedRuntime({ seed: 1, ties: 'fifo' });
     const cluster = createMemoryCluster({ runtime, brokers: 3, topics: { payments: {} }, latencyMs: liveLatencyMs });
     const state = (brokerId: number) => (cluster.broker(brokerId).state === 'running' ? 'running' : 'stopped');

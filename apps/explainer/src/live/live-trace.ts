@@ -75,7 +75,7 @@ export class LiveTrace implements LiveSource {
     this.#stop = cluster.onEvent((event) => {
       this.#recorder.clusterEvent(event);
       this.#observe();
-      // Consumers ask all the time, also when nothing happens.
+      // Consumers fetch all the time, also when nothing happens.
       if (event.type !== 'request-sent' || event.api === 'produce') this.onChange();
     });
   }

@@ -28,9 +28,9 @@ export function wholeOf({ trace, controls, details }: LiveState): LiveMessage {
   return { isWhole: true, trace: { ...traceFrom(trace, trace.lengthMs), news: [] }, controls, details };
 }
 
-/** Leaves out what was told before. What can still change, as a payment on its way, is told again when it did. */
+/** Omits what was sent before. An item that can still change, such as a payment in flight, is sent again when it does. */
 export class LiveUpdates {
-  /** As it was told. */
+  /** Each item as it was last sent. */
   readonly #sent = new WeakMap<object, string>();
   readonly #sentByName = new Map<string, string>();
 

@@ -5,7 +5,7 @@ import type { ClusterView, ServiceView, Trace, Waiting } from '../story/trace.ts
 import { batchesKept, keptMs, type LiveSource, plusEuros } from './live-trace.ts';
 import { traceFrom } from './live-updates.ts';
 
-/** Followers have a copy before the leader answers. */
+/** Followers have a copy before the leader responds. */
 const copiedMs = latencyMs / 3;
 
 /** Brokers that somebody started, and so knows whether they run. */
@@ -15,8 +15,8 @@ export interface OwnBrokers {
 }
 
 /**
- * What a client can know of a cluster that it can't look into: what it sent, to whom, and what it was answered. Where nobody knows the
- * brokers the cluster is one thing. A real answer comes faster than an eye can follow, so every way takes as long as on the other stages.
+ * What a client can know of a cluster that it can't look into: what it sent, to whom, and the responses. Where nobody knows the
+ * brokers the cluster is one thing. A real response is too fast to watch, so every flight takes as long as on the other stages.
  */
 export class OutsideTrace implements LiveSource {
   onChange = (): void => {};
@@ -33,7 +33,7 @@ export class OutsideTrace implements LiveSource {
   constructor(own: OwnBrokers | null = null, runtime: Runtime = platformRuntime) {
     const brokerIds = own?.brokerIds ?? [1];
     const brokers = brokerIds.map((brokerId) => ({ brokerId, isUp: true, notebook: null, log: [] }));
-    // Who leads is known when somebody was asked.
+    // The leader is unknown until the first request.
     const cluster = [{ atMs: 0, now: { leader: own === null ? 1 : -1, brokers } }];
     this.#trace = { lengthMs: 0, flights: [], waiting: [], cluster, service: [], ordered: [], ledger: [], news: [] };
     this.#own = own;
@@ -44,11 +44,11 @@ export class OutsideTrace implements LiveSource {
       onProducerClosed: () => this.#serviceIs({ isUp: false, producerId: null }),
       onAttemptStarted: (attempt) => this.#attemptStarted(attempt),
       onAttemptEnded: (attempt, outcome) => this.#attemptEnded(attempt, outcome),
-      onBatchSettled: (batch, { fate }) => {
+      onBatchSettled: (batch, { deliveryStatus = 'unknown' }) => {
         const waiting = this.#waiting.get(batch);
         if (waiting === undefined) return;
         waiting.untilMs = Math.max(this.#nowMs(), waiting.attempts.at(-1)!.fromMs + 2 * latencyMs);
-        waiting.fate = fate;
+        waiting.fate = deliveryStatus;
         this.#waiting.delete(batch);
         this.onChange();
       },
@@ -99,7 +99,7 @@ export class OutsideTrace implements LiveSource {
     this.#add('cluster', { atMs: Math.max(atMs, this.#trace.cluster.at(-1)!.atMs), now });
   }
 
-  /** A broker that dies tells nobody. */
+  /** No event reports a broker's death, so their states are polled. */
   #observeBrokers(): void {
     const { leader, brokers } = this.#cluster;
     const log = brokers.find(({ brokerId }) => brokerId === leader)?.log ?? [];
@@ -118,7 +118,7 @@ export class OutsideTrace implements LiveSource {
     }
   }
 
-  /** Whoever is asked leads. */
+  /** The broker that gets a request is the leader. */
   #leads(brokerId: number): void {
     const { leader, brokers } = this.#cluster;
     if (leader === brokerId) return;

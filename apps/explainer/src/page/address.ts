@@ -21,7 +21,7 @@ export function addressOf({ scene, moment, numbers, faults }: Route): string {
   return `#${scene.id}${moment > 0 ? `/${moment}` : ''}${words.length > 0 ? `?${words.join('&')}` : ''}`;
 }
 
-/** The accident that a hand can cause there; null for any other. */
+/** The fault, if the visitor can cause it in this scene; otherwise null. */
 function faultIn({ story, view }: Scene, what: string, value: string): Fault | null {
   const [whom = Number.NaN, atMs = Number.NaN] = value.split('@').map(Number);
   if (!Number.isSafeInteger(whom) || !(atMs >= 0 && atMs <= story.lengthMs)) return null;

@@ -16,14 +16,14 @@ const $ = <T extends HTMLElement>(id: string): T => document.getElementById(id) 
 /** A frame that came late does not make the film jump. */
 const frameMsMax = 100;
 const slow = 0.35;
-/** Before an accident, so that one sees it again. */
+/** A replay starts this long before the first fault. */
 const runUpMs = 1_500;
 /** Back to the sentence before, when this one has only begun. */
 const justStartedMs = 700;
 /** For so long after the end, a press still means the pause that the button offered before. */
 const justEndedMs = 600;
 
-/** The page: one film at a time, the visitor's hands, and what they broke. */
+/** The page: one film at a time, its controls, and the faults that the visitor caused. */
 export class App {
   readonly #scenes: readonly Scene[];
   readonly #contents: Contents;
@@ -59,7 +59,7 @@ export class App {
     return this.#showing!.film;
   }
 
-  /** A chapter has its own. After accidents of one's own one guess with numbers and one without is enough. */
+  /** A chapter has its own. After the visitor's own faults, one guess with numbers and one without is enough. */
   get #question(): string {
     const { scene, numbers, faults } = this.#route;
     return numbers && faults.length === 0 ? scene.id : `numbers: ${numbers}`;
@@ -92,14 +92,14 @@ export class App {
     requestAnimationFrame(this.#frame);
   }
 
-  /** To the place that the address names. */
+  /** Goes to the route in the address. */
   async #go(): Promise<void> {
     const route = routeOf(location.hash, this.#scenes);
     if (await this.#show(route)) this.#begin(this.#film.startsMs[route.moment] ?? 0);
   }
 
   /**
-   * The address names the sentence at which the film stands: for who sends it to somebody, and for who goes on to another chapter and comes
+   * The address names the sentence at which the film stands: for sharing it, and for visitors who open another chapter and come
    * back. Not in every frame: browsers allow a page some hundred changes in half a minute.
    */
   #remember(): void {
@@ -108,7 +108,7 @@ export class App {
     history.replaceState(null, '', addressOf({ ...this.#route, moment }));
   }
 
-  /** False when the visitor has gone on to another place meanwhile. */
+  /** False when the visitor has gone to another route meanwhile. */
   async #show(route: Route): Promise<boolean> {
     this.#route = route;
     const showing = await showingOf(route);
@@ -162,7 +162,7 @@ export class App {
     return stillsOf(this.#film, targets.includes('reply'));
   }
 
-  /** The next moment that stands still and tells something; the last one when there is none. */
+  /** The next still; the last one when there is none. */
   #nextStillMs(): number {
     return this.#stillsMs().find((ms) => ms > this.#filmMs + 1) ?? this.#film.lengthMs;
   }
@@ -233,7 +233,7 @@ export class App {
     event.preventDefault();
   }
 
-  // ---- accidents
+  // ---- faults
 
   #breakFirst(kinds: readonly Target['on'][]): void {
     const found = this.#picture().filter(({ target }) => target !== undefined && kinds.includes(target.on));
@@ -257,7 +257,7 @@ export class App {
     this.#begin(filmMsAt(this.#film, storyMs));
   }
 
-  /** The same accidents again, from the first on, the other way. */
+  /** Replays the same faults from the first one, with the numbers switched. */
   async #switchNumbers(): Promise<void> {
     const { numbers, faults } = this.#route;
     const firstMs = Math.min(...faults.map(({ atMs }) => atMs));

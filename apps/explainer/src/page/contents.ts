@@ -30,7 +30,7 @@ export class Contents {
     return this.#sheet.isOpen;
   }
 
-  /** @param here With what the visitor broke: its sentences tell of that. */
+  /** @param here With what the visitor broke: its sentences describe that. */
   open(here: Route, lines: readonly Line[]): void {
     const list = document.createElement('ol');
     for (const { scenes } of this.#chapters) {

@@ -43,10 +43,10 @@ export class LiveApp {
     events.onmessage = ({ data }) => this.#receive(JSON.parse(data) as LiveMessage);
     events.onerror = () => {
       this.#film = null;
-      $('say').textContent = 'The system does not answer. Connecting.';
+      $('say').textContent = 'The system does not respond. Connecting.';
     };
     $('pay').addEventListener('click', () => void this.#press(payAction));
-    $('trouble').addEventListener('click', () => this.#openControls());
+    $('faults').addEventListener('click', () => this.#openControls());
     requestAnimationFrame(this.#frame);
   }
 
@@ -95,7 +95,7 @@ export class LiveApp {
     this.#details.open();
   }
 
-  /** A button, and another that tells what the first one does, or why it can't now. */
+  /** A button, and another that explains what the first one does, or why it can't now. */
   #rowOf({ action, label, expect, blocked }: LiveControl): HTMLElement {
     const row = document.createElement('div');
     row.className = 'control';

@@ -8,7 +8,7 @@ import type { Trace } from '../story/trace.ts';
 import type { Route } from './address.ts';
 import { drawScene } from './draw-scene.ts';
 
-/** What is shown at a place: its scene, with everything that a visitor broke in it. */
+/** What is shown for a route: its scene, with everything that a visitor broke in it. */
 export interface Showing {
   readonly route: Route;
   readonly film: Film;

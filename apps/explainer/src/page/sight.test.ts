@@ -20,7 +20,7 @@ const things: readonly (readonly [RegExp, (sprite: Sprite) => boolean])[] = [
   [/\bnotebook\b/, looks('note')],
   [/\bservice\b/, looks('service')],
   [/\bledger\b/, looks('money')],
-  [/\b(reply|answers?|ticks?)\b/, looks('reply', 'chip')],
+  [/\b(reply|replies|ticks?)\b/, looks('reply', 'chip')],
   [/\bpayments?\b|\bbatch(es)?\b/, looks('letter', 'cell', 'chip')],
 ];
 

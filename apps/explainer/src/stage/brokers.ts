@@ -59,7 +59,7 @@ function paintBroker(painting: Painting, { brokerId, isUp }: BrokerView, brokerL
       fontPx: font,
       opacity: Math.max(0, 1 - 3 * (said?.opacity ?? 0)),
     },
-    // In the place of its name: nothing lies or lands there.
+    // Instead of its name: nothing lies or lands there.
     ...(said === null
       ? []
       : [

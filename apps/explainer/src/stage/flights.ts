@@ -48,7 +48,7 @@ function paintFlight(painting: Painting, flight: Flight): Sprite[] {
   const isOver = ms > (breaksMs ?? arrivesMs) + tearMs && (!isRequest || ms > handledMs + tagMs);
   if (isOver) return [];
   const isRefusal = says?.kind === 'refused';
-  // Where the log shows its places, the reply names the one that the broker answers with.
+  // Where the log shows offsets, the reply shows the one that the broker returns.
   const replyText = says === undefined || isRefusal ? '✕' : view.offsets ? String(says.offset) : '✓';
   const h = layout.letter.h * 0.86;
   const fontPx = Math.max(14, layout.letter.h * 0.42);
@@ -90,7 +90,7 @@ function torn(whole: Sprite, sinceMs: number): Sprite[] {
   }));
 }
 
-/** From the broker's door into its log, to its place in the notebook, or back. */
+/** A request that has arrived moves into the log, to its entry in the notebook, or back. */
 function landed(painting: Painting, { nth, brokerId, batch }: Flight, arrived: Sprite): Sprite[] {
   const { timeline, ms, layout, brokers } = painting;
   const brokerLayout = layout.brokers[brokerId - 1]!;

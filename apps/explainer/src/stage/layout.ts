@@ -72,7 +72,7 @@ const brokersHeightMin = 230;
 /** As many batches as the notebook keeps. */
 export const notesMax = 5;
 
-/** Places for everything in a box of the stage. Nothing here knows what is shown. */
+/** Positions of everything in a box of the stage. Nothing here knows what is shown. */
 export function layoutIn(whole: Box, shape: Shape): Layout {
   const { hasHeading, hasLedger, hasCaptions, slots } = shape;
   /** 1 on a laptop, 0 on a small phone. */
@@ -146,7 +146,7 @@ export function layoutIn(whole: Box, shape: Shape): Layout {
 }
 
 /**
- * One below the other. Where the service stands above them (`isTall`), the leader is the first, and a new one rises to that place: else
+ * One below the other. Where the service stands above them (`isTall`), the leader is the first, and a new one rises to the top: else
  * everything would fly to it across the old one.
  */
 function brokersIn(column: Box, shape: Shape, room: number, gap: number, isTall: boolean): BrokerLayout[] {

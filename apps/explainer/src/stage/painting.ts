@@ -21,13 +21,13 @@ export interface View {
   readonly keys?: boolean;
   /** Where one sees what customers paid. */
   readonly ledger: 'card' | 'heading';
-  /** What a hand may break, or open. */
+  /** What the visitor may break, or open. */
   readonly targets: readonly Target['on'][];
-  /** Whether a hand opens what is behind a thing, and breaks nothing. */
+  /** Whether a press opens details, and breaks nothing. */
   readonly opens?: boolean;
 }
 
-/** How long a batch needs from the broker's door to its place, and a copy to a follower. */
+/** How long a batch needs from its arrival to its cell in the log, and a copy to a follower. */
 export const landMs = 260;
 export const copyMs = 250;
 /** How long one can read what a broker says. */
@@ -51,7 +51,7 @@ export function paintingOf(timeline: Timeline, ms: number, layout: Layout, view:
   return { timeline, trace, ms, layout, view, brokers: at(trace.cluster, ms)?.brokers ?? [], landedMs };
 }
 
-/** What a broker made of the last batch that it got: from when that lies there, for as long as it is news. */
+/** A broker's result for its last batch, from when the batch has landed until the tag fades. */
 export function lastHandled({ trace, ms }: Painting, brokerId: number): HandledEvent | undefined {
   const last = trace.news.findLast(
     (event): event is HandledEvent => event.type === 'judged' && event.brokerId === brokerId && event.atMs <= ms,
@@ -77,6 +77,6 @@ export function textOn(
   return numbers === '' ? { text: money } : { text: money, badge: numbers };
 }
 
-/** A colour for each life of the service. */
+/** A colour for each producer id and epoch. */
 export const lookOf = ({ producerId, epoch }: { readonly producerId: number; readonly epoch: number }): string =>
   `by${Math.abs(producerId + Math.max(0, epoch)) % 2}`;

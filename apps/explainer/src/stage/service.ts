@@ -38,7 +38,7 @@ export function paintService(painting: Painting): Sprite[] {
 
 function paintWaiting(painting: Painting, waiting: Waiting, index: number): Sprite[] {
   const { trace, ms, layout } = painting;
-  const { fromMs, untilMs, attempts, fate, batch } = waiting;
+  const { fromMs, untilMs, attempts, fate: deliveryStatus, batch } = waiting;
   const endMs = untilMs ?? Number.POSITIVE_INFINITY;
   if (ms < fromMs || ms > endMs + fadeMs) return [];
   const attempt = attempts.findLast((each) => each.fromMs <= ms);
@@ -52,7 +52,7 @@ function paintWaiting(painting: Painting, waiting: Waiting, index: number): Spri
       producerId === batch.producerId,
   );
   const isDone = ms >= endMs;
-  const look = isDone ? (fate === 'stored' ? ' done' : ' failed') : isLost || left <= 0 ? ' overdue' : '';
+  const look = isDone ? (deliveryStatus === 'stored' ? ' done' : ' failed') : isLost || left <= 0 ? ' overdue' : '';
   return [
     {
       key: `waiting ${fromMs} ${batch.payments[0]}`,
@@ -60,7 +60,7 @@ function paintWaiting(painting: Painting, waiting: Waiting, index: number): Spri
       ...layout.slotAt(index),
       w: layout.slot,
       h: layout.slot,
-      text: isDone ? (fate === 'stored' ? '✓' : '?') : textOn(painting, batch).text,
+      text: isDone ? (deliveryStatus === 'stored' ? '✓' : '?') : textOn(painting, batch).text,
       fontPx: Math.max(14, layout.slot * 0.36),
       opacity: isDone ? 1 - ease(ms, endMs + fadeMs * 0.4, endMs + fadeMs) : ease(ms, fromMs, fromMs + 200),
       ring: isDone ? 0 : Math.max(0, left),

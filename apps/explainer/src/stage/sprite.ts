@@ -1,6 +1,6 @@
 import { type Box, mix } from './layout.ts';
 
-/** What a hand can break. */
+/** What the visitor can break. */
 export type Target =
   | { readonly on: 'request' | 'reply'; readonly nth: number }
   | { readonly on: 'broker'; readonly brokerId: number }
@@ -31,7 +31,7 @@ export interface Sprite {
   readonly label?: string;
 }
 
-/** On its way into a place of another size. It keeps its own and is scaled: then nothing has to be laid out or painted again. */
+/** On its way into a box of another size. It keeps its own and is scaled: then nothing has to be laid out or painted again. */
 export function moved(from: Sprite, to: Box, share: number): Sprite {
   return {
     ...from,

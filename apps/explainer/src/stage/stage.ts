@@ -10,7 +10,7 @@ interface Shown {
 /** Differs from every sprite. */
 const nothing: Sprite = { key: '', looks: '', x: Number.NaN, y: 0, w: Number.NaN, h: 0, opacity: -1, fontPx: -1 };
 
-/** In steps that no eye sees: a ring is painted anew for each of them. */
+/** In invisibly small steps: a ring is painted anew for each of them. */
 const ringOf = ({ ring = 0 }: Sprite): string => ring.toFixed(2);
 
 /** Most things stand still: only what changed is written. */
@@ -47,7 +47,7 @@ export interface StageEvents {
 
 /** Puts sprites on the page: each is one element for as long as its key is there, and only what changed is written. */
 export class Stage {
-  /** Asked for once, not for every frame: to answer, the browser has to lay out the page. */
+  /** Cached, since reading it makes the browser lay out the page. */
   size: Size;
   readonly #element: HTMLElement;
   readonly #shown = new Map<string, Shown>();
@@ -96,7 +96,7 @@ export class Stage {
   #make(sprite: Sprite): HTMLElement {
     if (sprite.target === undefined) {
       const element = document.createElement('div');
-      // The story is told in words beside the stage.
+      // The captions describe the stage.
       element.setAttribute('aria-hidden', 'true');
       return element;
     }

@@ -23,7 +23,7 @@ export type HandledEvent = Extract<TraceEvent, { readonly type: 'judged' }>;
 export interface Timeline {
   readonly trace: Trace;
   readonly leaders: readonly Since<number>[];
-  /** What a broker made of each request, by its number. */
+  /** The broker's result for each request, by its number. */
   readonly handled: ReadonlyMap<number, HandledEvent>;
   /** The slot of the service in which each batch waits for its response. */
   readonly slots: ReadonlyMap<Waiting, number>;

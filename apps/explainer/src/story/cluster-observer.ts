@@ -4,7 +4,7 @@ import type { BrokerView, ClusterView, Since, StoredBatch } from './trace.ts';
 
 export const topic = 'payments';
 
-/** The number that a payment has in the story, told from its record: before it was sent, or as it is stored. */
+/** The number that a payment has in the story, read from its record: before it was sent, or as it is stored. */
 export type PaymentOf = (record: { readonly key?: unknown; readonly value?: unknown }) => number;
 
 /** Looks at every broker after each step of the story, and keeps what has changed. */
@@ -17,7 +17,7 @@ export class ClusterObserver {
   readonly #brokerIds: readonly number[];
   /** Payments of a stored batch: every replica keeps the same bytes. */
   readonly #payments = new WeakMap<Uint8Array, readonly number[]>();
-  /** What each broker has, by offset: the same place may get other bytes after an election. */
+  /** What each broker has, by offset: the same offset may get other bytes after an election. */
   readonly #arrivals = new Map<number, Map<number, { readonly bytes: Uint8Array; readonly atMs: number | null }>>();
   #seen = '';
 

@@ -42,7 +42,7 @@ describe('a story', () => {
         const story = { ...breakIt.story, numbers, lengthMs };
         const faults = earlier.filter(({ atMs }) => atMs <= last.atMs);
         const without = await play({ ...story, faults });
-        // A hand loses what flies: a request that has left, and has not arrived.
+        // A visitor can only drop a request that has left, and has not arrived.
         const target =
           'nth' in last
             ? without.flights.find((flight) => flight.nth === last.nth && last.what.endsWith(flight.kind))

@@ -9,14 +9,14 @@ interface Request {
   readonly flight: Flight;
   readonly nth: number;
   result: AppendResult | null;
-  /** When its reply left, or would have: a stored batch is answered once it is replicated. */
+  /** When its reply left, or would have: a stored batch is acknowledged once it is replicated. */
   replyLeavesMs: number | null;
   hasReply: boolean;
 }
 
 type EventBody = TraceEvent extends infer N ? (N extends TraceEvent ? Omit<N, 'atMs'> : never) : never;
 
-/** Turns what producer and cluster say into flights, waiting batches and news. */
+/** Turns the producer's hooks and the cluster's events into flights, waiting batches and trace events. */
 export class Recorder {
   readonly flights: Flight[] = [];
   readonly waiting: Waiting[] = [];
@@ -118,15 +118,15 @@ export class Recorder {
     this.flights.push({ kind: 'reply', nth, brokerId, batch, attempt, leavesMs, arrivesMs, breaksMs, says });
   }
 
-  #settled(batch: BatchInfo, { fate }: BatchOutcome): void {
+  #settled(batch: BatchInfo, { deliveryStatus = 'unknown' }: BatchOutcome): void {
     const { waiting } = this.#of(batch);
     if (waiting === null) return;
     waiting.untilMs = this.#nowMs();
-    waiting.fate = fate;
-    this.record({ type: 'settled', batch: waiting.batch, fate });
+    waiting.fate = deliveryStatus;
+    this.record({ type: 'settled', batch: waiting.batch, fate: deliveryStatus });
   }
 
-  /** Tells when the visitor, or the story, breaks what flies; halfway where it is before that. */
+  /** When the visitor, or the story, drops a message in flight; halfway where it is before that. */
   #breaksMs(what: Fault['what'], nth: number, leavesMs: number): number {
     const fault = this.#faults.find((each) => each.what === what && 'nth' in each && each.nth === nth);
     // One sees a batch land before its reply leaves.
@@ -217,7 +217,7 @@ export class Recorder {
     }
   }
 
-  /** Every in-sync replica has all records below this offset: what waited for that is answered now. */
+  /** Every in-sync replica has all records below this offset: the responses that waited for that leave now. */
   committed(upTo: number): void {
     for (const request of this.#requests.values()) {
       const { result } = request;

@@ -66,18 +66,18 @@ export class Service {
     this.views.push({ atMs: this.#nowMs(), now: { isUp: true, producerId } });
   }
 
-  /** Dies without a word, and starts again. */
+  /** Crashes, and starts again. */
   async restart(): Promise<void> {
     const old = this.#instance;
     if (old === null) return;
     this.#instance = null;
     this.views.push({ atMs: this.#nowMs(), now: { isUp: false, producerId: null } });
-    this.#recorder.tell({ type: 'service-died' });
-    // First its connections: a dead process says no goodbye.
+    this.#recorder.record({ type: 'service-died' });
+    // First its connections: a crashed process sends nothing more.
     void old.transport.close();
     void old.producer.close({ timeoutMs: 0 }).catch(() => {});
     await this.start();
-    this.#recorder.tell({ type: 'service-started', producerId: this.views.at(-1)!.now.producerId });
+    this.#recorder.record({ type: 'service-started', producerId: this.views.at(-1)!.now.producerId });
     if (this.#open.size > 0) this.#send([...this.#open]);
   }
 
@@ -91,7 +91,7 @@ export class Service {
     const instance = this.#instance;
     if (instance === null) return;
     const { producer } = instance;
-    // A dead service hears nothing.
+    // A dead instance receives no acknowledgement.
     const acknowledge = (payment: number): void => void (instance === this.#instance && this.#open.delete(payment));
     const recordOf = (payment: number) => ({ topic, partition: 0, key: String(payment), value: '20.00 EUR' });
     if ('transaction' in producer) {

@@ -9,7 +9,7 @@ export type Fault =
   | { readonly what: 'delay-request'; readonly nth: number; readonly atMs: number; readonly byMs: number }
   /** The broker dies, and comes back some seconds later. */
   | { readonly what: 'kill-broker'; readonly brokerId: number; readonly atMs: number; readonly backAfterMs?: number }
-  /** No copy is left that has everything, and somebody says: then take one that has not. */
+  /** No in-sync replica is left, and an out-of-sync one is elected. */
   | { readonly what: 'unclean-election'; readonly atMs: number }
   /** The service dies and starts again. It sends again whatever it has no response for. */
   | { readonly what: 'restart-service'; readonly atMs: number };
@@ -34,7 +34,7 @@ export interface Story {
   readonly lengthMs: number;
   readonly firstOffset?: number;
   readonly firstProducerId?: number;
-  /** A payment leaves only when the one before has its response: then one accident meets one payment. */
+  /** A payment leaves only when the one before has its response: then one fault affects one payment. */
   readonly oneAtATime?: boolean;
   /** The producer's option. */
   readonly deliveryTimeoutMs?: number;

@@ -30,12 +30,12 @@ export interface Flight {
   readonly says?: AppendResult;
 }
 
-/** What the broker makes of a batch. */
+/** What the broker did with a batch. */
 export type AppendResult =
   | {
       readonly kind: 'stored';
       readonly offset: number;
-      /** From outside nobody can tell: a broker answers a repeat that it recognised as if it were new. */
+      /** A client cannot know: a broker acknowledges a recognised duplicate like a new batch. */
       readonly mayBeRepeat?: boolean;
     }
   | { readonly kind: 'recognised'; readonly offset: number }
@@ -117,7 +117,7 @@ export type TraceEvent = { readonly atMs: number } & (
   | { readonly type: 'broker-died'; readonly brokerId: number }
   | { readonly type: 'broker-back'; readonly brokerId: number }
   | { readonly type: 'leader-elected'; readonly brokerId: number }
-  /** A broker took the crown that had not copied everything. */
+  /** An out-of-sync replica was elected leader. */
   | { readonly type: 'records-lost'; readonly records: number }
   | { readonly type: 'committed' | 'aborted' }
   | { readonly type: 'producer-forgotten'; readonly brokerId: number }
@@ -130,7 +130,10 @@ export type TraceEvent = { readonly atMs: number } & (
   | { readonly type: 'told'; readonly say: string }
 );
 
-/** Everything that happened in a story, with the times at which it did. Whoever draws or tells it needs nothing else. */
+/**
+ * Everything that happened in a story, with its times: all that drawing and narrating need. The demo sends it as JSON on `GET /events`,
+ * so its field names and event types are released and must not change.
+ */
 export interface Trace {
   /** Default 0. A running system has forgotten what was before. */
   readonly beginsMs?: number;

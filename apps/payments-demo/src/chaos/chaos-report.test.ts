@@ -15,8 +15,8 @@ const stored = (session: string, id: string, offset: number): StoredInSession =>
   offset: BigInt(offset),
 });
 
-describe('the report of a storm', () => {
-  it('a payment that two sessions sent is no broken promise of either, but is counted for the consumer', () => {
+describe('the report of a chaos run', () => {
+  it('a payment that two sessions sent is no violation in either, but is counted for the consumer', () => {
     const report = chaosReport(
       new Map([
         ['first', [sent('a', 0), sent('b', 1)]],
@@ -29,7 +29,7 @@ describe('the report of a storm', () => {
     expect(auditTable(report).rows[3]).toEqual(['stored', 2, 1]);
   });
 
-  it('a payment that one session stored twice is a broken promise', () => {
+  it('a payment that one session stored twice is a violation', () => {
     const report = chaosReport(new Map([['first', [sent('a', 0)]]]), [
       stored('first', 'a', 0),
       stored('first', 'a', 1),
@@ -38,7 +38,7 @@ describe('the report of a storm', () => {
     expect(report.repeatedAcrossSessions).toBe(0);
   });
 
-  it('each kind of broken promise is named', () => {
+  it('each kind of violation is named', () => {
     const report = chaosReport(
       new Map([['first', [sent('a', 0), sent('b', 2), sent('c', 1), { id: 'd', outcome: 'not-stored' as const }]]]),
       [stored('first', 'b', 2), stored('first', 'c', 1), stored('first', 'd', 3), stored('first', 'x', 4)],

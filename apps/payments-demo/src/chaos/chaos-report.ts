@@ -55,7 +55,7 @@ const auditRows: readonly [name: string, read: (audit: Audit) => number][] = [
   ['stored, but never sent', ({ strangers }) => strangers.length],
 ];
 
-/** Every way in which an audit can show a broken promise, summed over the sessions. Empty: it was kept. */
+/** Every violation of the guarantee that the audits of all sessions found. */
 export function violations({ sessions }: ChaosReport): string[] {
   const kinds = ['duplicates', 'lost', 'misplaced', 'outOfOrder', 'falselyFailed', 'strangers'] as const;
   return [...sessions].flatMap(([session, result]) =>

@@ -17,7 +17,7 @@ export interface PaymentStream {
 
 const accounts = 500;
 
-/** Sends payments without waiting for answers in between, then waits for all, and notes what became of each. */
+/** Sends payments without waiting for responses in between, then waits for all, and notes what became of each. */
 export async function sendPayments(
   { session, send }: ServiceSession,
   { topic, numbers, afterEach }: PaymentStream,

@@ -27,7 +27,7 @@ describe('arguments', () => {
     ['an unknown option', ['--fats'], /--fats/],
     ['a word that belongs to no option', ['fast'], /fast/],
     ['a scene that does not exist', ['--scene', '10'], /--scene takes a whole number from 1 to 9, not "10"/],
-    ['a scene that is no number', ['--scene', 'storm'], /not "storm"/],
+    ['a scene that is no number', ['--scene', 'chaos'], /not "chaos"/],
     ['a negative scene', ['--scene=-1'], /not "-1"/],
     ['a scene without its number', ['--scene'], /--scene needs a value/],
     ['a seed that is no whole number', ['--all', '--seed', '1.5'], /--seed takes a whole number/],

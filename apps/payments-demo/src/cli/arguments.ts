@@ -80,7 +80,7 @@ export function readArguments(args: readonly string[], sceneCount: number): Demo
   const scene = values.scene === '0' ? '1' : values.scene;
   return {
     help: values.help ?? false,
-    // The seed only affects the storm, which the short walkthrough does not include.
+    // The seed only affects the chaos run, which the short walkthrough does not include.
     all: values.all ?? (values.seed !== undefined && chosen.length === 0),
     fast: values.fast ?? false,
     json: values.json ?? false,
@@ -95,15 +95,15 @@ export function helpText(sceneTitles: readonly string[], storyLength: number): s
   return `Usage: npm run demo -- [options]
 
 Shows how a payment is taken twice, and how it is not: ${storyLength} short scenes, then the whole path
-under crashes. Press Enter to go on, Ctrl-C to stop. It needs nothing but this repository.
+under crashes. Press Enter to continue, Ctrl-C to stop. It needs nothing but this repository.
 
   --all              every scene
   --scene N          one scene:
 ${sceneTitles.map(line).join('\n')}
   --fast             waits for nobody
   --json             one JSON object a line, without waiting
-  --seed N           another storm (alone it implies --all); the same seed gives the same one (default ${defaultSeed})
-  --kafka HOST:PORT  the storm on a real broker, through a proxy that loses replies
+  --seed N           another chaos run (alone it implies --all); the same seed repeats it (default ${defaultSeed})
+  --kafka HOST:PORT  the chaos run on a real broker, through a proxy that loses replies
   --kafka start      the same, on a broker that the demo starts and stops (needs Java 17 and Maven)
   --help             this
 

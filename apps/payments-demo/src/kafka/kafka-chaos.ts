@@ -33,7 +33,7 @@ const requestTimeoutMs = 500;
 const paymentsPerPause = 5;
 const pauseMs = 5;
 
-/** The storm on a real broker: the same application code, another transport. */
+/** The chaos run on a real broker: the same application code, another transport. */
 export async function playKafkaChaos(narration: Narration, options: KafkaChaosOptions): Promise<void> {
   const { kafka, seed, payments, signal } = options;
   await using own = kafka === 'start' ? await startBroker(narration) : null;

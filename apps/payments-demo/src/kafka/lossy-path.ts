@@ -32,7 +32,7 @@ export async function openLossyPath(bootstrap: string): Promise<LossyPath> {
   };
 }
 
-/** The cluster's brokers. Rejects with `TransportError`, which says what was tried, when none answers. */
+/** The cluster's brokers. Rejects with `TransportError`, which says what was tried, when none responds. */
 async function brokersOf(bootstrap: string): Promise<readonly { readonly host: string; readonly port: number }[]> {
   const transport = createKafkaTransport({ brokers: [bootstrap], clientId: 'payments-demo' });
   try {

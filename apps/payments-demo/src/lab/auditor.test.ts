@@ -24,7 +24,7 @@ const sound: Reconciliation = {
 let auditor: Auditor | null = null;
 afterEach(() => auditor?.close());
 
-/** An auditor that has had one look at these books. */
+/** An auditor that has audited these books once. */
 async function audited(books: Partial<Reconciliation>, options: Partial<AuditorOptions> = {}) {
   const firstAudit = Promise.withResolvers<void>();
   const subject = new Auditor({
@@ -78,7 +78,7 @@ it.each([
   expect(result).toMatchObject({ status: 'balanced', summary: expect.stringContaining(text) });
 });
 
-it('nothing is called balanced while something is on its way, or was not looked at', async () => {
+it('nothing is called balanced while something is on its way, or was not audited', async () => {
   expect((await audited({ waitingForLedger: 1 })).result.status).toBe('settling');
   expect((await audited({}, { isBusy: () => true })).result.status).toBe('settling');
   const subject = await audited({});
@@ -86,7 +86,7 @@ it('nothing is called balanced while something is on its way, or was not looked 
   expect(subject.result.status).toBe('settling');
 });
 
-it('books that can’t be read are not balanced; it looks again', async () => {
+it('books that can’t be read are not balanced; it audits again', async () => {
   const summaries: string[] = [];
   const recovered = Promise.withResolvers<void>();
   const subject = new Auditor({

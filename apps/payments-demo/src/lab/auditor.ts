@@ -38,7 +38,7 @@ export class Auditor {
     if (this.#options.isBusy() || last.waitingForLedger > 0)
       return {
         status: 'settling',
-        summary: 'In motion. At the last look nothing was lost, and nothing applied twice.',
+        summary: 'In motion. At the last audit nothing was lost, and nothing applied twice.',
       };
     if (this.#isStale || this.#isRunning)
       return { status: 'settling', summary: 'Everything has arrived. Comparing the books.' };

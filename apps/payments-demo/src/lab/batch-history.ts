@@ -2,13 +2,13 @@ import type { BatchNumbers } from '../system/events.ts';
 import type { Timeline, TimelineEntry } from './timeline.ts';
 import { batchName } from './words.ts';
 
-/** Stories of batches that are not settled: five for each partition and producer, and those that were split or renumbered. */
+/** Entries of batches that are not settled: five for each partition and producer, and those that were split or renumbered. */
 const entriesMax = 200;
 
 /** A batch as both sides name it: the producer that sends it, and the broker that is sent it. */
 export type NamedBatch = Pick<BatchNumbers, 'partition' | 'producerId' | 'epoch' | 'baseSequence' | 'recordCount'>;
 
-/** Tells of each batch with which something went wrong, and only of those. */
+/** Keeps a timeline entry for each batch with which something went wrong. */
 export class BatchHistory {
   readonly #timeline: Timeline;
   readonly #entries = new Map<string, TimelineEntry>();
@@ -17,7 +17,7 @@ export class BatchHistory {
     this.#timeline = timeline;
   }
 
-  /** Begins the batch's story, or continues with it. */
+  /** Begins the batch's entry, or continues with it. */
   record(batch: NamedBatch, part: string): void {
     const entry = this.#entries.get(keyOf(batch));
     if (entry !== undefined) {
@@ -33,7 +33,7 @@ export class BatchHistory {
     }
   }
 
-  /** Continues with the batch's story, if it has one. */
+  /** Continues with the batch's entry, if it has one. */
   extend(batch: NamedBatch, part: string): void {
     this.#entries.get(keyOf(batch))?.add(part);
   }

@@ -14,14 +14,14 @@ export interface NetworkFaults {
 export interface BrokerFaults {
   readonly brokerIds: readonly number[];
   stateOf(brokerId: number): 'running' | 'frozen' | 'dead';
-  /** The broker that gets the next batch dies before it answers. Resolves with its id when it is dead. */
+  /** The broker that gets the next batch dies before it responds. Resolves with its id when it is dead. */
   killAtNextBatch(): Promise<number>;
   restart(brokerId: number): Promise<void>;
   freeze(brokerId: number): void;
   resume(brokerId: number): void;
 }
 
-/** `null`: not in the demo's hands. */
+/** `null`: not under the demo's control. */
 export interface ClusterFaults {
   readonly network: NetworkFaults | null;
   readonly brokers: BrokerFaults | null;

@@ -19,12 +19,12 @@ interface History {
   readonly batches: BatchHistory;
 }
 
-/** Tells what happens on the way to the brokers, and inside them. Returns how to stop. */
+/** Records what happens on the way to the brokers, and inside them. Returns how to stop. */
 export function recordClusterHistory(cluster: MemoryCluster, events: SystemEventEmitter, history: History): () => void {
-  const recorder = new ClusterHistory(history);
-  const note = (attempt: Attempt): void => recorder.attemptStarted(attempt);
+  const clusterHistory = new ClusterHistory(history);
+  const note = (attempt: Attempt): void => clusterHistory.attemptStarted(attempt);
   events.on('attempt-started', note);
-  const stop = cluster.onEvent((event) => recorder.record(event));
+  const stop = cluster.onEvent((event) => clusterHistory.record(event));
   return () => {
     events.off('attempt-started', note);
     stop();
@@ -41,7 +41,7 @@ class ClusterHistory {
   readonly #lastHandled = new Map<string, HandledBatch>();
   /** Outages that are not over. Bounded by the brokers. */
   readonly #outages = new Map<number, TimelineEntry>();
-  /** Late replies, and when the last of them was held up: those that follow closely are one story. */
+  /** Late replies, and when the last of them was held up: those that follow closely share an entry. */
   #late: { readonly entry: TimelineEntry; replies: number; atMs: number } | null = null;
 
   constructor({ timeline, batches }: History) {
@@ -127,7 +127,7 @@ class ClusterHistory {
   #brokerEvent(event: ClusterEvent): void {
     if (event.type === 'broker-killed') this.#outage(event.brokerId, 'dies');
     else if (event.type === 'broker-paused')
-      this.#outage(event.brokerId, 'freezes: nothing breaks, nothing is answered');
+      this.#outage(event.brokerId, 'freezes: nothing breaks, nothing gets a response');
     else if (event.type === 'broker-fenced') this.#outages.get(event.brokerId)?.add('the others stop waiting for it');
     else if (event.type === 'broker-started')
       this.#backAgain(event.brokerId, 'starts again, and copies what it missed');
@@ -164,7 +164,7 @@ function partOf(event: BatchEvent): string {
   const offsets = offsetsText(event.baseOffset, event.recordCount);
   if (event.type === 'batch-stored') return `${broker} stores it at ${offsets}`;
   const sequence = offsetsText(event.baseSequence, event.recordCount);
-  return `${broker} recognises ${sequence}, stores nothing, and answers with ${offsets}`;
+  return `${broker} recognises ${sequence}, stores nothing, and responds with ${offsets}`;
 }
 
 function namedBatch({ partition, producerId, producerEpoch, baseSequence, recordCount }: BatchEvent): NamedBatch {

@@ -10,7 +10,7 @@ export interface ClusterObserver {
 
 /** Batches of each log that are shown. */
 export const batchesShown = 6;
-/** Producers of each notebook that are shown. */
+/** Producers whose state is shown for each partition. */
 export const producersShown = 2;
 
 /** The tutorial's brokers have letters. Those of other people may have any number. */

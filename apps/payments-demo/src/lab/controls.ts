@@ -31,7 +31,7 @@ export const controls = [
     label: 'Lose a reply',
     needs: 'network',
     expect: ({ requestTimeoutMs }) =>
-      `A payment is stored, and nobody hears of it. After ${seconds(requestTimeoutMs)} it is sent again.`,
+      `A payment is stored, but its reply is lost. After ${seconds(requestTimeoutMs)} it is sent again.`,
   },
   {
     action: 'lose-request',
@@ -44,14 +44,14 @@ export const controls = [
     label: 'Kill the leader',
     needs: 'brokers',
     expect: ({ outageMs }) =>
-      `It stores a payment, and dies before it answers. Another leads. After ${seconds(outageMs)} it is back.`,
+      `It stores a payment, and dies before it replies. Another leads. After ${seconds(outageMs)} it is back.`,
   },
   {
     action: 'freeze-leader',
     label: 'Freeze the leader',
     needs: 'brokers',
     expect: ({ outageMs }) =>
-      `It says nothing for ${seconds(outageMs)}. Another leads. Then it wakes up, with old payments in its hands.`,
+      `It says nothing for ${seconds(outageMs)}. Another leads. Then it wakes up, with old payments still waiting.`,
   },
   {
     action: 'crash-consumer',

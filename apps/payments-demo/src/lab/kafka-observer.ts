@@ -18,7 +18,7 @@ export interface KafkaObserverOptions {
   readonly ownBrokers: BrokerFaults | null;
 }
 
-/** What a client can know of a real Kafka: who was asked, and what was acknowledged. Nothing is asked of it for the page’s sake. */
+/** What a client can know of a real Kafka: which broker got each request, and what was acknowledged. No request is sent for the page’s sake. */
 export class KafkaObserver implements ClusterObserver {
   readonly #options: KafkaObserverOptions;
   readonly #observed: readonly ObservedPartition[];

@@ -5,7 +5,7 @@ import { paymentsTopic } from '../system/payment.ts';
 export const labBrokers = 3;
 /** One log, that all of it can be seen. */
 export const labPartitions = 1;
-/** The worked example's first offset and producer id: what the page tells is what the live system shows. */
+/** The worked example's first offset and producer id: the live system shows the same numbers as the story page. */
 export const labFirstOffset = 900;
 const firstProducerId = 5001;
 
@@ -19,7 +19,7 @@ export interface LabTimes {
 
 export const watchableTimes: LabTimes = { requestTimeoutMs: 1_200, deliveryTimeoutMs: 6_000, outageMs: 4_000 };
 
-/** The live system's cluster: three brokers that answer as current ones do. */
+/** The live system's cluster: three brokers that behave like Kafka 4. */
 export function createLabCluster({ outageMs }: LabTimes = watchableTimes): MemoryCluster {
   return createMemoryCluster({
     brokers: labBrokers,

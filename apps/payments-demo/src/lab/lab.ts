@@ -55,7 +55,7 @@ const eventNames = [
 const delayedPayments = 6;
 /** The one that gets lost, and some that would overtake it. */
 const overtakenPayments = 3;
-/** Some things change without an event, such as a follower that catches up: a last look after the last event shows them. */
+/** Some things change without an event, such as a follower that catches up: one more update after the last event shows them. */
 const trailingUpdateMs = 400;
 
 /** A running payment system, to look into and to break. */
@@ -104,7 +104,7 @@ export class Lab {
       events.on(name, changed);
       this.#stops.push(() => events.off(name, changed));
     }
-    // Consumers ask all the time, also when nothing happens.
+    // Consumers fetch all the time, also when nothing happens.
     const onClusterEvent = ({ type }: ClusterEvent): void => (type === 'request-sent' ? undefined : changed());
     if (cluster !== null) this.#stops.push(cluster.onEvent(onClusterEvent));
     // The system was running before anybody listened.

@@ -13,7 +13,7 @@ export interface MemoryObserverOptions {
   readonly firstOffset: number;
 }
 
-/** Looks into the memory broker: logs, notebooks, replicas. */
+/** Looks into the memory broker: logs, producer state, replicas. */
 export class MemoryObserver implements ClusterObserver {
   readonly #options: MemoryObserverOptions;
 

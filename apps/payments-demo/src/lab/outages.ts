@@ -112,7 +112,7 @@ export class Outages {
     }
   }
 
-  /** Acts as soon as the next batch leaves, before it can be answered. Resolves with the broker that it was sent to. */
+  /** Acts as soon as the next batch leaves, before its response can arrive. Resolves with the broker that it was sent to. */
   #atNextBatch(act: (leader: number) => void): Promise<number> {
     return new Promise((resolve, reject) =>
       this.#options.system.events.once('attempt-started', ({ brokerId }) => {

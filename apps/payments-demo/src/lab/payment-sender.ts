@@ -10,7 +10,7 @@ const streamEveryMs = 100;
 const apartMs = 60;
 /** Five minutes: a stream that somebody forgot ends by itself. */
 const ticksMax = 3_000;
-/** The stream leaves out a beat while more than this are waiting for their response. */
+/** The stream skips a tick while more than this are waiting for their response. */
 const waitingMax = 300;
 /** Payments whose sender got “unknown” and that can be asked for again. */
 const pendingMax = 100;
@@ -20,7 +20,7 @@ interface Sent {
   readonly key: string;
 }
 
-/** The client of the payment system whose buttons are on the page: it sends, notes what it was told, and sends again. */
+/** The client of the payment system whose buttons are on the page: it sends, notes the responses, and sends again. */
 export class PaymentSender {
   readonly #system: Pick<PaymentSystem, 'pay' | 'resend' | 'events'>;
   readonly #onChange: () => void;
@@ -37,7 +37,7 @@ export class PaymentSender {
     this.#onChange = onChange;
   }
 
-  /** Payments that were sent and not answered so far. */
+  /** Payments that were sent and have no response yet. */
   get waiting(): number {
     return this.#waiting;
   }
@@ -127,7 +127,7 @@ export class PaymentSender {
     return isAccepted;
   }
 
-  /** Whether there was one. Why there was none is an event of the system, and in the timeline. */
+  /** Whether the request succeeded. The reason for a failure is an event of the system, and in the timeline. */
   async #succeeds(response: Promise<unknown>): Promise<boolean> {
     this.#waiting += 1;
     try {

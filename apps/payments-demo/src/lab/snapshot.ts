@@ -7,7 +7,7 @@ export interface Snapshot {
   readonly partitions: readonly PartitionView[];
   readonly consumers: readonly ConsumerView[];
   readonly audit: AuditView;
-  /** What happened, newest last: each story step after step. */
+  /** What happened, newest last: each entry as its steps. */
   readonly entries: readonly (readonly string[])[];
   readonly controls: readonly LiveControl[];
 }

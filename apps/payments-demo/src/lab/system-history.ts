@@ -14,7 +14,7 @@ interface History {
 
 type Outcome = SystemEvents['message-outcome'][0];
 
-/** Tells what producers, consumers and callers see. */
+/** Records what producers, consumers and callers see. */
 export class SystemHistory {
   readonly #timeline: Timeline;
   readonly #batches: BatchHistory;
@@ -30,7 +30,7 @@ export class SystemHistory {
     events.on('payment-stored', () => this.#countProgress('stored'));
     events.on('payment-applied', () => this.#countProgress('applied'));
     events.on('payment-accepted', ({ replayed }) => {
-      if (replayed) timeline.record('asked again with the same key: the same answer, and nothing is sent');
+      if (replayed) timeline.record('asked again with the same key: the same response, and nothing is sent');
     });
     events.on('payment-failed', (failed) => this.#failed(failed));
     events.on('producer-started', ({ producerId }) => {
@@ -89,10 +89,10 @@ export class SystemHistory {
   #attemptEnded(attempt: SystemEvents['attempt-ended'][0]): void {
     const { action, errorName } = attempt;
     if (action === 'lost') {
-      const why = errorName === 'REQUEST_TIMEOUT' ? 'no answer in time' : 'the connection broke before an answer';
+      const why = errorName === 'REQUEST_TIMEOUT' ? 'no response in time' : 'the connection broke before a response';
       this.#batches.record(attempt, why);
     } else if (action === 'retry' || action === 'refresh-and-retry') {
-      this.#batches.record(attempt, `answered ${errorName ?? action}`);
+      this.#batches.record(attempt, `the broker returned ${errorName ?? action}`);
     }
   }
 
@@ -110,7 +110,7 @@ export class SystemHistory {
     if (event.type === 'epoch-bumped')
       this.#timeline.record(`partition ${event.partition} takes epoch ${event.epoch}, and counts from 0 again`);
     else if (event.type === 'resolving')
-      this.#timeline.record(`before it goes on, the producer finds out what partition ${event.partition} holds`);
+      this.#timeline.record(`before it continues, the producer finds out what partition ${event.partition} holds`);
     else if (event.type === 'data-loss-suspected')
       this.#timeline.record(`partition ${event.partition}: the broker lacks what it had acknowledged`);
     else if (event.type === 'fatal') this.#timeline.record(`the producer stops: ${event.error.message}`);

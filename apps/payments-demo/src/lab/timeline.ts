@@ -1,7 +1,7 @@
 const entriesKept = 40;
 const partsKept = 9;
 
-/** What happened, in words; the newest stories only. */
+/** What happened, in words; the newest entries only. */
 export class Timeline {
   #entries: TimelineEntry[] = [];
 
@@ -10,7 +10,7 @@ export class Timeline {
     return this.#entries.map(({ parts }) => parts);
   }
 
-  /** Whether it is the newest story, or the one before: what follows is shown there, and not in a new one. */
+  /** Whether it is the newest entry, or the one before: what follows is shown there, and not in a new one. */
   isRecent(entry: TimelineEntry): boolean {
     return this.#entries.slice(-2).includes(entry);
   }
@@ -22,10 +22,10 @@ export class Timeline {
   }
 }
 
-/** A story that is being told: it stays where it began, and grows. */
+/** Keeps its position in the timeline while parts are added. */
 export class TimelineEntry {
   #parts: readonly string[];
-  /** The last two parts as they were told. */
+  /** The last two parts as they were added. */
   #lastReported: readonly [string, string];
 
   constructor(part: string) {
@@ -42,12 +42,12 @@ export class TimelineEntry {
     const [beforeLast, last] = this.#lastReported;
     if (part === last) return;
     if (part === beforeLast) {
-      // No response, sent again, no response, sent again: told once.
+      // No response, sent again, no response, sent again: shown once.
       this.replaceLast(`${last}, and again`);
       return;
     }
     this.#lastReported = [last, part];
-    // A story that keeps growing keeps its beginning and its newest part.
+    // An entry that keeps growing keeps its beginning and its newest part.
     if (this.#parts.length < partsKept) this.#parts = [...this.#parts, part];
     else this.#parts = [...this.#parts.slice(0, partsKept - 2), '…', part];
   }

@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from 'node:util';
 import type { PictureRow, ScriptItem, Table } from './script.ts';
 
-/** What a scene tells the reader, item by item. */
+/** What a scene shows the reader, item by item. */
 export class Narration {
   readonly #show: (item: ScriptItem) => void;
 

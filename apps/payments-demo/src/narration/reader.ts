@@ -2,7 +2,7 @@ import { setTimeout as sleep } from 'node:timers/promises';
 import { styleText } from 'node:util';
 import type { ScriptItem } from './script.ts';
 
-/** Whoever the walkthrough is told to. */
+/** The walkthrough's audience, which sets its pace. */
 export interface Reader {
   /** Resolves when an item has been read. */
   read(item: ScriptItem): Promise<void>;
@@ -60,7 +60,7 @@ export class TerminalReader implements Reader {
     this.#hurries = false;
     if (this.#isInputOver) return;
     const pressed = this.#enter.promise;
-    this.#output.write(`\n${styleText('dim', `Press Enter to go on: ${nextTitle}`, { stream: this.#output })} `);
+    this.#output.write(`\n${styleText('dim', `Press Enter to continue: ${nextTitle}`, { stream: this.#output })} `);
     await pressed;
   }
 

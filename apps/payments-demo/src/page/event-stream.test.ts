@@ -13,7 +13,7 @@ afterEach(async () => {
   if (server !== null) await new Promise((resolve) => server!.close(resolve));
 });
 
-/** A stream on a free port, whose state is whatever `show` was given last. Who is told everything is told `all` and that. */
+/** A stream on a free port, whose state is whatever `show` was given last. The full state is prefixed with `all`. */
 async function startStream(options: Partial<EventStreamOptions> = {}) {
   let state = '0';
   let changed = (): void => {};
@@ -90,7 +90,7 @@ it('what changes a thousand times between two messages is sent once', async () =
   expect(client.messages().length).toBeLessThanOrEqual(3);
 });
 
-it('one who joins does not keep the news from the others', async () => {
+it('a client that joins does not keep an update from the others', async () => {
   const { port, show } = await startStream({ everyMs: 20 });
   const first = await join(port);
   await first.until('all 0');

@@ -5,9 +5,9 @@ export interface EventStreamOptions {
   readonly whole: () => string;
   /** What is new since it was asked last, as one line of JSON. */
   readonly updates: () => string;
-  /** Calls back whenever there may be news. Returns how to stop. */
+  /** Calls back whenever there may be updates. Returns how to stop. */
   readonly onChange: (listener: () => void) => () => void;
-  /** News are sent at most this often. */
+  /** Updates are sent at most this often. */
   readonly everyMs?: number;
   readonly clientsMax?: number;
   readonly heartbeatMs?: number;

@@ -20,7 +20,7 @@ const headers = {
 export async function guard(request: FastifyRequest, reply: FastifyReply): Promise<void> {
   reply.headers(headers);
   const { host, origin } = request.headers;
-  if (!isOwnHost(host)) return refuse(reply, 'This page answers to 127.0.0.1 and localhost.');
+  if (!isOwnHost(host)) return refuse(reply, 'This page is only served as 127.0.0.1 and localhost.');
   if (request.method === 'GET' || request.method === 'HEAD') return;
   const site = request.headers['sec-fetch-site'];
   const isOwn = site === undefined || site === 'same-origin' || site === 'none';

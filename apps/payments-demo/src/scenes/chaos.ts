@@ -18,7 +18,7 @@ const outageMs = 1_500;
 const resent = 25;
 
 export const chaos: Scene = {
-  title: 'The storm, and the audit',
+  title: 'Chaos run and audit',
   async play(stage) {
     stage.say(
       `${paymentCount.toLocaleString('en-US')} payments, ${partitions} partitions, three brokers of today’s kind. Requests and replies get lost, delayed, doubled; connections are reset; ` +

@@ -36,7 +36,7 @@ export const churn: Scene = {
     const entriesTogether = producerStateEntries(together);
     stage.table({
       title: 'What the brokers hold in memory, for a day',
-      columns: ['way', 'payments', 'producers', 'notebook entries, all replicas'],
+      columns: ['way', 'payments', 'producers', 'producer state entries, all replicas'],
       rows: [
         ['a producer each', requests, requests, entriesApart],
         ['one for all', requests, 1, entriesTogether],

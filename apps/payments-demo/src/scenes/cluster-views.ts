@@ -29,7 +29,7 @@ export function logTable(cluster: MemoryCluster, partition: number): Table {
 export function producerStateTable(cluster: MemoryCluster, partition: number): Table {
   const handle = cluster.partition(topic, partition);
   return {
-    title: `Notebook of broker ${brokerName(handle.leader)}, leader of partition ${partition}`,
+    title: `Producer state of broker ${brokerName(handle.leader)}, leader of partition ${partition}`,
     columns: ['producer id', 'epoch', 'last batches: sequence → offsets'],
     rows: handle
       .producerState()
@@ -46,7 +46,7 @@ export function producerStateTable(cluster: MemoryCluster, partition: number): T
   };
 }
 
-/** From now on the reader is told what happens in the cluster, and in which partition where it has more than one. */
+/** From now on, shows the reader what happens in the cluster, and in which partition where it has more than one. */
 export function narrate(narration: Narration, cluster: MemoryCluster, partitions = 1): void {
   cluster.onEvent((event) => {
     const sentence = sentenceFor(event);
@@ -69,7 +69,7 @@ function sentenceFor(event: ClusterEvent): string | null {
     case 'request-lost':
       return `a request to broker ${brokerName(event.brokerId)} is lost on its way`;
     case 'request-timed-out':
-      return 'no answer in time: the connection is dropped';
+      return 'no response in time: the connection is dropped';
     case 'broker-killed':
       return `broker ${brokerName(event.brokerId)} dies`;
     case 'leader-elected':

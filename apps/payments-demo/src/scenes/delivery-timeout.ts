@@ -12,7 +12,7 @@ export const deliveryTimeout: Scene = {
   async play(stage) {
     stage.say(
       'From here on we use Kafka’s own words. The part of a service that sends is a producer. What it sends are records, and their numbers are sequences. ' +
-        'A log is a partition, and a place in it is an offset.',
+        'A log is a partition, and a position in it is an offset. The notebook is the producer state.',
     );
     stage.say(
       'Each batch has one budget of time, here three seconds, for everything: waiting, attempts and pauses. This one’s replies are lost every time. ' +
@@ -33,7 +33,7 @@ export const deliveryTimeout: Scene = {
         onEvent: (event) => {
           if (event.type !== 'epoch-bumped') return;
           bumps.push(`partition ${event.partition}`);
-          stage.event(`partition ${event.partition} goes on with epoch ${event.epoch}, and counts from 0 again`);
+          stage.event(`partition ${event.partition} continues with epoch ${event.epoch}, and counts from 0 again`);
         },
       },
     });
@@ -51,7 +51,7 @@ export const deliveryTimeout: Scene = {
 
     stage.say(
       'Number 2 of partition 0 is used up now: whoever gave it to another record would risk that the broker takes one for the other. ' +
-        'So this partition takes its next epoch and starts at 0. Partition 1 has nothing to do with it and goes on as it was.',
+        'So this partition takes its next epoch and starts at 0. Partition 1 has nothing to do with it and continues as it was.',
     );
     const [next, other] = await Promise.all([producer.send(payment(5)), producer.send(payment(6, 1))]);
     await retire(stage, producer);
@@ -68,6 +68,6 @@ export const deliveryTimeout: Scene = {
         [0, 0],
       ],
     );
-    stage.checkEqual('partition 1 went on at offset 2', other?.offset, 2n);
+    stage.checkEqual('partition 1 continued at offset 2', other?.offset, 2n);
   },
 };

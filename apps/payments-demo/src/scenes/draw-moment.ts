@@ -22,7 +22,7 @@ const nameWidth = 12;
 const wayMsMax = 2_000;
 
 /**
- * The page's stage in letters: what flies, breaks and is answered from one time to another, and then whatever has changed by it. At the
+ * The page's stage in letters: the requests, replies and losses from one time to another, and then whatever has changed by it. At the
  * story's beginning that is everything, unless the page has no words for it either.
  */
 export function drawMoment(trace: Trace, view: View, fromMs: number, toMs: number): PictureRow[] {

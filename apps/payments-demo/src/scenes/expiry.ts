@@ -27,7 +27,7 @@ async function idleProducer(stage: Stage): Promise<void> {
     hooks: {
       onEvent: (event) => {
         if (event.type === 'data-loss-suspected') suspicions.push(event.trigger);
-        if (event.type === 'epoch-bumped') stage.event(`partition 0 goes on with epoch ${event.epoch}`);
+        if (event.type === 'epoch-bumped') stage.event(`partition 0 continues with epoch ${event.epoch}`);
       },
     },
   });
@@ -49,7 +49,7 @@ async function idleProducer(stage: Stage): Promise<void> {
 async function oldTimestamps(stage: Stage): Promise<void> {
   stage.say(
     'Current brokers count that day from the newest record’s timestamp. So whoever loads last year’s payments with their own dates is forgotten within minutes: ' +
-      'here the reply is lost, the broker looks through its notebook meanwhile, and the repeat is stored again. No producer can prevent it; ours warns before it happens.',
+      'here the reply is lost, the broker expires the producer state meanwhile, and the repeat is stored again. No producer can prevent it; ours warns before it happens.',
   );
   const cluster = createMemoryCluster({
     runtime: stage.runtime,

@@ -11,7 +11,7 @@ export const fiveInFlight: Scene = {
   title: 'Five in flight, and why not six',
   async play(stage) {
     stage.say(
-      'The notebook has room for five batches of each producer. Suppose a client had six in flight, all six were stored, and all six replies were lost. ' +
+      'A broker remembers the last five batches of each producer. Suppose a client had six in flight, all six were stored, and all six replies were lost. ' +
         'Our producer can’t be made to do that, so this one is written by hand.',
     );
     const cluster = createMemoryCluster({ profile: 'tutorial', runtime: stage.runtime, topics: { [topic]: {} } });
@@ -25,7 +25,7 @@ export const fiveInFlight: Scene = {
     const oldest = await produceRaw(transport, { ...identity, baseSequence: 0 }, payment(0));
     const second = await produceRaw(transport, { ...identity, baseSequence: 1 }, payment(1));
     stage.checkEqual(
-      'the repeat of the sixth-last is answered “out of order”, although it is stored',
+      'the repeat of the sixth-last is rejected as “out of order”, although it is stored',
       protocolErrorName(oldest.errorCode),
       'OUT_OF_ORDER_SEQUENCE_NUMBER',
     );

@@ -29,7 +29,7 @@ const more: readonly Scene[] = [
   wholePath,
 ];
 
-/** In the order of the walkthrough; a scene's number is its place here, from 1. */
+/** In the order of the walkthrough; a scene's number is its position here, from 1. */
 export const scenes: readonly Scene[] = [...story, ...more];
 
 /** The short walkthrough has so many of them, and then the last one. */

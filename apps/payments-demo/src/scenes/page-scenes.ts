@@ -5,7 +5,7 @@ import type { Scene, Stage } from './stage.ts';
 type Paid = 'once' | 'twice';
 
 /**
- * Told as the page tells it: the same stories, in the same sentences.
+ * Plays the page's stories, with the page's sentences.
  * @param parts Scenes of the page, by the names in their addresses, and how often their customers pay in the end.
  */
 export function fromPage(title: string, parts: Readonly<Record<string, Paid>>): Scene {

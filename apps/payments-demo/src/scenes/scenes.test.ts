@@ -73,7 +73,7 @@ let renamed = 1_000;
 
 /** For each scene, a producer that breaks what the scene shows. */
 const sabotages: readonly [what: string, sabotage: Sabotage][] = [
-  ['a producer that is idempotent although told not to be', (options) => ({ ...options, idempotence: true })],
+  ['a producer that is idempotent although configured not to be', (options) => ({ ...options, idempotence: true })],
   ['a producer without numbers', withoutIdempotence],
   ['an application that gives a payment another key when it sends it again', withNewRecordKeys],
   ['a producer without numbers', withoutIdempotence],

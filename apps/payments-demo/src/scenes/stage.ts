@@ -12,7 +12,7 @@ export interface Scene {
   readonly play: (stage: Stage) => Promise<void>;
 }
 
-/** Who looks on: what producers and deduplicators of the scene tell. */
+/** Hooks for the scene's producers and deduplicators. */
 export interface StageHooks {
   readonly producer: ProducerHooks;
   readonly dedup: DedupHooks;
@@ -49,7 +49,7 @@ export class Stage extends Narration {
   }
 }
 
-/** Plays a scene to its end, and returns all that it told. */
+/** Plays a scene to its end, and returns its script. */
 export async function playScene(
   scene: Scene,
   seed: number,
@@ -60,7 +60,7 @@ export async function playScene(
   return stage.script;
 }
 
-/** Plays a scene, and hands out what it tells while it runs: so a reader has something to read meanwhile. */
+/** Plays a scene, and streams its script while it runs, so that a reader has something to read meanwhile. */
 export function streamScene(scene: Scene, seed: number): ReadableStream<ScriptItem> {
   return new ReadableStream({
     start: (reader) => {
@@ -72,7 +72,7 @@ export function streamScene(scene: Scene, seed: number): ReadableStream<ScriptIt
   });
 }
 
-/** A scene that throws has failed, and what it told before stays. */
+/** A scene that throws has failed, and its script so far is kept. */
 async function playOn(stage: Stage, scene: Scene): Promise<void> {
   try {
     const playing = scene.play(stage);

@@ -66,7 +66,7 @@ async function frozenInside(stage: Stage): Promise<void> {
     'Why 5, and not 4? Kafka used 4 itself. It first had to shut out the old one, so that nothing could be added while it cancelled.',
   );
   stage.checkEqual(
-    'epoch 4 cancelled, and epoch 5 goes on',
+    'epoch 4 cancelled, and epoch 5 continues',
     [ended.isCommit, ended.producerEpoch, producerEpoch],
     [false, 4, 5],
   );

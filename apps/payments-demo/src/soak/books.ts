@@ -8,14 +8,14 @@ import type { Deployment } from './deployment.ts';
 
 export interface ComparedBooks {
   readonly books: Reconciliation;
-  /** Keys of payments whose clients were told that they are accepted, and that are not applied under the id they were told. */
+  /** Keys of payments that the API confirmed, and that are not applied under the id it returned. */
   readonly acceptedNotApplied: readonly string[];
 }
 
 const stallTimeoutMs = 60_000;
 const pollMs = 500;
 
-/** Reconciles when everything in the log was read, and compares with what clients were told. */
+/** Reconciles when everything in the log was read, and compares with the responses that clients received. */
 export async function compareBooks(
   { kafka, postgres }: Deployment,
   accepted: readonly ClientPayment[],

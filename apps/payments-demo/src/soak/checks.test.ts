@@ -38,11 +38,11 @@ describe('a soak passes only when everything held', () => {
   it('passes when it did', () => expect(failures({})).toEqual([]));
 
   it.each<[string, Partial<SoakReport>, RegExp]>([
-    ['a client that was never told', { payments: 2 }, /every client was told/],
+    ['a client that never got a confirmation', { payments: 2 }, /every client got a confirmation/],
     [
       'nothing was paid at all',
       { payments: 0, books: reconcileBooks({ ...books, requests: [] }) },
-      /every client was told/,
+      /every client got a confirmation/,
     ],
     ['an accepted payment is not applied', { acceptedNotApplied: ['a'] }, /every accepted payment is applied/],
     [
@@ -74,11 +74,11 @@ describe('a soak passes only when everything held', () => {
       /left waiting/,
     ],
     [
-      'told twice without a reason',
+      'notified twice without a reason',
       { faults: [], books: reconcileBooks({ ...books, notifications: new Map([['1', 2]]) }) },
       /notified twice/,
     ],
-    ['a wrong answer', { violations: ['a: 500'] }, /wrong answer/],
+    ['a wrong response', { violations: ['a: 500'] }, /wrong response/],
     [
       'memory that grows',
       {

@@ -8,7 +8,7 @@ export interface Check {
 
 /** A process that leaks under this load grows by more in two minutes. */
 const heapGrowthMaxBytes = 32 * 1024 * 1024;
-/** In hand when a process or Redis dies: one record of each partition. */
+/** In progress when a process or Redis dies: one record of each partition. */
 const windowPerFault = 3;
 
 /** What a soak must show. */
@@ -28,12 +28,12 @@ export function checksOf({
   const check = (claim: string, held: boolean, found: string): Check => ({ claim, held, found });
   return [
     check(
-      'every client was told that its payment is accepted',
+      'every client got a confirmation of its payment',
       books.accepted === payments && payments > 0,
       `${books.accepted} of ${payments}`,
     ),
     check(
-      'every accepted payment is applied, under the id its client was told',
+      'every accepted payment is applied, under the id its client received',
       acceptedNotApplied.length === 0,
       names(acceptedNotApplied),
     ),
@@ -63,7 +63,7 @@ export function checksOf({
       twice.length <= windows,
       `${twice.length}, at most ${windows}`,
     ),
-    check('no client got a wrong answer', violations.length === 0, names(violations)),
+    check('no client got a wrong response', violations.length === 0, names(violations)),
     ...measures.flatMap(({ name, before, after }) => [
       check(
         `${name}: memory did not grow`,

@@ -5,9 +5,9 @@ import type { Payment, PaymentOrder } from '../system/payment.ts';
 export interface ClientPayment {
   readonly key: string;
   requests: number;
-  /** Answers 503, and requests that broke. */
+  /** Responses with status 503, and requests that failed. */
   retries: number;
-  /** The id it was told; null while it is not accepted. */
+  /** The id in the response; null while it is not accepted. */
   paymentId: string | null;
 }
 
@@ -17,13 +17,13 @@ const openMax = 1_000;
 const accountsCount = 100;
 /** Every so many, an application sends an accepted payment to Kafka once more, as one does that was restarted and does not know. */
 const resendEvery = 25;
-/** Every so many, a client asks again after it was told, as one does that lost the response. */
+/** Every so many, a client repeats an accepted request, as one does that lost the response. */
 const repeatRequestEvery = 10;
 
-/** Clients that pay at a steady rate, and that send the same again, with the same key, until they are told that it is accepted. */
+/** Clients that pay at a steady rate, and that send the same again, with the same key, until it is accepted. */
 export class Clients {
   readonly payments: ClientPayment[] = [];
-  /** What should never happen: another answer to the same request, a refusal. */
+  /** What should never happen: another response to the same request, a refusal. */
   readonly violations: string[] = [];
   /** Records that were sent once more, and acknowledged. */
   resent = 0;
@@ -52,7 +52,7 @@ export class Clients {
     return gapMs;
   }
 
-  /** Begins payments until it is stopped. A client waits its turn when too many are open. */
+  /** Starts payments until it is stopped. A client waits its turn when too many are open. */
   async start(perSecond: number): Promise<void> {
     const startMs = performance.now();
     for (let started = 0; !this.#isStopped; started++) {
@@ -64,7 +64,7 @@ export class Clients {
     }
   }
 
-  /** Begins no more, and waits until every client was told. */
+  /** Starts no more payments, and waits until every open one is accepted. */
   async finish(): Promise<void> {
     this.#isStopped = true;
     await Promise.all(this.#open);
@@ -106,7 +106,7 @@ export class Clients {
     }
   }
 
-  /** Null when it may be asked again. */
+  /** Null when the request should be retried. */
   async #post(key: string, body: string): Promise<string | null> {
     try {
       const response = await fetch(`${this.#url}/payments`, {

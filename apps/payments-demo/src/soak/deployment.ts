@@ -17,7 +17,7 @@ export interface Deployment extends AsyncDisposable {
 /** A dead broker is noticed this fast. */
 const brokerSessionTimeoutMs = 4_000;
 
-/** Resolves when both processes are ready. Everything is the scene's own, since it is killed. */
+/** Resolves when both processes are ready. No service is shared, since each gets killed. */
 export async function startDeployment(): Promise<Deployment> {
   await using opened = new AsyncDisposableStack();
   const [kafka, postgres, redis] = await Promise.all([

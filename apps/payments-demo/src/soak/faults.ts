@@ -60,7 +60,7 @@ export function faultsOf(
       },
     },
     {
-      name: 'API told to stop in the middle of its work',
+      name: 'API stopped with SIGTERM under load',
       cause: async () => {
         const status = await api.end('SIGTERM');
         if (status !== 0) throw new Error(`The API ended with status ${status}:\n${api.output}`);

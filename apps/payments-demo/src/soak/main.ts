@@ -24,7 +24,7 @@ for (const { claim, held, found } of checks) say(`${held ? 'ok    ' : 'FAILED'} 
 if (stop.aborted) say('\nStopped early: what was accepted by then is compared.');
 process.exitCode = checks.every(({ held }) => held) ? (stop.aborted ? stoppedStatus : 0) : 1;
 
-/** The first Ctrl-C ends the trouble, and the books are compared. With a second one everything ends at once. */
+/** The first Ctrl-C ends the faults, and the books are compared. With a second one everything ends at once. */
 function stopOnSignal(): AbortSignal {
   const controller = new AbortController();
   const onSignal = (): void => {
@@ -44,7 +44,9 @@ async function soakUntilStopped(): Promise<SoakReport> {
     return await soak({ durationMs: minutes * 60_000, paymentsPerSecond, say: sayWhen, signal: stop });
   } catch (error) {
     const isStopped = error instanceof SoakStoppedError;
-    process.stderr.write(isStopped ? `${error.message}\n` : `The soak could not go on: ${(error as Error).message}\n`);
+    process.stderr.write(
+      isStopped ? `${error.message}\n` : `The soak could not continue: ${(error as Error).message}\n`,
+    );
     process.exit(isStopped ? stoppedStatus : 1);
   }
 }

@@ -1,4 +1,4 @@
-/** The demo's real system in a process of its own, which answers its parent's question of how much it holds. Started with --expose-gc. */
+/** The demo's real system in a process of its own, which reports its memory and handles when its parent asks. Started with --expose-gc. */
 process.on('message', (command) => {
   if (command !== 'measure') return;
   globalThis.gc?.();

@@ -18,7 +18,7 @@ export interface SoakOptions {
   readonly durationMs: number;
   readonly paymentsPerSecond: number;
   readonly say: (line: string) => void;
-  /** Ends the trouble early: what was accepted by then is reconciled. Before the first payment it rejects with {@link SoakStoppedError}. */
+  /** Ends the faults early: what was accepted by then is reconciled. Before the first payment it rejects with {@link SoakStoppedError}. */
   readonly signal?: AbortSignal;
 }
 
@@ -54,14 +54,14 @@ export interface SoakReport extends ComparedBooks {
 }
 
 const quietMs = 2_000;
-/** No trouble is begun that would not be over in time. */
+/** No fault is started that would not be over in time. */
 const longestFaultMs = 15_000;
 const restMaxMs = 20_000;
 const restPollMs = 500;
 /** The turn after which both processes have been killed. */
 const measuredAfterTurn = 1;
 
-/** Payments at a steady rate on real services, while each part is killed in turn. Resolves when all is calm again and the books are compared. */
+/** Payments at a steady rate on real services, while each part is killed in turn. Resolves when the faults are over and the books are compared. */
 export async function soak(options: SoakOptions): Promise<SoakReport> {
   const { paymentsPerSecond, say } = options;
   say('starting three brokers, Postgres and Redis');
@@ -76,9 +76,9 @@ export async function soak(options: SoakOptions): Promise<SoakReport> {
   );
   const paying = clients.start(paymentsPerSecond);
   const { faults, before } = await injectFaults(deployment, clients, options);
-  say('calm: waiting for the last answers');
+  say('no more faults: waiting for the last responses');
   await Promise.all([clients.finish(), paying]);
-  say('everybody was told: comparing the books');
+  say('every payment is accepted: comparing the books');
   const compared = await compareBooks(deployment, clients.accepted);
   const measures = await Promise.all(
     [...before].map(async ([process, measure]) => ({

@@ -32,13 +32,13 @@ describe('a command that can’t continue says why, and what to do', () => {
       'a database that somebody named',
       refused,
       { DATABASE_URL: 'postgres://postgres:secret@127.0.0.1:1/payments' },
-      'The demo could not go on: Postgres can’t be used: connect ECONNREFUSED 127.0.0.1:1. Does DATABASE_URL name one that answers?',
+      'The demo could not continue: Postgres can’t be used: connect ECONNREFUSED 127.0.0.1:1. Does DATABASE_URL name one that responds?',
     ],
     [
       'one that it started itself',
       refused,
       {},
-      'The demo could not go on: Postgres can’t be used: connect ECONNREFUSED 127.0.0.1:1',
+      'The demo could not continue: Postgres can’t be used: connect ECONNREFUSED 127.0.0.1:1',
     ],
   ])('%s', (_, error, environment, sentence) => {
     expect(explain(error, environment)).toBe(sentence);

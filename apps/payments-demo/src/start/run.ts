@@ -13,7 +13,7 @@ const stoppedStatus = 130;
 const variables = { Postgres: 'DATABASE_URL', Kafka: 'KAFKA_BROKERS', Redis: 'REDIS_URL' } as const;
 
 /**
- * Runs something until the process is told to stop: SIGTERM and SIGINT drain it, a second one ends it at once, and so does the first
+ * Runs something until the process gets a signal: SIGTERM and SIGINT drain it, a second one ends it at once, and so does the first
  * one before it has started.
  * Sets the exit status: 0 after a clean stop, 1 when it could not start or stop, 2 when it was given arguments (it has none), 130 when
  * it was stopped before it had started.
@@ -31,11 +31,11 @@ export async function runUntilStopped(start: () => Promise<Running>): Promise<vo
   const onSignal = (): void => {
     if (stop.signal.aborted) process.exit(1);
     if (!isStarted) {
-      // Nothing was promised to anybody so far; services that were started end with this process.
+      // No request was accepted so far; services that were started end with this process.
       process.stderr.write('Stopped before it had started.\n');
       process.exit(stoppedStatus);
     }
-    process.stderr.write('Stopping when what is in hand is done. Once more ends it at once.\n');
+    process.stderr.write('Stopping when the work in progress is done. Once more ends it at once.\n');
     stop.abort();
   };
   process.on('SIGTERM', onSignal).on('SIGINT', onSignal);
@@ -63,6 +63,6 @@ export function explain(error: unknown, environment: Readonly<Record<string, str
   if (error instanceof SettingsError) return error.message;
   const named = error instanceof PartError ? variables[error.service] : null;
   if (named !== null && environment[named])
-    return `The demo could not go on: ${(error as Error).message}. Does ${named} name one that answers?`;
-  return `The demo could not go on: ${(error as Error).message}`;
+    return `The demo could not continue: ${(error as Error).message}. Does ${named} name one that responds?`;
+  return `The demo could not continue: ${(error as Error).message}`;
 }

@@ -39,7 +39,7 @@ interface OfPayment {
 
 /** What happens in the system, as it happens. One argument each, and plain data. */
 export interface SystemEvents {
-  /** The client was told that its payment is accepted. `replayed`: it had been told before, and got the same response. */
+  /** The API accepted the payment. `replayed`: it had accepted it before, and gave the same response. */
   'payment-accepted': [OfPayment & { readonly replayed: boolean }];
   /** The broker acknowledged a record of the payment; again for each time it is sent. */
   'payment-stored': [OfPayment & RecordPosition];

@@ -37,10 +37,10 @@ export async function startMemorySystem(options: Partial<PaymentSystemOptions> =
   return { cluster, system };
 }
 
-/** Offsets are committed a moment after what they stand for, and no event tells of that. */
+/** Offsets are committed a moment after what they stand for, and no event reports that. */
 const booksEveryMs = 20;
 
-/** The books, when everything in the log has been applied and told. */
+/** The books, when everything in the log has been applied and notified. */
 export async function settledBooks(system: PaymentSystem): Promise<Reconciliation> {
   for (;;) {
     const books = await system.reconcile();

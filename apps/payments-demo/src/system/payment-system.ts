@@ -45,7 +45,7 @@ export interface PaymentSystem {
   /** The rows that wait in the outbox. */
   outboxBacklog(): Promise<number>;
   reconcile(): Promise<Reconciliation>;
-  /** Stops taking requests, answers those in hand, settles what was sent, finishes the records in hand and commits. May be called twice. */
+  /** Stops taking requests, finishes open ones, settles what was sent, finishes the records in progress and commits. May be called twice. */
   close(): Promise<void>;
 }
 
@@ -110,7 +110,7 @@ function systemOf(
   };
 }
 
-/** Takes no new requests and answers those in hand. A client that keeps its connection open does not keep the process. */
+/** Takes no new requests and finishes open ones. A client that keeps its connection open does not keep the process. */
 async function closeServer(app: FastifyInstance): Promise<void> {
   const cutOff = setTimeout(() => app.server.closeAllConnections(), closeGraceMs);
   try {

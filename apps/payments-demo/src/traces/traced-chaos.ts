@@ -18,7 +18,7 @@ export interface TracedChaos {
   readonly traces: ChaosTraces;
 }
 
-/** Plays the storm with telemetry on, every payment with a trace of its own. */
+/** Plays the chaos run with telemetry on, every payment with a trace of its own. */
 export async function playTracedChaos(seed: number, exporter: SpanExporter): Promise<TracedChaos> {
   const finder = new TraceFinder();
   const tracerProvider = new TracerProvider({

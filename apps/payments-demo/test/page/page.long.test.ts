@@ -76,7 +76,7 @@ describe('the buttons', () => {
     await driver.entry(
       /broker [ABC] stores it/,
       /the reply is lost/,
-      /no answer in time/,
+      /no response in time/,
       /same numbers sent again/,
       /recognises .*stores nothing/,
       /acknowledged: stored once/,
@@ -87,7 +87,12 @@ describe('the buttons', () => {
 
   it('“lose-request”: what comes behind it is refused, and all are stored in their order', async () => {
     const [before, after] = await pressed('lose-request', 4);
-    await driver.entry(/lost on the way/, /no answer in time/, /same numbers sent again/, /acknowledged: stored once/);
+    await driver.entry(
+      /lost on the way/,
+      /no response in time/,
+      /same numbers sent again/,
+      /acknowledged: stored once/,
+    );
     expect(after).toMatchObject({ stored: before.stored + 4, applied: before.applied + 4 });
   });
 
@@ -217,7 +222,7 @@ describe('the live stage', () => {
 
   it('on a phone: breaks something, and shows the outcome', async () => {
     const page = await opened('/', { width: 390, height: 844 });
-    await page.locator('#trouble').click();
+    await page.locator('#faults').click();
     await page.locator('[data-action="lose-reply"]').click();
     await says(page, 'The reply is lost');
     expect(await page.evaluate(() => document.documentElement.scrollWidth)).toBe(390);

@@ -67,7 +67,7 @@ export class LabDriver {
     return this.until(({ audit }) => audit.accepted === accepted && audit.status === 'balanced');
   }
 
-  /** A story that has all of these parts, in this order. */
+  /** Waits for a timeline entry that has all of these parts, in this order. */
   async entry(...parts: readonly RegExp[]): Promise<void> {
     const pattern = new RegExp(parts.map(({ source }) => source).join('[^]*'));
     await this.until(({ entries }) => entries.some((parts) => pattern.test(parts.join(' → '))));

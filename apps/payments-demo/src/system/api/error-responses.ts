@@ -22,7 +22,7 @@ const clientErrors = new Map([
   [431, { code: 'HEADERS_TOO_LARGE', message: 'The headers are too large.' }],
 ]);
 
-/** Answers what is no request that could be routed: not HTTP, too slow, or with headers that are too large. */
+/** Responds to what is no request that could be routed: not HTTP, too slow, or with headers that are too large. */
 export function rejectBadRequestBytes(error: Error & { code?: string }, socket: Socket): void {
   if (error.code === 'ECONNRESET' || !socket.writable) {
     socket.destroy();
@@ -42,7 +42,7 @@ export function rejectBadRequestBytes(error: Error & { code?: string }, socket: 
   );
 }
 
-/** Answers a URL that can't be routed: one that can't be decoded, or with a part that is too long. No hook has seen it. */
+/** Responds to a URL that can't be routed: one that can't be decoded, or with a part that is too long. No hook has seen it. */
 export function rejectBadUrl({ statusCode }: { statusCode?: number }, reply: FastifyReply): void {
   const status = statusCode === 414 ? 414 : 400;
   const { code, message } =
@@ -50,7 +50,7 @@ export function rejectBadUrl({ statusCode }: { statusCode?: number }, reply: Fas
   void reply.code(status).send(errorBody(code, message));
 }
 
-/** Every error is answered as `{ error: { code, message } }`. What went wrong inside is logged, and not told. */
+/** Every error response is `{ error: { code, message } }`. What went wrong inside is logged, and not disclosed. */
 export function handleErrors(app: FastifyInstance): void {
   app.setErrorHandler((error: Error & { statusCode?: number; code?: string; validation?: unknown }, request, reply) => {
     if (error instanceof PaymentError) {

@@ -123,7 +123,7 @@ it('a client that sends its request too slowly is cut off', async () => {
 
 const bodyOf = (reply: string): unknown => JSON.parse(reply.slice(reply.indexOf('\r\n\r\n') + 4));
 
-/** What the server answers to these bytes, until it closes. */
+/** The server's response to these bytes, until it closes. */
 async function responseTo(bytes: string): Promise<string> {
   const socket = connect(Number(new URL(system.url).port), '127.0.0.1');
   socket.setEncoding('utf8');

@@ -32,7 +32,7 @@ export async function createApiServer(options: ApiServerOptions): Promise<Fastif
       connectionsCheckingInterval: connectionsCheckingIntervalMs,
       maxHeaderSize: maxHeaderBytes,
     },
-    // While it closes: answers what is in hand, and nothing new.
+    // While it closes: finishes open requests, and rejects new ones.
     return503OnClosing: true,
     forceCloseConnections: 'idle',
     clientErrorHandler: rejectBadRequestBytes,
@@ -44,7 +44,9 @@ export async function createApiServer(options: ApiServerOptions): Promise<Fastif
   // It listens on loopback alone. In front of other machines this is the place for authentication, and for one's own names.
   app.addHook('onRequest', async (request, reply) => {
     if (isOwnHost(request.headers.host)) return;
-    await reply.code(403).send(errorBody('FORBIDDEN_HOST', 'This service answers to 127.0.0.1 and localhost.'));
+    await reply
+      .code(403)
+      .send(errorBody('FORBIDDEN_HOST', 'This service only accepts the hosts 127.0.0.1 and localhost.'));
   });
   await app.register(helmet, {
     contentSecurityPolicy: {

@@ -4,7 +4,7 @@ import type { ConsumedRecord, PaymentsCluster } from './payments-cluster.ts';
 
 /**
  * A cluster in this process, which others may look into and break meanwhile.
- * @param times How long a broker may take to let a client in, and to say who leads.
+ * @param times How long a broker may take to accept a connection, and to return metadata.
  */
 export function memoryPaymentsCluster(cluster: MemoryCluster, times: MemoryTransportOptions = {}): PaymentsCluster {
   return {

@@ -1,8 +1,8 @@
 /**
- * - `payment_requests`: what clients asked for, by their key, and what they were told. `accepted_at` is set with the record's row in the outbox.
+ * - `payment_requests`: what clients asked for, by their key, and the id they received. `accepted_at` is set with the record's row in the outbox.
  * - `entries`: two for each payment, whose sum is zero. No unique constraint keeps a payment from being applied twice: that is the business
  *   key's task, and a failure of it must show in the reconciliation instead of being hidden here.
- * - `refusals`: records that the ledger could not apply, by their place in the log.
+ * - `refusals`: records that the ledger could not apply, by their position in the log.
  * - `notifications`: stands for the mail provider's own list of what it sent. A real one can't join our transaction, so nothing here does.
  */
 const createTables = `

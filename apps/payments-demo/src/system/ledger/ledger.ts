@@ -10,7 +10,7 @@ export interface Account {
 export type Refusal = `unknown account ${string}`;
 
 /**
- * Writes a payment's two entries and moves both balances, in the caller's transaction. Answers with the reason when it can't be
+ * Writes a payment's two entries and moves both balances, in the caller's transaction. Returns the reason when it can't be
  * applied: then nothing is written.
  */
 export async function applyPayment(sql: Sql, payment: Payment): Promise<Refusal | null> {

@@ -1,4 +1,4 @@
-/** Why a payment gets no acceptance. `statusCode` is what HTTP answers with. */
+/** Why a payment gets no acceptance. `statusCode` is the status of the HTTP response. */
 export abstract class PaymentError extends Error {
   abstract readonly code: string;
   abstract readonly statusCode: number;

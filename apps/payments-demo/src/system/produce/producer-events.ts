@@ -11,7 +11,7 @@ import {
 import type { Attempt, BatchNumbers, SystemEventEmitter } from '../events.ts';
 import { tryPaymentId } from '../payment.ts';
 
-/** Tells of what the producer does, retries above all, as events of the system. */
+/** Emits what the producer does, retries above all, as events of the system. */
 export function producerEvents(events: SystemEventEmitter): ProducerHooks {
   return {
     onRecord: (record) => watchPayment(record, events),

@@ -45,7 +45,7 @@ export interface Difference {
 }
 
 export interface Reconciliation {
-  /** Payments whose client was told that they are accepted, or may be told so when it asks again. */
+  /** Payments that the API has confirmed, or will confirm when the client retries. */
   readonly accepted: number;
   /** Requested from a release without an outbox, and not accepted so far. */
   readonly pending: number;
