@@ -1,4 +1,4 @@
-import type { StoredBatch, Trace, TraceEvent } from '../story/trace.ts';
+import type { HandledEvent, StoredBatch, Trace, TraceEvent } from '../story/trace.ts';
 import { brokerName, numbersOf } from '../story/words.ts';
 import type { Line } from './film.ts';
 
@@ -11,8 +11,6 @@ interface Caption {
 
 /** Sentences that come closer than that are too many. */
 const apartMsAtLeast = 450;
-
-type HandledEvent = TraceEvent & { readonly type: 'judged' };
 
 class Narrator {
   readonly #trace: Trace;

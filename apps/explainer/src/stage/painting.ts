@@ -1,9 +1,9 @@
 import { price } from '../story/story.ts';
-import type { BrokerView, Trace } from '../story/trace.ts';
+import type { BrokerView, HandledEvent, Trace } from '../story/trace.ts';
 import { shortRange } from '../story/words.ts';
 import type { Layout } from './layout.ts';
 import type { Target } from './sprite.ts';
-import { at, type HandledEvent, type Timeline } from './timeline.ts';
+import { at, type Timeline } from './timeline.ts';
 
 /** What of a story is shown, and how. */
 export interface View {

@@ -1,4 +1,4 @@
-import type { ClusterView, Since, Trace, TraceEvent, Waiting } from '../story/trace.ts';
+import type { ClusterView, HandledEvent, Since, Trace, TraceEvent, Waiting } from '../story/trace.ts';
 
 /** What holds at a time; undefined before the first. */
 export function at<T>(since: readonly Since<T>[], ms: number): T | undefined {
@@ -16,8 +16,6 @@ export function ease(ms: number, fromMs: number, toMs: number): number {
   const share = Math.max(0, (ms - fromMs) / (toMs - fromMs));
   return share * share * (3 - 2 * share);
 }
-
-export type HandledEvent = Extract<TraceEvent, { readonly type: 'judged' }>;
 
 /** What drawing asks of a trace again and again, found once. */
 export interface Timeline {
@@ -65,6 +63,6 @@ function slotsOf(waiting: readonly Waiting[]): Map<Waiting, number> {
   return slots;
 }
 
-function handledOf(news: readonly TraceEvent[]): Map<number, HandledEvent> {
-  return new Map(news.flatMap((each) => (each.type === 'judged' ? [[each.nth, each]] : [])));
+function handledOf(events: readonly TraceEvent[]): Map<number, HandledEvent> {
+  return new Map(events.flatMap((each) => (each.type === 'judged' ? [[each.nth, each]] : [])));
 }

@@ -95,19 +95,14 @@ export class Recorder {
     const request = this.#requests.get(attempt);
     if (request === undefined) return;
     const { flight, result } = request;
-    if (request.hasReply) {
-      if (outcome.errorName === 'REQUEST_TIMEOUT')
-        this.record({ type: 'timed-out', batch: flight.batch, nth: request.nth });
-      return;
-    }
-    const hasResponse = outcome.action !== 'lost';
-    if (hasResponse) this.#reply(request, nowMs - latencyMs, null);
+    if (outcome.errorName === 'REQUEST_TIMEOUT')
+      this.record({ type: 'timed-out', batch: flight.batch, nth: request.nth });
+    if (request.hasReply) return;
+    if (outcome.action !== 'lost') this.#reply(request, nowMs - latencyMs, null);
     else if (request.replyLeavesMs !== null && result !== null) {
       // It went down with its connection: on its way, whenever the service learns of that.
       this.#reply(request, request.replyLeavesMs, Math.min(nowMs, request.replyLeavesMs + latencyMs * 0.95));
     }
-    if (outcome.errorName === 'REQUEST_TIMEOUT')
-      this.record({ type: 'timed-out', batch: flight.batch, nth: request.nth });
   }
 
   #reply(request: Request, leavesMs: number, breaksMs: number | null): void {

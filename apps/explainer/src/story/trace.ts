@@ -130,6 +130,9 @@ export type TraceEvent = { readonly atMs: number } & (
   | { readonly type: 'told'; readonly say: string }
 );
 
+/** A broker has stored, recognised or refused a batch. */
+export type HandledEvent = Extract<TraceEvent, { readonly type: 'judged' }>;
+
 /**
  * Everything that happened in a story, with its times: all that drawing and narrating need. The demo sends it as JSON on `GET /events`,
  * so its field names and event types are released and must not change.

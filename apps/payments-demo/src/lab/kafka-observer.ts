@@ -1,7 +1,6 @@
 import type { Attempt, BatchNumbers, SystemEventEmitter } from '../system/events.ts';
-import type { BrokerFaults } from './cluster-faults.ts';
 import { batchesShown, brokerLetter, type ClusterObserver } from './cluster-observer.ts';
-import type { BrokerView, LogBatchView, PartitionView } from './snapshot.ts';
+import type { LogBatchView, PartitionView } from './snapshot.ts';
 import { sequenceOf } from './words.ts';
 
 interface ObservedPartition {
@@ -14,17 +13,13 @@ interface ObservedPartition {
 export interface KafkaObserverOptions {
   readonly events: SystemEventEmitter;
   readonly partitions: number;
-  /** The brokers, where they are the demo's own. */
-  readonly ownBrokers: BrokerFaults | null;
 }
 
 /** What a client can know of a real Kafka: which broker got each request, and what was acknowledged. No request is sent for the page’s sake. */
 export class KafkaObserver implements ClusterObserver {
-  readonly #options: KafkaObserverOptions;
   readonly #observed: readonly ObservedPartition[];
 
   constructor(options: KafkaObserverOptions) {
-    this.#options = options;
     this.#observed = Array.from({ length: options.partitions }, () => ({
       leader: null,
       records: 0,
@@ -40,16 +35,6 @@ export class KafkaObserver implements ClusterObserver {
 
   get records(): number {
     return this.#observed.reduce((sum, { records }) => sum + records, 0);
-  }
-
-  /** None where they are somebody else's. */
-  brokers(): BrokerView[] {
-    const { ownBrokers } = this.#options;
-    if (ownBrokers === null) return [];
-    return ownBrokers.brokerIds.map((brokerId) => ({
-      broker: brokerLetter(brokerId),
-      state: ownBrokers.stateOf(brokerId),
-    }));
   }
 
   partitions(): PartitionView[] {

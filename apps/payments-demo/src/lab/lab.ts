@@ -5,7 +5,7 @@ import { paymentsTopic } from '../system/payment.ts';
 import type { PaymentSystem } from '../system/payment-system.ts';
 import { Auditor } from './auditor.ts';
 import { type ClusterFaults, memoryFaults, noFaults } from './cluster-faults.ts';
-import type { ClusterObserver } from './cluster-observer.ts';
+import { brokerViews, type ClusterObserver } from './cluster-observer.ts';
 import { type ControlAction, controls, lateMs, type Need, withoutNeed } from './controls.ts';
 import { KafkaObserver } from './kafka-observer.ts';
 import { type LabTimes, labBrokers, labFirstOffset, labPartitions, watchableTimes } from './lab-cluster.ts';
@@ -84,8 +84,8 @@ export class Lab {
     this.#faults = cluster === null ? faults : memoryFaults(cluster, paymentsTopic, labBrokers);
     this.#observer =
       cluster === null
-        ? new KafkaObserver({ events, ownBrokers: this.#faults.brokers, ...of })
-        : new MemoryObserver({ cluster, brokers: labBrokers, firstOffset: labFirstOffset, ...of });
+        ? new KafkaObserver({ events, ...of })
+        : new MemoryObserver({ cluster, firstOffset: labFirstOffset, ...of });
     this.#payments = new PaymentSender(system, changed);
     this.#outages = new Outages({
       system,
@@ -118,7 +118,7 @@ export class Lab {
     const { audit, consumers, timeline } = this.#recorder;
     const { sentAgain, readAgain } = consumers.of('ledger');
     return {
-      brokers: this.#observer.brokers(),
+      brokers: brokerViews(this.#faults.brokers),
       partitions,
       consumers: consumers.views((partition) => partitions[partition]?.nextOffset ?? null),
       audit: {

@@ -1,13 +1,10 @@
 import type { DumpRow, MemoryCluster } from '@sendonce/transport-memory';
 import { batchesShown, brokerLetter, type ClusterObserver, producersShown } from './cluster-observer.ts';
-import type { BrokerView, LogBatchView, PartitionView } from './snapshot.ts';
-
-const stateNames = { running: 'running', paused: 'frozen', killed: 'dead' } as const;
+import type { LogBatchView, PartitionView } from './snapshot.ts';
 
 export interface MemoryObserverOptions {
   readonly cluster: MemoryCluster;
   readonly topic: string;
-  readonly brokers: number;
   readonly partitions: number;
   /** Offset of each partition's first record. */
   readonly firstOffset: number;
@@ -27,14 +24,6 @@ export class MemoryObserver implements ClusterObserver {
     for (let partition = 0; partition < partitions; partition += 1)
       records += cluster.partition(topic, partition).logEndOffset - firstOffset;
     return records;
-  }
-
-  brokers(): BrokerView[] {
-    const { cluster, brokers } = this.#options;
-    return Array.from({ length: brokers }, (_, index) => ({
-      broker: brokerLetter(index + 1),
-      state: stateNames[cluster.broker(index + 1).state],
-    }));
   }
 
   partitions(): PartitionView[] {

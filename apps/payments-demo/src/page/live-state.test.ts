@@ -1,12 +1,13 @@
 import { OutsideTrace } from '@sendonce/explainer/live';
 import { expect, it } from 'vitest';
+import { brokerViews } from '../lab/cluster-observer.ts';
 import { KafkaObserver } from '../lab/kafka-observer.ts';
 import { createSystemEvents } from '../system/events.ts';
 import { liveState } from './live-state.ts';
 
 it('a Kafka that somebody else runs is one thing on the stage, and has something to show before the first payment', () => {
   const events = createSystemEvents();
-  const observer = new KafkaObserver({ events, partitions: 1, ownBrokers: null });
+  const observer = new KafkaObserver({ events, partitions: 1 });
   const live = new OutsideTrace();
   const opened = () => {
     const audit = {
@@ -19,7 +20,7 @@ it('a Kafka that somebody else runs is one thing on the stage, and has something
       applied: 0,
     } as const;
     const snapshot = {
-      brokers: observer.brokers(),
+      brokers: brokerViews(null),
       partitions: observer.partitions(),
       consumers: [],
       audit: { ...audit, status: 'balanced', summary: '' } as const,

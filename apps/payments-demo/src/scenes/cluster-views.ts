@@ -1,12 +1,8 @@
 import type { ClusterEvent, MemoryCluster } from '@sendonce/transport-memory';
+import { brokerLetter } from '../lab/cluster-observer.ts';
 import type { Narration } from '../narration/narration.ts';
 import type { Table } from '../narration/script.ts';
 import { topic } from './payments.ts';
-
-/** The tutorial's brokers have letters. */
-export function brokerName(brokerId: number): string {
-  return String.fromCharCode('A'.charCodeAt(0) + brokerId - 1);
-}
 
 const range = (first: number, last: number) => (first === last ? `${first}` : `${first}–${last}`);
 
@@ -29,7 +25,7 @@ export function logTable(cluster: MemoryCluster, partition: number): Table {
 export function producerStateTable(cluster: MemoryCluster, partition: number): Table {
   const handle = cluster.partition(topic, partition);
   return {
-    title: `Producer state of broker ${brokerName(handle.leader)}, leader of partition ${partition}`,
+    title: `Producer state of broker ${brokerLetter(handle.leader)}, leader of partition ${partition}`,
     columns: ['producer id', 'epoch', 'last batches: sequence → offsets'],
     rows: handle
       .producerState()
@@ -59,23 +55,23 @@ export function narrate(narration: Narration, cluster: MemoryCluster, partitions
 function sentenceFor(event: ClusterEvent): string | null {
   switch (event.type) {
     case 'batch-stored':
-      return `broker ${brokerName(event.brokerId)} stores ${numbersOf(event)} at offset ${range(event.baseOffset, event.baseOffset + event.recordCount - 1)}`;
+      return `broker ${brokerLetter(event.brokerId)} stores ${numbersOf(event)} at offset ${range(event.baseOffset, event.baseOffset + event.recordCount - 1)}`;
     case 'batch-recognised':
-      return `broker ${brokerName(event.brokerId)} recognises ${numbersOf(event)}: stored already, at offset ${event.baseOffset}`;
+      return `broker ${brokerLetter(event.brokerId)} recognises ${numbersOf(event)}: stored already, at offset ${event.baseOffset}`;
     case 'batch-refused':
-      return `broker ${brokerName(event.brokerId)} refuses ${numbersOf(event)}: ${event.reason}`;
+      return `broker ${brokerLetter(event.brokerId)} refuses ${numbersOf(event)}: ${event.reason}`;
     case 'reply-lost':
-      return `the reply of broker ${brokerName(event.brokerId)} is lost`;
+      return `the reply of broker ${brokerLetter(event.brokerId)} is lost`;
     case 'request-lost':
-      return `a request to broker ${brokerName(event.brokerId)} is lost on its way`;
+      return `a request to broker ${brokerLetter(event.brokerId)} is lost on its way`;
     case 'request-timed-out':
       return 'no response in time: the connection is dropped';
     case 'broker-killed':
-      return `broker ${brokerName(event.brokerId)} dies`;
+      return `broker ${brokerLetter(event.brokerId)} dies`;
     case 'leader-elected':
-      return `broker ${brokerName(event.leader)} leads partition ${event.partition} now`;
+      return `broker ${brokerLetter(event.leader)} leads partition ${event.partition} now`;
     case 'producer-forgotten':
-      return `broker ${brokerName(event.brokerId)} forgets producer ${event.producerId}`;
+      return `broker ${brokerLetter(event.brokerId)} forgets producer ${event.producerId}`;
     default:
       return null;
   }
