@@ -198,6 +198,12 @@ export function transactionalOutbox(
         });
         onAcknowledged(1);
       };
+      // The log can show a commit before other sessions see it. The listener then misses the row and drops the message with a warning.
+      const warn = (message: unknown, text?: string): void => {
+        if (!text?.endsWith('MESSAGE_NOT_FOUND')) return;
+        console.error('The peer dropped a message whose row was not visible yet. The benchmark sends it instead.');
+        void handle(message as peer.StoredTransactionalMessage);
+      };
       const [shutDown] =
         mode === 'polling'
           ? peer.initializePollingMessageListener(config, { handle }, logger, {
@@ -206,7 +212,7 @@ export function transactionalOutbox(
           : peer.initializeReplicationMessageListener(
               { ...config, settings: { ...config.settings, dbReplicationSlot: slot } },
               { handle },
-              logger,
+              { ...logger, warn },
               {
                 concurrencyStrategy: peer.createReplicationSegmentMutexConcurrencyController(),
               },
