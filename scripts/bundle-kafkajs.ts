@@ -1,10 +1,12 @@
-import { globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
+import { cpSync, globSync, mkdirSync, rmSync, writeFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, posix } from 'node:path';
 import { rolldown } from 'rolldown';
 
-// Builds `@sendonce/kafkajs`, in its folder: CommonJS like kafkajs, with the other sendonce packages inside, so that one tarball is enough.
+// Builds `@sendonce/kafkajs`, in its folder: CommonJS like kafkajs, with the other sendonce packages and a snappy decompressor
+// inside, so that one tarball is enough.
 const original = 'kafkajs-original';
+const snappy = '@stablelib/snappy';
 const codecs = '#codecs';
 const [, , dist = 'dist'] = process.argv;
 const require = createRequire(`${process.cwd()}/`);
@@ -20,7 +22,7 @@ const built = await rolldown({
   platform: 'node',
   resolve: { conditionNames: ['@sendonce/source', 'node', 'default'] },
   transform: { target: 'node22.12' },
-  external: (id) => !/^([./#]|@sendonce\/)/.test(id),
+  external: (id) => id !== snappy && !/^([./#]|@sendonce\/)/.test(id),
   // kafkajs's codecs are used instead. Ours import packages that are not installed, which fails an application's bundler.
   plugins: [
     {
@@ -31,6 +33,7 @@ const built = await rolldown({
   ],
 });
 await built.write({ file: `${dist}/kafka.cjs`, format: 'cjs' });
+cpSync(require.resolve(`${snappy}/LICENSE`), `${dist}/LICENSE-snappy`);
 
 // One assignment per name, which Node needs for named imports. Our class loads first: see src/kafka.ts.
 const names = Object.keys(require(original)).filter((name) => name !== 'Kafka');

@@ -50,6 +50,7 @@ export const packageRules: Readonly<Record<string, PackageRule>> = {
       '@sendonce/consumer/internal',
       '@sendonce/transport-kafka',
       '@node-rs/crc32',
+      '@stablelib/snappy',
       'kafkajs-original',
       'kafkajs-original/*',
     ],

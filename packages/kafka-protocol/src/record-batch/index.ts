@@ -1,5 +1,6 @@
 export type { CodecName, CompressionCodec, CompressionName } from './codecs/codec.ts';
 export { loadAvailableCodecs, loadCodec } from './codecs/load-codec.ts';
+export { decompressSnappy } from './codecs/snappy-framing.ts';
 export { compressBatch } from './compress.ts';
 export { crc32c } from './crc32c.ts';
 export {

@@ -1,6 +1,7 @@
 import zlib from 'node:zlib';
+import { decompressSnappy } from '@sendonce/kafka-protocol/record-batch';
+import { decompress as decompressBlock } from '@stablelib/snappy';
 import { Codecs } from '../original.ts';
-import { decompressSnappy } from './snappy.ts';
 
 /** For one record batch. kafkajs has no limit, so this is far above what producers write. */
 export const maxDecompressedBytes = 1024 * 1024 * 1024;
@@ -15,7 +16,8 @@ export async function decompress(id: number, bytes: Buffer): Promise<Uint8Array>
   } catch (error) {
     if ((error as Error | null)?.name !== 'KafkaJSNotImplemented') throw error;
   }
-  if (id === snappy) return decompressSnappy(bytes);
+  // In JavaScript, because an application's bundler cannot include the native package `snappy`.
+  if (id === snappy) return decompressSnappy(bytes, maxDecompressedBytes, decompressBlock);
   if (id === zstd && zlib.zstdDecompressSync !== undefined)
     return zlib.zstdDecompressSync(bytes, { maxOutputLength: maxDecompressedBytes });
   const example = id === lz4 ? ', such as that of the package kafkajs-lz4' : '';

@@ -8,6 +8,7 @@ import { RecordBatchError } from '../record-batch-error.ts';
 import type { CompressionCodec } from './codec.ts';
 import { loadAvailableCodecs, loadCodec } from './load-codec.ts';
 import { peerPackageMissing } from './peer-package.ts';
+import { decompressSnappy } from './snappy-framing.ts';
 import { zstdCodec } from './zlib-codecs.ts';
 
 const codecs = await loadAvailableCodecs();
@@ -156,6 +157,12 @@ describe('snappy', () => {
     expect(errorOf(() => snappy.decompress(bare, limit)).code).toBe('DECOMPRESSED_TOO_LARGE');
     const framed = Buffer.concat([Buffer.from('82534e4150505900000000010000000100000007', 'hex'), bare]);
     expect(errorOf(() => snappy.decompress(framed, limit)).code).toBe('DECOMPRESSED_TOO_LARGE');
+  });
+
+  test('a block that declares more than its bytes can hold never reaches the library', () => {
+    const library = () => new Uint8Array();
+    const block = Buffer.from([0xff, 0x7f, 0, 0]);
+    expect(errorOf(() => decompressSnappy(block, limit, library)).code).toBe('DECOMPRESSION_FAILED');
   });
 
   test.each([
